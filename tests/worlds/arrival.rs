@@ -11,8 +11,9 @@ use super::world::{MS_US, SECOND_US, World};
 
 /// What a failure may cost: so many samples in succession that are taken each second, or those of so long a time.
 const MOST_LOST: u64 = 3;
-/// Nobody sees from above whether an aggregator of the highest level works.
-const MOST_LOST_AT_THE_TOP: u64 = 5;
+/// Nobody sees from above whether an aggregator of the highest level works: the next probe, its deadline, a connection
+/// and the first fetch take so long together at worst.
+const LONGEST_LOSS_AT_THE_TOP_US: u64 = 6 * SECOND_US;
 const LONGEST_LOSS_US: u64 = 4 * SECOND_US;
 /// What else is wrong may cost samples, also so long after it has ended.
 const AFTERMATH_US: u64 = 30 * SECOND_US;
@@ -131,7 +132,7 @@ impl World {
         let carries = |daemon: &Name| levels.iter().flatten().any(|group| group.aggregators.contains(daemon));
         let highest = || levels.last().into_iter().flatten().flat_map(|group| &group.aggregators);
         let most_of = |daemon: &Name| match step_us {
-            SECOND_US if highest().any(|one| one == daemon) => MOST_LOST_AT_THE_TOP,
+            _ if highest().any(|one| one == daemon) => LONGEST_LOSS_AT_THE_TOP_US.div_ceil(step_us),
             SECOND_US => MOST_LOST,
             _ => LONGEST_LOSS_US.div_ceil(step_us),
         };

@@ -70,7 +70,9 @@ impl World {
             if !self.history.violations.is_empty() {
                 return Vec::new();
             }
-            let calm = self.all_connected() && now_us - self.history.last_act_us() >= CALM_US;
+            // An instance that reached no daemon takes its own back some seconds after the fault.
+            let moved_us = self.history.last_act_us().max(if self.board.is_some() { begin_us } else { 0 });
+            let calm = self.all_connected() && now_us - moved_us >= CALM_US;
             let is_late = now_us - begin_us >= rest_us;
             let mut faults = if calm || is_late { self.faults_of_state() } else { Vec::new() };
             if calm {

@@ -24,8 +24,9 @@ const AWAY_S: [u64; 3] = [5, 20, 60];
 const TRIALS: u64 = 9;
 /// So long after a return all is as before; but TCP may need as long as an outage has lasted.
 const BACK_S: u64 = 40;
-/// So long after its return, a sampler is collected again: it is found within 3 s, and connected to anew.
-const SOON_US: u64 = 7 * SECOND_US;
+/// So long after its return, a sampler is collected again: an attempt of 2 s may have begun just before, the next one
+/// follows within 2.5 s, and its aggregator connects anew.
+const SOON_US: u64 = 8 * SECOND_US;
 
 const SILENT: [Ailment; 3] = [Ailment::Hanging, Ailment::WithoutNetwork, Ailment::WithoutPower];
 
