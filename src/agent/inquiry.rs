@@ -12,7 +12,7 @@ use crate::ldmsd::observation::{
     AtStart, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PluginSets,
     PublishedSet,
 };
-use crate::ldmsd::status::{CollectedSet, DaemonStatus, DaemonVersion, ProducerCounts, SetInfo, SetMemory, Stored};
+use crate::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetInfo, SetMemory, Stored};
 use crate::ldmsd::{Attribute, Command, Numbering, Observation, Response, Verb};
 use crate::notation::{Name, excerpt};
 
@@ -48,9 +48,10 @@ impl Fingerprint {
     }
 }
 
-/// Whether an answer to `daemon_status` says that the daemon has finished starting.
-pub fn is_ready(answer: &Response) -> bool {
-    answer.is_ok() && answer.json::<DaemonStatus>().is_ok_and(|status| status.is_ready())
+/// Whether the answers to a [`probe`] are all that there is to know: the daemon only samples, and has never taken a command.
+/// They are the first answers of an [`Inquiry`], too.
+pub(super) fn is_bare(answers: &[Response], sections: Sections) -> bool {
+    !has_producers(sections) && !sections.starts_with && read_probe(answers, sections).cfg_cntr == Some(0)
 }
 
 /// The questions of a probe: cheap to ask and to answer, some hundred bytes however many producers there are.
@@ -151,15 +152,11 @@ pub struct Inquiry {
 }
 
 impl Inquiry {
-    pub fn new(scope: Scope, sections: Sections, numbering: Numbering) -> Inquiry {
+    /// With `wants_version`, a look at the plugins asks for that, too.
+    pub fn new(scope: Scope, sections: Sections, numbering: Numbering, wants_version: bool) -> Inquiry {
         let asks_line = scope.all_producers && sections.aggregates && numbering == Numbering::V45;
-        Inquiry { scope, sections, asks_line, asks_version: false }
-    }
-
-    /// The first look at a daemon, at everything and at what stays the same as long as it runs.
-    pub fn first(sections: Sections, numbering: Numbering) -> Inquiry {
-        let asks_version = numbering == Numbering::V45;
-        Inquiry { asks_version, ..Inquiry::new(everything(sections), sections, numbering) }
+        let asks_version = wants_version && scope.plugins && numbering == Numbering::V45;
+        Inquiry { scope, sections, asks_line, asks_version }
     }
 
     /// The counters of the fingerprint come first, so that the next probe notices a change that happens between the

@@ -26,9 +26,6 @@ mod silence;
 #[cfg(test)]
 mod tests;
 
-/// How often a daemon that is starting is asked whether it is ready.
-const READY_PAUSE: Duration = Duration::from_millis(200);
-
 /// How many looks at a sampler come sooner than the others.
 const FIRST_LOOKS: u32 = 6;
 
@@ -73,13 +70,14 @@ pub struct Session {
     /// Decides whether a command would harm the daemon.
     known: Known,
     fingerprint: Fingerprint,
-    /// When to ask next if there is nothing else to do. First the daemon is asked whether it is ready, later it is
-    /// probed.
+    /// When to probe next if there is nothing else to do.
     next_probe_us: u64,
     next_resync_us: u64,
     /// How often it was observed in full, or its plugins were.
     looks: u32,
     pace: Pace,
+    /// Whether it has told its version, which stays the same as long as it runs.
+    is_version_known: bool,
     /// To be observed, because it may have changed.
     doubtful: Scope,
     /// Metric sets to ask for together with the next probe, so that nothing ever waits for them.
@@ -102,11 +100,9 @@ pub struct Session {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// The daemon may still be starting.
-    Starting {
-        since_us: u64,
-    },
-    /// It is ready, and has not been observed yet.
+    /// The daemon has not answered anything yet.
+    Starting,
+    /// It has not been observed yet.
     New,
     Up,
 }
@@ -129,7 +125,6 @@ struct Exchange {
 
 #[derive(Debug)]
 enum Question {
-    Readiness,
     Probe(Vec<String>),
     /// For all metric sets that it has of its producers.
     Collected,
@@ -148,12 +143,13 @@ impl Session {
             known: Known::new(connected.numbering),
             connected,
             sections,
-            stage: Stage::Starting { since_us: now_us },
+            stage: Stage::Starting,
             fingerprint: Fingerprint::default(),
             next_probe_us: now_us,
             next_resync_us: 0,
             looks: 0,
             pace: Pace::default(),
+            is_version_known: false,
             doubtful: Scope::default(),
             samples: Vec::new(),
             next_samples_us: 0,
@@ -207,7 +203,7 @@ impl Session {
 
     pub fn broken(&self, reason: String) -> Report {
         Report::Down(match self.stage {
-            Stage::Starting { .. } => DownReason::Unreachable(reason),
+            Stage::Starting => DownReason::Unreachable(reason),
             Stage::New | Stage::Up => DownReason::ConnectionLost(reason),
         })
     }
@@ -228,15 +224,13 @@ impl Session {
             return None;
         }
         let (question, commands) = match self.stage {
-            Stage::Starting { .. } if now_us < self.next_probe_us => return None,
-            Stage::Starting { .. } => (Question::Readiness, vec![Command::new(Verb::DaemonStatus)]),
+            Stage::Starting => (Question::Probe(Vec::new()), inquiry::probe(self.sections)),
             Stage::New => self.look(),
             Stage::Up => self.next_question(now_us)?,
         };
         let (directory, is_patient) = match &question {
-            Question::Readiness => (false, true),
-            Question::Probe(_) | Question::Collected | Question::Changes => (false, false),
-            Question::Look(inquiry) => (inquiry.wants_directory(), self.stage == Stage::New),
+            Question::Probe(_) | Question::Collected | Question::Changes => (false, self.stage != Stage::Up),
+            Question::Look(inquiry) => (inquiry.wants_directory(), self.stage != Stage::Up),
             Question::LookAfter(inquiry) => {
                 (inquiry.wants_directory(), self.execution.as_ref().is_some_and(|execution| execution.takes_time))
             }
@@ -310,7 +304,7 @@ impl Session {
                 return None;
             }
             let scope = self.execution.as_mut()?.next_scope(self.settings.portion);
-            let inquiry = Inquiry::new(scope, self.sections, self.connected.numbering);
+            let inquiry = self.inquiry(scope);
             let questions = inquiry.questions();
             return Some((Question::LookAfter(inquiry), questions));
         }
@@ -339,12 +333,13 @@ impl Session {
 
     fn look(&mut self) -> (Question, Vec<Command>) {
         let doubtful = std::mem::take(&mut self.doubtful);
-        let inquiry = match self.stage {
-            Stage::Up => Inquiry::new(doubtful, self.sections, self.connected.numbering),
-            _ => Inquiry::first(self.sections, self.connected.numbering),
-        };
+        let inquiry = self.inquiry(if self.stage == Stage::Up { doubtful } else { inquiry::everything(self.sections) });
         let questions = inquiry.questions();
         (Question::Look(inquiry), questions)
+    }
+
+    fn inquiry(&self, scope: Scope) -> Inquiry {
+        Inquiry::new(scope, self.sections, self.connected.numbering, !self.is_version_known)
     }
 
     /// Takes note of a sign of life. If it was the last answer that was due, the answers are read.
@@ -357,11 +352,24 @@ impl Session {
         }
         let Exchange { question, batch, answers, directory, began_us, .. } = *self.exchange.take()?;
         let directory = directory.unwrap_or_default();
-        if !matches!(question, Question::Readiness | Question::Probe(_)) {
+        if !matches!(question, Question::Probe(_)) {
             batch.commands.iter().zip(&answers).for_each(|(command, answer)| self.known.learn(command, answer));
         }
         match question {
-            Question::Readiness => self.take_readiness(&answers, now_us),
+            Question::Probe(_) if self.stage == Stage::Starting => {
+                self.stage = Stage::New;
+                // Thousands of samplers that nobody has configured have nothing more to tell.
+                let is_bare = inquiry::is_bare(&answers, self.sections);
+                is_bare.then(|| {
+                    self.take_look(
+                        &self.inquiry(inquiry::everything(self.sections)),
+                        &answers,
+                        directory,
+                        began_us,
+                        now_us,
+                    )
+                })
+            }
             Question::Probe(samples) => {
                 self.probed_us = Some(now_us.saturating_sub(began_us));
                 if self.pace.allows(now_us) {
@@ -382,36 +390,14 @@ impl Session {
                 let collected = inquiry::read_collected(&answers)?;
                 Some(Report::Looked { session: self.connected.session, collected })
             }
-            Question::Look(inquiry) => {
-                let (observed, mut seen) = inquiry.read(&answers, directory);
-                if !inquiry.is_of_everything() {
-                    // Commands since the last full look may have changed something that was not asked for now. With the
-                    // old counter here, the next probe notices them.
-                    seen.cfg_cntr = self.fingerprint.cfg_cntr;
-                }
-                self.fingerprint = seen;
-                self.pace = Pace::after(began_us, now_us);
-                if inquiry.is_of_everything() || observed.newest.is_some() {
-                    self.looks += 1;
-                    let pause_us = us(self.sampler_pause());
-                    self.next_samples_us = now_us + pause_us.max(SAMPLES_REST * now_us.saturating_sub(began_us));
-                }
-                let Connected { session, pid, numbering, phase, .. } = self.connected;
-                if self.stage == Stage::Up {
-                    return Some(Report::Observed { session, observed: Box::new(observed) });
-                }
-                self.stage = Stage::Up;
-                self.next_resync_us = self.resync_after(now_us, phase);
-                self.next_probe_us = self.probe_after(now_us, phase);
-                let addresses = std::mem::take(&mut self.connected.addresses);
-                Some(Report::Up { session, pid, addresses, numbering, observed: Box::new(observed) })
-            }
+            Question::Look(inquiry) => Some(self.take_look(&inquiry, &answers, directory, began_us, now_us)),
             Question::Changes => {
                 self.execution.as_mut()?.take_answers(&answers);
                 self.end_execution(now_us)
             }
             Question::LookAfter(inquiry) => {
                 let (mut observed, mut seen) = inquiry.read(&answers, directory);
+                self.is_version_known |= observed.version.is_some();
                 let execution = self.execution.as_mut()?;
                 let most = self.fingerprint.cfg_cntr.map(|before| before + execution.count_of_commands());
                 if seen.cfg_cntr > most && !inquiry.is_of_the_counter() {
@@ -426,15 +412,37 @@ impl Session {
         }
     }
 
-    fn take_readiness(&mut self, answers: &[Response], now_us: u64) -> Option<Report> {
-        let Stage::Starting { since_us } = self.stage else { return None };
-        if answers.first().is_some_and(inquiry::is_ready) {
-            self.stage = Stage::New;
-            return None;
+    fn take_look(
+        &mut self,
+        inquiry: &Inquiry,
+        answers: &[Response],
+        directory: Vec<SetInfo>,
+        began_us: u64,
+        now_us: u64,
+    ) -> Report {
+        let (observed, mut seen) = inquiry.read(answers, directory);
+        self.is_version_known |= observed.version.is_some();
+        if !inquiry.is_of_everything() {
+            // Commands since the last full look may have changed something that was not asked for now. With the
+            // old counter here, the next probe notices them.
+            seen.cfg_cntr = self.fingerprint.cfg_cntr;
         }
-        self.next_probe_us = now_us + us(READY_PAUSE);
-        let is_late = now_us >= since_us + us(self.settings.timeout);
-        is_late.then(|| self.broken(format!("it is not ready after {} s", self.settings.timeout.as_secs())))
+        self.fingerprint = seen;
+        self.pace = Pace::after(began_us, now_us);
+        if inquiry.is_of_everything() || observed.newest.is_some() {
+            self.looks += 1;
+            let pause_us = us(self.sampler_pause());
+            self.next_samples_us = now_us + pause_us.max(SAMPLES_REST * now_us.saturating_sub(began_us));
+        }
+        let Connected { session, pid, numbering, phase, .. } = self.connected;
+        if self.stage == Stage::Up {
+            return Report::Observed { session, observed: Box::new(observed) };
+        }
+        self.stage = Stage::Up;
+        self.next_resync_us = self.resync_after(now_us, phase);
+        self.next_probe_us = self.probe_after(now_us, phase);
+        let addresses = std::mem::take(&mut self.connected.addresses);
+        Report::Up { session, pid, addresses, numbering, observed: Box::new(observed) }
     }
 
     /// Ends the order under way if nothing of it is left, or if another order waits. The controller then compares the

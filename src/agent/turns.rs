@@ -1,14 +1,20 @@
-//! Decides in which order agents send changes and look at their daemons, how often one may ask for everything, and how
+//! Decides in which order agents begin, send changes and look at their daemons, how often one may ask for everything, and how
 //! often all together try to reach what is down.
 //! When thousands of samplers are changed at once, all changes go out before any agent looks at the result, because
 //! the changes are urgent and the looks are not.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use tokio::sync::{Notify, Semaphore, SemaphorePermit};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::time::timeout;
+
+/// The most samplers that are connected to for the first time at once. The answers of aggregators wait behind no more than
+/// these, and what maestro has of a sampler is still in the processor's cache when the sampler answers.
+const BEGINNING_AT_ONCE: usize = 128;
+/// While hosts that do not answer have all turns, one more agent begins after each such pause.
+const BEGINNING_PAUSE: Duration = Duration::from_micros(500);
 
 /// The most samplers that are looked at after a change at the same time.
 const LOOKING_AT_ONCE: usize = 64;
@@ -20,6 +26,9 @@ const ATTEMPTS_A_SECOND: u32 = 10_000;
 
 #[derive(Debug)]
 pub struct Turns {
+    beginning: Arc<Semaphore>,
+    /// How many agents wait to begin.
+    waiting: AtomicU32,
     /// How many samplers are down.
     missing: AtomicUsize,
     unanswered: AtomicUsize,
@@ -53,7 +62,16 @@ impl Turns {
     pub fn new() -> Arc<Turns> {
         let looking = Semaphore::new(LOOKING_AT_ONCE);
         let (missing, unanswered) = (AtomicUsize::new(0), AtomicUsize::new(0));
-        Arc::new(Turns { missing, unanswered, all_answered: Notify::new(), looking })
+        let (beginning, waiting) = (Arc::new(Semaphore::new(BEGINNING_AT_ONCE)), AtomicU32::new(0));
+        Arc::new(Turns { beginning, waiting, missing, unanswered, all_answered: Notify::new(), looking })
+    }
+
+    /// Waits until it is time to connect to a sampler for the first time; `None` if the agent may do so without a turn.
+    pub(super) async fn begin(&self) -> Option<OwnedSemaphorePermit> {
+        let before = self.waiting.fetch_add(1, Ordering::Relaxed);
+        let turn = timeout(BEGINNING_PAUSE * before, Arc::clone(&self.beginning).acquire_owned()).await;
+        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        turn.ok()?.ok()
     }
 
     /// Takes note that a sampler is down, until the result is dropped.
@@ -87,7 +105,7 @@ impl Turns {
             }
             self.looking.acquire().await.ok()
         };
-        timeout_at(Instant::now() + LONGEST_WAIT, turn).await.ok().flatten()
+        timeout(LONGEST_WAIT, turn).await.ok().flatten()
     }
 }
 
@@ -154,6 +172,19 @@ mod tests {
         assert_eq!(turns.pause_of_missing(), Duration::from_secs(2));
         drop(missing);
         assert_eq!(turns.pause_of_missing(), Duration::ZERO);
+    }
+
+    #[tokio::test]
+    async fn few_begin_at_once_and_hosts_that_do_not_answer_delay_the_others_but_little() {
+        let turns = Turns::new();
+        let mut beginning = Vec::new();
+        for _ in 0..BEGINNING_AT_ONCE {
+            beginning.extend(turns.begin().await);
+        }
+        assert_eq!(beginning.len(), BEGINNING_AT_ONCE);
+        assert!(turns.begin().await.is_none(), "without a turn, but not for ever");
+        beginning.pop();
+        assert!(turns.begin().await.is_some());
     }
 
     #[tokio::test]

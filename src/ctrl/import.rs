@@ -11,7 +11,7 @@ use clap::Args;
 
 use super::printing::{print, warn_of_secrets};
 use crate::agent::Sections;
-use crate::agent::inquiry::Inquiry;
+use crate::agent::inquiry::{Inquiry, everything};
 use crate::cluster::AuthDomain;
 use crate::import::{ConfigurationFile, shown_daemon};
 use crate::ldmsd::auth::{Auth, AuthMethod};
@@ -236,7 +236,7 @@ const ALL: Sections = Sections { aggregates: true, samples: true, advertises: tr
 
 async fn observe(options: ConnectOptions) -> anyhow::Result<Observation> {
     let mut client = Client::connect(options).await?;
-    let inquiry = Inquiry::first(ALL, client.numbering());
+    let inquiry = Inquiry::new(everything(ALL), ALL, client.numbering(), true);
     let answers = client.request_all(inquiry.questions(), PATIENCE).await?;
     let directory = client.directory(PATIENCE).await?;
     let mut observation = Observation::default();

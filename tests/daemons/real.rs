@@ -14,7 +14,7 @@ use maestro::ldmsd::observation::{
     ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PluginSets, ProducerState,
     UpdaterMatches,
 };
-use maestro::ldmsd::status::{CollectedSet, DaemonStatus, DaemonVersion, ProducerCounts, SetState};
+use maestro::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetState};
 use maestro::ldmsd::{Attribute, Client, ClientError, Command, ConnectOptions, Numbering, Response, Verb};
 use maestro::simulation::site::{FreePort, Munged, RealDaemon, eventually, real_ldmsd};
 use serde::de::DeserializeOwned;
@@ -43,8 +43,7 @@ async fn connect(daemon: &RealDaemon, method: AuthMethod) -> Result<Client, Clie
 async fn connected(daemon: &RealDaemon, method: AuthMethod) -> Client {
     eventually("the daemon is ready", PATIENCE, async || {
         let mut client = connect(daemon, method.clone()).await.ok()?;
-        let status: DaemonStatus = client.request(command("daemon_status")).await.ok()?.json().ok()?;
-        status.is_ready().then_some(client)
+        client.request(command("daemon_status")).await.ok()?.is_ok().then_some(client)
     })
     .await
 }

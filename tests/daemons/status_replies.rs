@@ -4,7 +4,7 @@ use maestro::ldmsd::observation::{
     ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PluginSets, ProducerState,
     UpdaterMatches,
 };
-use maestro::ldmsd::status::{CollectedSet, DaemonStatus, DaemonVersion, SetInfo, SetOrigin, SetState, UpdateHint};
+use maestro::ldmsd::status::{CollectedSet, DaemonVersion, SetInfo, SetOrigin, SetState, UpdateHint};
 use maestro::ldmsd::{Response, Verb};
 use maestro::notation::{Name, UpdaterMode};
 use serde::de::DeserializeOwned;
@@ -136,7 +136,6 @@ fn plugins_of_all_lines() {
 
 #[test]
 fn the_daemon_itself() {
-    assert!(last::<DaemonStatus>("daemon_status", Verb::DaemonStatus).is_ready());
     let counters: Vec<Option<u64>> = answers("prdcr", Verb::CfgCntr).iter().map(Response::config_counter).collect();
     assert_eq!(counters.last(), Some(&Some(16)));
     let version = |recording| DaemonVersion::parse(&answers(recording, Verb::Version)[0].text()).ldmsd.unwrap();

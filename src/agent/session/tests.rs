@@ -179,6 +179,16 @@ fn a_silent_aggregator_is_told_before_it_is_given_up() {
 }
 
 #[test]
+fn a_sampler_that_has_never_taken_a_command_is_up_with_its_first_answer() {
+    let answers_until_up = |cfg_cntr| {
+        let mut stage = Stage { cfg_cntr, ..Stage::connected(Sections { aggregates: false, ..AGGREGATES }) };
+        (1..).find(|_| stage.take_batch() > 0 && stage.answer_one().is_some())
+    };
+    assert_eq!(answers_until_up(0), Some(1));
+    assert!(answers_until_up(1) > Some(1));
+}
+
+#[test]
 fn a_silent_sampler_is_lost_in_time() {
     let mut stage = Stage::connected(Sections { aggregates: false, ..AGGREGATES });
     stage.until_event();

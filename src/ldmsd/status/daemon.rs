@@ -1,20 +1,4 @@
-//! The state and version of a daemon as a whole ([`crate::ldmsd::protocol::daemon`]).
-
-use serde::Deserialize;
-
-/// The answer to `daemon_status`.
-#[derive(Debug, Clone, Deserialize, PartialEq, Eq)]
-pub struct DaemonStatus {
-    /// `ready` once the daemon has read its configuration files.
-    #[serde(default)]
-    pub state: String,
-}
-
-impl DaemonStatus {
-    pub fn is_ready(&self) -> bool {
-        self.state == "ready"
-    }
-}
+//! The version of a daemon ([`crate::ldmsd::protocol::daemon`]).
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DaemonVersion {

@@ -18,7 +18,6 @@
 //! | `strgp_status` | `Vec<`[`ObservedPolicy`](super::observation::ObservedPolicy)`>` |
 //! | `plugn_status` | `Vec<`[`ObservedPlugin`](super::observation::ObservedPlugin)`>` |
 //! | `plugn_sets` | `Vec<`[`PluginSets`](super::observation::PluginSets)`>` |
-//! | `daemon_status` | [`DaemonStatus`] |
 //! | `cfg_cntr` | [`config_counter`](crate::ldmsd::Response::config_counter) |
 //! | `version` | [`DaemonVersion::parse`] |
 //! | directory | [`SetInfo`] |
@@ -30,7 +29,7 @@ mod producer;
 mod set;
 mod stored;
 
-pub use daemon::{DaemonStatus, DaemonVersion};
+pub use daemon::DaemonVersion;
 pub use json::{StatusError, parse};
 pub use producer::{CollectedSet, ProducerCounts, SetMemory, SetState};
 pub use set::{SetInfo, SetOrigin, UpdateHint};

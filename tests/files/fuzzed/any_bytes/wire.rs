@@ -12,7 +12,7 @@ use maestro::ldmsd::observation::{
     ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PluginSets, UpdaterMatches,
 };
 use maestro::ldmsd::session::{ClientSession, Event, SessionError, SessionOptions};
-use maestro::ldmsd::status::{CollectedSet, DaemonStatus, DaemonVersion, ProducerCounts, SetInfo, UpdateHint, parse};
+use maestro::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetInfo, UpdateHint, parse};
 
 /// The most that an assembler holds here.
 const LIMIT_BYTES: usize = 1 << 16;
@@ -107,7 +107,7 @@ pub fn status(data: &[u8]) {
     let _ = (parse::<Vec<ObservedProducer>>(&text), parse::<Vec<CollectedSet>>(&text), parse::<ProducerCounts>(&text));
     let _ = (parse::<Vec<ObservedListener>>(&text), parse::<Vec<ObservedUpdater>>(&text));
     let _ = (parse::<Vec<UpdaterMatches>>(&text), parse::<Vec<ObservedPolicy>>(&text));
-    let _ = (parse::<Vec<ObservedPlugin>>(&text), parse::<Vec<PluginSets>>(&text), parse::<DaemonStatus>(&text));
+    let _ = (parse::<Vec<ObservedPlugin>>(&text), parse::<Vec<PluginSets>>(&text));
     let _ = (DaemonVersion::parse(&text), UpdateHint::parse(&text));
     let _ = SetInfo::from_directory(&[data.to_vec(), data.to_vec()]);
 }
