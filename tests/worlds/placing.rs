@@ -1,7 +1,7 @@
 //! Who gets which producers, and when.
 
 use maestro::ldmsd::Verb;
-use maestro::notation::Portion;
+use maestro::notation::{Interval, Portion};
 use maestro::simulation::daemon::{Conditions, Imitation};
 use maestro::status::{DaemonState, Why};
 
@@ -115,4 +115,35 @@ fn a_sampler_that_is_down_is_not_waited_for_after_a_loss() {
     assert_eq!(world.history.told("2 producers of aggregator l1-agg-2 are collected again").len(), 1);
     let lost = world.status().groups[0].aggregators[1].state.clone();
     assert!(matches!(lost, DaemonState::Down { .. }), "{lost:?}");
+}
+
+/// 150 samplers below one aggregator that fetches once a minute. Each sampler takes `step_us` longer to answer than the one before.
+fn starting_slowly(step_us: u64) -> World {
+    let mut cluster = generated(150, 1, 0);
+    for updater in cluster.groups.values_mut().flat_map(|group| &mut group.updaters) {
+        updater.interval = Interval::from_us(60_000_000);
+    }
+    let mut world = World::new(1, Imitation::Main, cluster);
+    world.slow = (1..=150).map(|number| (name(&format!("sampler-{number}")), number * step_us)).collect();
+    world.start_maestro();
+    world.leave_as_it_is();
+    world
+}
+
+#[test]
+fn samplers_that_are_configured_late_do_not_wait_for_the_usual_updater() {
+    let mut world = starting_slowly(40_000);
+    world.run_for(12 * SECOND_US);
+    let producers = world.producers_on(&name("l1-agg-1"));
+    assert_eq!(producers.values().filter(|found| found.ready_sets().next().is_some()).count(), 150);
+}
+
+#[test]
+fn an_aggregator_connects_to_many_samplers_when_most_are_configured() {
+    let mut world = starting_slowly(600);
+    world.run_for(SECOND_US);
+    let sent =
+        |verb| world.history.commands_since(0).filter(move |sent| sent.command.verb == verb).map(|sent| sent.at_us);
+    let first_us = sent(Verb::PrdcrAdd).min().unwrap();
+    assert!(sent(Verb::Start).filter(|at_us| *at_us < first_us).count() >= 50);
 }

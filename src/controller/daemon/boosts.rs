@@ -41,6 +41,10 @@ struct Boost {
     config: BoostConfig,
     end_us: u64,
     has_started: bool,
+    /// It is for many new producers, which may take longer to connect: it goes on while more and more of them have metric sets.
+    is_for_many: bool,
+    /// How many had some when its time was last over.
+    ready: Option<usize>,
 }
 
 /// A lasting updater with what it is for, which is `None` if only the daemon can tell.
@@ -98,7 +102,13 @@ impl Boosts {
             // The time makes the name differ from what an earlier maestro may have left behind.
             let name = Name::from(format!("{}{}-{}", BoostConfig::PREFIX, now.wall_us / 1000, self.made));
             let config = BoostConfig { name, producers, sets, interval_us };
-            self.active.push(Boost { config, end_us: now.mono_us + TO_START_US, has_started: false });
+            self.active.push(Boost {
+                config,
+                end_us: now.mono_us + TO_START_US,
+                has_started: false,
+                is_for_many: !is_urgent,
+                ready: None,
+            });
         }
     }
 
@@ -108,6 +118,13 @@ impl Boosts {
             if observed.updaters.get(&boost.config.name).is_some_and(|updater| updater.running) {
                 boost.has_started = true;
                 boost.end_us = now.mono_us + LASTS_US.max(LEAST_TICKS * boost.config.interval_us.unsigned_abs());
+            }
+        }
+        for boost in self.active.iter_mut().filter(|boost| boost.is_for_many && boost.end_us <= now.mono_us) {
+            let found = boost.config.producers.iter().filter_map(|producer| observed.producers.get(producer));
+            let ready = found.filter(|found| found.ready_sets().next().is_some()).count();
+            if boost.ready.replace(ready) < Some(ready) && ready < boost.config.producers.len() {
+                boost.end_us = now.mono_us + LASTS_US;
             }
         }
         self.active.retain(|boost| boost.end_us > now.mono_us);
