@@ -10,9 +10,10 @@ const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
 
 #[expect(unsafe_code, reason = "calls into a C library")]
 fn main() -> std::process::ExitCode {
-    // Memory that is free goes back to the system at once. A start leaves much of it behind, in many small pieces.
+    // Memory that has been free for 2 ms goes back to the system: a start leaves much of it behind, in many small pieces.
+    // Without any delay, the same pages come and go thousands of times.
     // SAFETY: the function takes any option and any value, and no other thread runs yet.
-    unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY, 0) };
+    unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY, 2) };
     maestro::programs::maestro()
 }
 

@@ -32,12 +32,10 @@ pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
     });
     let to_attributes = if makes_sets || needs_something { &identity[..] } else { &[] };
     let to_lines = if says_whose { &[] } else { to_attributes };
-    PluginWanted {
-        plugin: plugin.plugin.clone(),
-        configs: options(given, to_attributes, to_lines),
-        formerly: options(given, &identity, &[]),
-        schedule,
-    }
+    let configs = options(given, to_attributes, to_lines);
+    let is_as_formerly = !to_attributes.is_empty() && to_lines.is_empty();
+    let formerly = if is_as_formerly { configs.clone() } else { options(given, &identity, &[]) };
+    PluginWanted { plugin: plugin.plugin.clone(), configs, formerly, schedule }
 }
 
 pub(super) fn store_plugin(plugin: &Plugin) -> PluginWanted {

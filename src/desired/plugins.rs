@@ -149,14 +149,14 @@ fn entry(
         Some(_) => !found.sets.is_empty(),
         None => !STRICT.contains(&wanted.plugin.as_str()),
     };
-    let formerly = entry_of(name, &wanted.formerly);
-    let is_former = found.is_some_and(works) && last_applied.remembers(&formerly);
+    let differs = wanted.formerly != wanted.configs && found.is_some_and(works);
+    let formerly =
+        differs.then(|| entry_of(name, &wanted.formerly)).filter(|formerly| last_applied.remembers(formerly));
     // No daemon shows whether a sampler has a thread of its own, and none changes that while the sampler runs.
     let is_exclusive = wanted.schedule.as_ref().is_some_and(|schedule| schedule.exclusive_thread);
     match is_exclusive {
         true => entry_of(name, &[wanted.configs.as_slice(), &["in a thread of its own".to_owned()]].concat()),
-        false if is_former => formerly,
-        false => entry_of(name, &wanted.configs),
+        false => formerly.unwrap_or_else(|| entry_of(name, &wanted.configs)),
     }
 }
 

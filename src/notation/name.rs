@@ -43,6 +43,13 @@ impl Name {
         characters.as_str().split_at(length as usize)
     }
 
+    fn cmp_in_full(&self, other: &Name) -> Ordering {
+        // Names that differ only in leading zeros have the same sort key.
+        let by_text = || self.len().cmp(&other.len()).then_with(|| self.as_str().cmp(other));
+        self.sort_key().cmp(other.sort_key()).then_with(by_text)
+    }
+
+    #[inline]
     fn is_same(&self, other: &Name) -> bool {
         ArcStr::ptr_eq(&self.key_and_text, &other.key_and_text)
     }
@@ -144,12 +151,11 @@ impl PartialOrd for Name {
 }
 
 impl Ord for Name {
+    #[inline]
     fn cmp(&self, other: &Name) -> Ordering {
-        let by_key = || self.sort_key().cmp(other.sort_key());
-        // Names that differ only in leading zeros have the same sort key.
-        let by_text = || self.len().cmp(&other.len()).then_with(|| self.as_str().cmp(other));
-        let by_all = || if self.is_same(other) { Ordering::Equal } else { by_key().then_with(by_text) };
-        self.head.cmp(&other.head).then_with(by_all)
+        self.head
+            .cmp(&other.head)
+            .then_with(|| if self.is_same(other) { Ordering::Equal } else { self.cmp_in_full(other) })
     }
 }
 

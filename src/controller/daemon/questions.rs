@@ -16,6 +16,8 @@ use crate::notation::Name;
 
 /// With more producers than this, asking for all of them costs less than asking for each.
 pub(super) const MOST_PRODUCERS_BY_NAME: usize = 250;
+/// So it does with most of the producers of a short status, unless they are so few.
+const FEW_PRODUCERS: usize = 20;
 /// How many entries of a status (producers and sets) are asked for at a time, if producers are asked for by name.
 const MOST_ENTRIES: usize = 5_000;
 /// A daemon whose whole status has no more entries than this is asked for all of it, instead of for many producers by
@@ -70,8 +72,8 @@ impl Questions {
     /// As many of the awaited producers as may be asked for at a time, beginning where the last question ended; and the
     /// number of their entries.
     fn portion(&mut self, awaited: &BTreeSet<Name>, known: &Observation, now: Now) -> (Scope, usize) {
-        if awaited.len() > MOST_PRODUCERS_BY_NAME {
-            let entries = known.producers.values().map(|producer| 1 + producer.sets.len()).sum();
+        if is_cheaper_for_all(awaited.len(), known) {
+            let entries = entries_of(known);
             if entries <= MOST_ENTRIES_IN_ALL {
                 self.reached = None;
                 (self.round_began_us, self.last_round_us) = (now.mono_us, now.mono_us);
@@ -102,6 +104,16 @@ impl Questions {
     }
 }
 
+/// Whether one question for all producers of a daemon costs less than one for each of so many.
+fn is_cheaper_for_all(producers: usize, known: &Observation) -> bool {
+    let are_most = producers > FEW_PRODUCERS.max(known.producers.len() / 2);
+    producers > MOST_PRODUCERS_BY_NAME || are_most && entries_of(known) <= MOST_ENTRIES
+}
+
+fn entries_of(known: &Observation) -> usize {
+    known.producers.values().map(|producer| 1 + producer.sets.len()).sum()
+}
+
 /// The parts that may look different after `changes`, on a daemon that was as `observed` and should become `config`.
 pub(super) fn scope_of(changes: &[Change], config: &DaemonConfig, observed: &Observation) -> Scope {
     let mut scope = Scope::default();
@@ -129,7 +141,7 @@ pub(super) fn scope_of(changes: &[Change], config: &DaemonConfig, observed: &Obs
             | Subject::Subscription(_) => {}
         }
     }
-    if producers.len() > MOST_PRODUCERS_BY_NAME {
+    if is_cheaper_for_all(producers.len(), observed) {
         scope.all_producers = true;
     } else {
         scope.producers = producers.into_iter().collect();
