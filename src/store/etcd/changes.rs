@@ -1,47 +1,59 @@
 //! Has etcd tell the changes of a range of keys.
 
-use etcd_client::{Error, WatchOptions, WatchResponse, WatchStream};
+use std::sync::Arc;
 
-use super::connection::{ANSWER_SIZE_LIMIT_BYTES, Session};
+use etcd_client::{Client, Error, WatchOptions, WatchResponse, WatchStream};
+
+use super::errors::reason;
+use super::members::Members;
+use super::session::{ANSWER_SIZE_LIMIT_BYTES, Session};
 use crate::store::StoreError;
 
-impl Session {
+/// The changes of some keys, as one member tells them.
+pub(super) struct Changes {
+    stream: WatchStream,
+    members: Arc<Members>,
+    member: usize,
+    /// etcd cannot tell them, perhaps because it no longer knows what has happened: the keys have to be read again.
+    pub(super) is_cancelled: bool,
+}
+
+impl Changes {
     /// Follows the keys that begin with `root`, from what was written at `revision`.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Session::call`].
-    pub(super) async fn follow(&mut self, root: &str, revision: i64) -> Result<WatchStream, StoreError> {
-        let options = WatchOptions::new().with_prefix().with_start_revision(revision);
-        let changes = self.call(|client| {
+    pub(super) async fn of(session: &Session, root: &str, revision: i64) -> Result<Changes, StoreError> {
+        let watch = |client: Client| async move {
             let mut client = client.watch_client().max_decoding_message_size(ANSWER_SIZE_LIMIT_BYTES);
-            let options = options.clone();
-            async move {
-                let mut changes = client.watch(root, Some(options)).await?;
-                // The first answer has no changes. It tells whether etcd accepts the login.
-                match changes.message().await? {
-                    Some(answer) if !answer.canceled() => Ok(changes),
-                    Some(answer) => Err(Error::WatchError(answer.cancel_reason().to_owned())),
-                    None => Err(Error::WatchError("the watch has ended".to_owned())),
-                }
+            let options = WatchOptions::new().with_prefix().with_start_revision(revision);
+            let mut stream = client.watch(root, Some(options)).await?;
+            // The first answer has no changes. It tells whether etcd accepts the login.
+            match stream.message().await? {
+                Some(answer) if !answer.canceled() => Ok(stream),
+                Some(answer) => Err(Error::WatchError(answer.cancel_reason().to_owned())),
+                None => Err(Error::WatchError("the watch has ended".to_owned())),
             }
-        });
-        changes.await
+        };
+        let (stream, members, member) = session.call_any(watch).await?;
+        Ok(Changes { stream, members, member, is_cancelled: false })
     }
 
-    /// Waits for the next changes. `None` if etcd cannot tell them, perhaps because it no longer knows what has happened
-    /// since: then the keys have to be read again.
+    /// Waits for the next changes.
     ///
     /// # Errors
     ///
-    /// The connection has broken.
-    pub(super) async fn next_of(&self, changes: &mut WatchStream) -> Result<Option<WatchResponse>, StoreError> {
-        let change = changes.message().await.map_err(|error| self.broken_off(&error))?;
-        Ok(change.filter(|change| !change.canceled()))
-    }
-
-    /// The error of a caller that goes no further when etcd cannot tell the changes.
-    pub(super) fn cancelled(&self) -> StoreError {
-        self.broken_off(&Error::WatchError("the watch was cancelled".into()))
+    /// The watch has ended. It ends, too, when another member has answered a request in place of this one, which may hang.
+    pub(super) async fn next(&mut self) -> Result<WatchResponse, StoreError> {
+        let mut preferred = self.members.preferred.subscribe();
+        let reason = tokio::select! {
+            change = self.stream.message() => match change {
+                Ok(Some(change)) if !change.canceled() => return Ok(change),
+                Ok(_) => {
+                    self.is_cancelled = true;
+                    "the watch was cancelled".to_owned()
+                }
+                Err(error) => reason(&error),
+            },
+            _ = preferred.wait_for(|member| *member != self.member) => "another member answers sooner".to_owned(),
+        };
+        Err(StoreError::Failed { member: self.members.endpoints[self.member].clone(), reason })
     }
 }

@@ -12,8 +12,8 @@
 use etcd_client::{GetOptions, KeyValue, Txn, TxnOp};
 
 use super::EtcdStore;
-use super::connection::Session;
 use super::pages::{found, get};
+use super::session::Session;
 use super::writer::{Writer, batches, delete_range};
 use crate::cluster::{Cluster, changes};
 use crate::spec;
@@ -28,7 +28,7 @@ const PART_BYTES: usize = 1 << 20;
 ///
 /// Another program may have saved the configuration that readers have. Then that comes first, under the number that it
 /// gets with the next save.
-pub(super) async fn read(session: &mut Session, keys: &ClusterKeys) -> Result<Vec<Edition>, StoreError> {
+pub(super) async fn read(session: &Session, keys: &ClusterKeys) -> Result<Vec<Edition>, StoreError> {
     let all = TxnOp::get(keys.editions(), Some(GetOptions::new().with_prefix()));
     let answer = session.transact(&Txn::new().and_then([TxnOp::get(keys.last_updated(), None), all])).await?;
     let mut found = found(&answer);
@@ -65,7 +65,7 @@ impl EtcdStore {
     /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and those of a connection.
     pub async fn yaml(&self, prefix: &str, edition: u32) -> Result<Option<String>, StoreError> {
         let root = ClusterKeys::new(prefix)?.yaml(edition);
-        let found = get(&mut self.session(), root.as_bytes(), &GetOptions::new().with_prefix()).await?;
+        let found = get(&self.session(), root.as_bytes(), &GetOptions::new().with_prefix()).await?;
         let parts = found.iter().flat_map(|found| found.kvs()).flat_map(|part| part.value());
         let text = String::from_utf8(parts.copied().collect()).map_err(|_| StoreError::NotText { key: root })?;
         Ok(Some(text).filter(|text| !text.is_empty()))

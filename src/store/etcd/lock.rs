@@ -5,9 +5,9 @@ use std::time::Duration;
 use etcd_client::{Client, Compare, CompareOp, PutOptions, Txn, TxnOp};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::connection::Session;
 use super::holder::Holder;
 use super::pages::found;
+use super::session::Session;
 use crate::store::StoreError;
 use crate::store::etcd_keys::ClusterKeys;
 
@@ -59,12 +59,13 @@ impl SaveLock {
     ///
     /// [`StoreError::AnotherSave`] if another program keeps it.
     pub(super) async fn acquire(
-        session: &mut Session,
+        session: &Session,
         keys: &ClusterKeys,
         on_progress: &mut (impl FnMut(Progress) + Send),
     ) -> Result<SaveLock, StoreError> {
         let give_up = Instant::now() + PATIENCE;
-        let lease = session.call(|mut client| async move { client.lease_grant(LEASE_SECONDS, None).await }).await?.id();
+        let lease =
+            session.call(|mut client: Client| async move { client.lease_grant(LEASE_SECONDS, None).await }).await?.id();
         let mut lock = SaveLock { key: keys.save_lock(), prefix: keys.prefix(), lease, renewed: Instant::now() };
         loop {
             match lock.try_acquire(session).await {
@@ -84,7 +85,7 @@ impl SaveLock {
     }
 
     /// Takes the lock. If another program has it, returns how that program describes itself.
-    async fn try_acquire(&self, session: &mut Session) -> Result<Option<String>, StoreError> {
+    async fn try_acquire(&self, session: &Session) -> Result<Option<String>, StoreError> {
         let take = Txn::new()
             .when([Compare::version(&*self.key, CompareOp::Equal, 0)])
             .and_then([TxnOp::put(
@@ -116,12 +117,12 @@ impl SaveLock {
     /// # Errors
     ///
     /// [`StoreError::LockLost`] if it has expired.
-    pub(super) async fn keep(&mut self, session: &mut Session) -> Result<(), StoreError> {
+    pub(super) async fn keep(&mut self, session: &Session) -> Result<(), StoreError> {
         if self.renewed.elapsed() < RENEWAL_INTERVAL {
             return Ok(());
         }
         let lease = self.lease;
-        if !session.call(|client| renew(client, lease)).await? {
+        if !session.call(|client: Client| renew(client, lease)).await? {
             return Err(StoreError::LockLost { prefix: self.prefix.clone() });
         }
         self.renewed = Instant::now();
@@ -129,9 +130,9 @@ impl SaveLock {
     }
 
     /// Releases the lock. If that fails, the lock ends with its lease.
-    pub(super) async fn release(self, session: &mut Session) {
+    pub(super) async fn release(self, session: &Session) {
         let lease = self.lease;
-        let revoked = session.call(|mut client| async move { client.lease_revoke(lease).await });
+        let revoked = session.call(|mut client: Client| async move { client.lease_revoke(lease).await });
         match timeout(RELEASE_DEADLINE, revoked).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => tracing::debug!(key = self.key, %error, "the save lock is left to expire"),

@@ -1,6 +1,6 @@
 //! Keeps configurations in etcd.
 //!
-//! All members of the etcd cluster are equal: the store asks one of them, and goes on to the next one when it does not
+//! All members of the etcd cluster are equal: the store asks one of them, and the next one as well when that does not
 //! answer. A configuration is saved by difference, with `last_updated` last, and read as it was when `last_updated` was
 //! written. So a reader sees a whole configuration or none, even while a save is running or after a save died half way.
 
@@ -9,10 +9,10 @@ mod changes;
 mod connection;
 mod editions;
 mod errors;
-mod hedged;
+
 mod holder;
 mod lock;
-mod login;
+mod members;
 mod membership;
 mod mirror;
 mod moment;
@@ -20,13 +20,13 @@ mod options;
 mod pages;
 mod read;
 mod save;
+mod session;
 mod state;
 mod watch;
 mod writer;
 
 use std::sync::Arc;
 
-use connection::{Members, Session};
 use etcd_client::{Client, StatusResponse};
 pub use lock::Progress;
 pub use membership::{Absence, Instance, LiveKey, LiveMember, Membership, Presence, Publication, Topic};
@@ -35,16 +35,19 @@ pub use moment::Moment;
 pub use options::{EtcdOptions, Login, TlsFiles};
 pub use save::{Objection, SaveReport, SaveTerms};
 pub use state::{FencingToken, State, StateChanges, StateStore};
+use tokio::sync::Notify;
 pub use watch::WatchEvent;
 
 use super::etcd_keys::ClusterKeys;
 use super::{Edition, Snapshot, StoreError};
 use errors::{Meaning, meaning};
+use members::{Etcd, Members};
+use session::{Patience, Session};
 
 /// The configurations of clusters in etcd. Cheap to clone; every operation has a connection of its own.
 #[derive(Debug, Clone)]
 pub struct EtcdStore {
-    members: Arc<Members>,
+    etcd: Arc<Etcd>,
     /// Where the process that uses this store listens, if it is a maestro that does.
     address: Option<String>,
 }
@@ -67,23 +70,26 @@ impl EtcdStore {
     ///
     /// [`StoreError::NoMember`]; [`StoreError::TlsFile`] if a certificate or key cannot be read.
     pub fn new(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
-        Ok(EtcdStore { members: Arc::new(Members::new(options)?), address: None })
+        let etcd =
+            Etcd { members: tokio::sync::watch::Sender::new(Members::new(options)?), out_of_space: Notify::new() };
+        Ok(EtcdStore { etcd: Arc::new(etcd), address: None })
     }
 
     /// The same store for a maestro that can be asked at `address`, `HOST:PORT`. It tells others so when it takes a place
     /// with [`EtcdStore::join`] or [`EtcdStore::claim`].
     pub fn listening_at(&self, address: Option<String>) -> EtcdStore {
-        EtcdStore { members: Arc::clone(&self.members), address }
+        EtcdStore { address, ..self.clone() }
     }
 
-    /// Reaches etcd with other options from now on. They hold for every later connection of this store and its clones;
-    /// open connections stay. If there is an error, the former options stay in force.
+    /// Reaches etcd with other options from now on. They hold for every later request of this store and its clones;
+    /// watches go on. If there is an error, the former options stay in force.
     ///
     /// # Errors
     ///
     /// Those of [`EtcdStore::new`].
     pub fn reconfigure(&self, options: &EtcdOptions) -> Result<(), StoreError> {
-        self.members.reconfigure(options)
+        self.etcd.members.send_replace(Members::new(options)?);
+        Ok(())
     }
 
     /// The configuration of the cluster `prefix` as its last completed save left it; `None` if etcd has nothing of it.
@@ -93,7 +99,7 @@ impl EtcdStore {
     /// [`StoreError::HalfSaved`] if only the remains of an incomplete save are left; [`StoreError::InvalidPrefix`],
     /// [`StoreError::NotText`]; and those of a connection.
     pub async fn load(&self, prefix: &str) -> Result<Option<Snapshot>, StoreError> {
-        read::load(&mut self.session(), &ClusterKeys::new(prefix)?).await
+        read::load(&self.session(), &ClusterKeys::new(prefix)?).await
     }
 
     /// The last editions of the configuration of the cluster `prefix`, the newest first. One is the present one if the
@@ -103,13 +109,13 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`], and those of a connection.
     pub async fn editions(&self, prefix: &str) -> Result<Vec<Edition>, StoreError> {
-        editions::read(&mut self.session(), &ClusterKeys::new(prefix)?).await
+        editions::read(&self.session(), &ClusterKeys::new(prefix)?).await
     }
 
     /// Waits until etcd has refused a write for lack of space.
     pub async fn until_out_of_space(&self) {
         while !self.is_out_of_space().await {
-            self.members.out_of_space.notified().await;
+            self.etcd.out_of_space.notified().await;
         }
     }
 
@@ -120,7 +126,8 @@ impl EtcdStore {
             Ok(Some(space)) => space.is_full,
             // A user without the rights for `Status` learns it from a refused write. This lease ends by itself.
             Ok(None) => {
-                let write = self.session().call(|mut client| async move { client.lease_grant(1, None).await }).await;
+                let write =
+                    self.session().call(|mut client: Client| async move { client.lease_grant(1, None).await }).await;
                 matches!(write, Err(StoreError::NoSpace { .. }))
             }
             Err(_) => false,
@@ -149,6 +156,6 @@ impl EtcdStore {
     }
 
     fn session(&self) -> Session {
-        Session::new(self.members.clone())
+        Session::new(&self.etcd, Patience::USUAL)
     }
 }

@@ -1,9 +1,9 @@
 //! Reads ranges of keys, many of them as they were at one moment, a page at a time.
 
-use etcd_client::{GetOptions, GetResponse, KeyValue, TxnOpResponse, TxnResponse};
+use etcd_client::{Client, GetOptions, GetResponse, KeyValue, TxnOpResponse, TxnResponse};
 
-use super::connection::{ANSWER_SIZE_LIMIT_BYTES, Session};
 use super::errors::{Meaning, meaning};
+use super::session::{ANSWER_SIZE_LIMIT_BYTES, Session};
 use crate::store::StoreError;
 use crate::store::etcd_keys::behind;
 
@@ -39,7 +39,7 @@ impl Pages {
         Pages { start: root.into(), end, revision, keys_a_page: FIRST_PAGE_KEYS, is_over: false }
     }
 
-    pub(super) async fn next(&mut self, session: &mut Session) -> Result<Page, StoreError> {
+    pub(super) async fn next(&mut self, session: &Session) -> Result<Page, StoreError> {
         if self.is_over {
             return Ok(Page::End);
         }
@@ -65,7 +65,7 @@ impl Pages {
 /// # Errors
 ///
 /// Those of [`Session::call`], and [`StoreError::Failed`] if etcd drops each revision before it is read.
-pub(super) async fn read_all(session: &mut Session, root: &str) -> Result<(Vec<KeyValue>, i64), StoreError> {
+pub(super) async fn read_all(session: &Session, root: &str) -> Result<(Vec<KeyValue>, i64), StoreError> {
     'attempts: for _ in 0..ATTEMPTS {
         let (mut pages, mut entries) = (Pages::of(root, 0), Vec::new());
         loop {
@@ -77,17 +77,17 @@ pub(super) async fn read_all(session: &mut Session, root: &str) -> Result<(Vec<K
         }
     }
     let reason = format!("it compacts faster than {root} can be read");
-    Err(StoreError::Failed { member: session.endpoint(), reason })
+    Err(StoreError::Failed { member: session.endpoints(), reason })
 }
 
 /// Reads a range of keys; `None` if etcd no longer keeps the revision.
 pub(super) async fn get(
-    session: &mut Session,
+    session: &Session,
     start: &[u8],
     options: &GetOptions,
 ) -> Result<Option<GetResponse>, StoreError> {
     session
-        .call(|client| async move {
+        .call(|client: Client| async move {
             let mut kv = client.kv_client().max_decoding_message_size(ANSWER_SIZE_LIMIT_BYTES);
             match kv.get(start, Some(options.clone())).await {
                 Err(error) if meaning(&error) == Meaning::Compacted => Ok(None),

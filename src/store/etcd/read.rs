@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use etcd_client::{GetOptions, KeyValue};
+use etcd_client::{Client, GetOptions, KeyValue};
 
 use super::EtcdStore;
-use super::connection::Session;
 use super::lock::SaveLock;
 use super::pages::{ATTEMPTS, Page, Pages, get, revision_of};
+use super::session::Session;
 use crate::store::etcd_keys::{ClusterKeys, behind, first_step};
 use crate::store::{Snapshot, StoreError, Tree};
 
-pub(super) async fn load(session: &mut Session, keys: &ClusterKeys) -> Result<Option<Snapshot>, StoreError> {
+pub(super) async fn load(session: &Session, keys: &ClusterKeys) -> Result<Option<Snapshot>, StoreError> {
     for _ in 0..ATTEMPTS {
         let Some(revision) = last_updated(session, keys).await?.saved else {
             let is_empty = count(session, keys, 0).await? == Some(0);
@@ -39,7 +39,7 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and those of a connection.
     pub async fn load_former(&self, prefix: &str, revision: i64) -> Result<Option<Tree>, StoreError> {
-        let contents = read_at(&mut self.session(), &ClusterKeys::new(prefix)?, revision, None, |_| {}).await?;
+        let contents = read_at(&self.session(), &ClusterKeys::new(prefix)?, revision, None, |_| {}).await?;
         Ok(contents.map(|contents| contents.tree))
     }
 
@@ -51,7 +51,7 @@ impl EtcdStore {
     /// [`StoreError::InvalidPrefix`], and those of a connection.
     pub async fn max_removed(&self, prefix: &str, revision: i64) -> Result<Option<u8>, StoreError> {
         let key = ClusterKeys::new(prefix)?.max_removed();
-        let answer = get(&mut self.session(), key.as_bytes(), &GetOptions::new()).await?;
+        let answer = get(&self.session(), key.as_bytes(), &GetOptions::new()).await?;
         let entry = answer.as_ref().and_then(|answer| answer.kvs().first());
         // The word that allows large removals holds for one configuration, not for a later one.
         let entry = entry.filter(|entry| entry.mod_revision() == revision);
@@ -65,7 +65,7 @@ impl EtcdStore {
     /// Those of a connection.
     pub async fn clusters(&self) -> Result<Vec<String>, StoreError> {
         // Jumps from cluster to cluster, past the other keys of each: a few requests for each cluster, however large.
-        let session = &mut self.session();
+        let session = &self.session();
         let mut prefixes = Vec::new();
         let mut start = b"/".to_vec();
         // All keys that begin with a slash, and no others: `0` follows `/`.
@@ -96,14 +96,11 @@ pub(super) struct LastUpdated {
     pub(super) now: i64,
 }
 
-pub(super) async fn last_updated(session: &mut Session, keys: &ClusterKeys) -> Result<LastUpdated, StoreError> {
-    let key = keys.last_updated();
-    let answer = session
-        .call(|mut client| {
-            let key = key.clone();
-            async move { client.get(key, Some(GetOptions::new().with_keys_only())).await }
-        })
-        .await?;
+pub(super) async fn last_updated(session: &Session, keys: &ClusterKeys) -> Result<LastUpdated, StoreError> {
+    let get = |mut client: Client| async move {
+        client.get(keys.last_updated(), Some(GetOptions::new().with_keys_only())).await
+    };
+    let answer = session.call(get).await?;
     Ok(LastUpdated { saved: answer.kvs().first().map(etcd_client::KeyValue::mod_revision), now: revision_of(&answer) })
 }
 
@@ -153,7 +150,7 @@ impl Contents {
 
 /// Reads the present content, and keeps a lock meanwhile. `on_page` gets the number of keys so far.
 pub(super) async fn read_now(
-    session: &mut Session,
+    session: &Session,
     keys: &ClusterKeys,
     mut lock: Option<&mut SaveLock>,
     mut on_page: impl FnMut(usize),
@@ -168,7 +165,7 @@ pub(super) async fn read_now(
 }
 
 /// The number of keys at a revision (0: now); `None` if etcd no longer keeps the revision.
-pub(super) async fn count(session: &mut Session, keys: &ClusterKeys, revision: i64) -> Result<Option<i64>, StoreError> {
+pub(super) async fn count(session: &Session, keys: &ClusterKeys, revision: i64) -> Result<Option<i64>, StoreError> {
     let Some((first, behind)) = keys.range() else {
         let contents = read_at(session, keys, revision, None, |_| {}).await?;
         return Ok(contents.map(|contents| contents.tree.len().try_into().unwrap_or(i64::MAX)));
@@ -179,7 +176,7 @@ pub(super) async fn count(session: &mut Session, keys: &ClusterKeys, revision: i
 
 /// Reads the content at a revision; `None` if etcd no longer keeps it.
 async fn read_at(
-    session: &mut Session,
+    session: &Session,
     keys: &ClusterKeys,
     revision: i64,
     mut lock: Option<&mut SaveLock>,

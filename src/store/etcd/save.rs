@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use etcd_client::TxnOp;
 
-use super::connection::Session;
 use super::lock::{Progress, SaveLock};
 use super::read::{Contents, count, load, read_now};
+use super::session::Session;
 use super::writer::{Writer, batches};
 use super::{EtcdStore, editions};
 use crate::cluster::Cluster;
@@ -69,7 +69,7 @@ impl EtcdStore {
         mut on_progress: impl FnMut(Progress) + Send,
         stop: impl Future<Output = ()>,
     ) -> Result<SaveReport, StoreError> {
-        let (session, keys) = (&mut self.session(), &ClusterKeys::new(prefix)?);
+        let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
         tree.keys().try_for_each(|key| keys.check(key))?;
         let mut lock = None;
         let written = tokio::select! {
@@ -110,7 +110,7 @@ struct Written {
 }
 
 async fn write_difference(
-    session: &mut Session,
+    session: &Session,
     keys: &ClusterKeys,
     lock: &mut SaveLock,
     tree: &Tree,
@@ -171,7 +171,7 @@ async fn write_difference(
 }
 
 /// The configuration that readers have now, where it is not the present content. It is empty if they have none.
-async fn what_readers_have(session: &mut Session, keys: &ClusterKeys) -> Result<Tree, StoreError> {
+async fn what_readers_have(session: &Session, keys: &ClusterKeys) -> Result<Tree, StoreError> {
     match load(session, keys).await {
         Ok(seen) => Ok(seen.map(|seen| Arc::unwrap_or_clone(seen.tree)).unwrap_or_default()),
         Err(StoreError::HalfSaved { .. }) => Ok(Tree::new()),
@@ -180,7 +180,7 @@ async fn what_readers_have(session: &mut Session, keys: &ClusterKeys) -> Result<
 }
 
 /// The revision of `last_updated`, if a reader finds the present content there.
-async fn seen_at(session: &mut Session, keys: &ClusterKeys, present: &Contents) -> Result<Option<i64>, StoreError> {
+async fn seen_at(session: &Session, keys: &ClusterKeys, present: &Contents) -> Result<Option<i64>, StoreError> {
     let Some(saved) = present.last_updated.filter(|_| present.is_as_saved()) else { return Ok(None) };
     // Nothing was written since, so if the number of keys is the same, the keys are the same.
     let then = count(session, keys, saved).await?;

@@ -7,8 +7,9 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::EtcdStore;
-use super::connection::Session;
+use super::changes::Changes;
 use super::pages::read_all;
+use super::session::Session;
 use super::watch::pause;
 use super::writer::batches;
 use crate::store::StoreError;
@@ -70,7 +71,7 @@ impl StateStore {
     ///
     /// [`StoreError::NotText`], and those of a connection.
     pub async fn read(&mut self, kind: StateKind) -> Result<State, StoreError> {
-        let (found, revision) = read_all(&mut self.session, &self.keys.state_root(kind)).await?;
+        let (found, revision) = read_all(&self.session, &self.keys.state_root(kind)).await?;
         let mut state = State { revision, ..State::default() };
         for (key, text) in found.into_iter().map(etcd_client::KeyValue::into_key_value) {
             if let Some(entry) = self.keys.read_state_entry(kind, &key) {
@@ -105,8 +106,8 @@ impl StateStore {
         let next = state.revision + 1;
         // Without a receiver, the caller ends.
         let _ = states.send(state).await;
-        let mut changes = self.session.follow(&self.keys.state_root(kind), next).await?;
-        while self.session.next_of(&mut changes).await?.ok_or_else(|| self.session.cancelled())?.events().is_empty() {}
+        let mut changes = Changes::of(&self.session, &self.keys.state_root(kind), next).await?;
+        while changes.next().await?.events().is_empty() {}
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::sync::Arc;
+
 use std::time::Duration;
 
 use etcd_client::{EventType, WatchResponse};
@@ -10,9 +10,10 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::EtcdStore;
-use super::connection::{Members, Session};
+use super::changes::Changes;
 use super::mirror::{KeyEvent, Lost, Mirror, News, NotText};
 use super::read::{LastUpdated, last_updated, load, read_now};
+use super::session::Session;
 use crate::notation::Patience;
 use crate::store::etcd_keys::ClusterKeys;
 use crate::store::{Snapshot, StoreError};
@@ -58,15 +59,15 @@ impl EtcdStore {
     /// [`StoreError::InvalidPrefix`]
     pub fn watch(&self, prefix: &str, seen: Option<Snapshot>) -> Result<mpsc::Receiver<WatchEvent>, StoreError> {
         let (events, receiver) = mpsc::channel(QUEUE_LENGTH);
-        let (keys, members) = (ClusterKeys::new(prefix)?, Arc::clone(&self.members));
+        let (keys, store) = (ClusterKeys::new(prefix)?, self.clone());
         let mirror = seen.as_ref().map(Mirror::of_snapshot);
         let seen = seen.map(|snapshot| snapshot.revision);
-        let watch = Watch { members: Arc::clone(&members), keys, seen, mirror, is_available: true, events };
+        let watch = Watch { store: self.clone(), keys, seen, mirror, is_available: true, events };
         tokio::spawn(async move {
             tokio::select! {
                 () = watch.run() => {}
                 // A watch lasts for months over one connection, and certificates end meanwhile.
-                () = members.look_after_certificates() => {}
+                () = store.etcd.look_after_certificates() => {}
             }
         });
         Ok(receiver)
@@ -74,7 +75,7 @@ impl EtcdStore {
 }
 
 struct Watch {
-    members: Arc<Members>,
+    store: EtcdStore,
     keys: ClusterKeys,
     /// The revision of the snapshot that the receiver has.
     seen: Option<i64>,
@@ -131,9 +132,9 @@ impl Watch {
     /// Delivers the configuration if the receiver has another one, then every change, until something fails. Sets
     /// `was_following` as soon as no change can be missed any more.
     async fn follow(&mut self, was_following: &mut bool) -> Result<Infallible, Stop> {
-        let mut session = Session::new(self.members.clone());
-        let (news, begin) = self.catch_up(&mut session).await?;
-        let mut changes = session.follow(self.keys.root(), begin).await?;
+        let session = self.store.session();
+        let (news, begin) = self.catch_up(&session).await?;
+        let mut changes = Changes::of(&session, self.keys.root(), begin).await?;
         *was_following = true;
         if !self.is_available {
             self.is_available = true;
@@ -147,7 +148,7 @@ impl Watch {
             }
             let lost = self.mirror.as_ref().and_then(Mirror::lost).filter(|_| self.seen.is_some());
             let change = tokio::select! {
-                change = session.next_of(&mut changes) => change?,
+                change = changes.next() => change,
                 () = sleep(SAVING), if lost != told => {
                     told = lost;
                     if let Some(lost) = lost {
@@ -156,11 +157,9 @@ impl Watch {
                     continue;
                 }
             };
-            let Some(change) = change else {
-                // etcd may no longer know what has happened since, but it knows the present content.
-                self.mirror = None;
-                return Err(session.cancelled().into());
-            };
+            // etcd may no longer know what has happened since, but it knows the present content.
+            self.mirror.take_if(|_| changes.is_cancelled);
+            let change = change?;
             let news = match self
                 .mirror
                 .as_mut()
@@ -169,7 +168,7 @@ impl Watch {
                 Some(Ok(news)) => news,
                 Some(Err(NotText)) | None => {
                     self.mirror = None;
-                    self.read_what_is_saved(&mut session, &change).await?
+                    self.read_what_is_saved(&session, &change).await?
                 }
             };
             self.deliver(news).await?;
@@ -178,7 +177,7 @@ impl Watch {
 
     /// Returns the configuration if the receiver has another one, and the revision from which changes have to be
     /// followed.
-    async fn catch_up(&mut self, session: &mut Session) -> Result<(Option<News>, i64), StoreError> {
+    async fn catch_up(&mut self, session: &Session) -> Result<(Option<News>, i64), StoreError> {
         let LastUpdated { saved, now } = last_updated(session, &self.keys).await?;
         // Any other revision counts, not only a newer one: an etcd restored from a backup has gone back in time.
         if saved.is_some()
@@ -209,7 +208,7 @@ impl Watch {
     /// Without a mirror: reads the configuration if the change completes a save.
     async fn read_what_is_saved(
         &mut self,
-        session: &mut Session,
+        session: &Session,
         change: &WatchResponse,
     ) -> Result<Option<News>, StoreError> {
         let last_updated = self.keys.last_updated();

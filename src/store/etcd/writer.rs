@@ -6,16 +6,16 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp};
 
 use super::EtcdStore;
-use super::connection::Session;
 use super::lock::SaveLock;
 use super::pages::found;
 use super::read::{last_updated, read_now};
+use super::session::Session;
 use crate::store::StoreError;
 use crate::store::etcd_keys::ClusterKeys;
 
 /// The right to change the configuration that readers have.
 pub(super) struct Writer<'a> {
-    pub(super) session: &'a mut Session,
+    pub(super) session: &'a Session,
     pub(super) keys: &'a ClusterKeys,
     pub(super) lock: &'a mut SaveLock,
     /// The revision of the `last_updated` that is there now; 0 where there is none.
@@ -160,7 +160,7 @@ impl EtcdStore {
     /// [`StoreError::AnotherSave`], [`StoreError::LockLost`] and [`StoreError::Overtaken`] if programs save it at the
     /// same time; [`StoreError::InvalidPrefix`], and those of a connection.
     pub async fn delete(&self, prefix: &str) -> Result<(), StoreError> {
-        let (session, keys) = (&mut self.session(), &ClusterKeys::new(prefix)?);
+        let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
         let mut lock = SaveLock::acquire(session, keys, &mut |_| {}).await?;
         let deleted = match last_updated(session, keys).await {
             Ok(last_updated) => {

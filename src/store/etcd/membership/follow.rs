@@ -5,21 +5,21 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use etcd_client::{EventType, WatchResponse};
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
 
-use super::keeper::{Life, moved};
 use super::{Own, Place, Publication, Topic};
-use crate::store::etcd::connection::{Members, Session};
+use crate::store::etcd::changes::Changes;
 use crate::store::etcd::pages::read_all;
+use crate::store::etcd::session::Session;
 use crate::store::etcd::watch::{Stop, pause};
 
 pub(super) struct Follower {
-    members: Arc<Members>,
+    session: Session,
     own: Own,
     /// Wakes the keeper, so that it reads which members are alive.
     look: Arc<Notify>,
-    life: watch::Receiver<Option<Life>>,
+
     publications: mpsc::Sender<Publication>,
     /// The published texts that etcd has, by key.
     texts: BTreeMap<String, String>,
@@ -29,59 +29,40 @@ pub(super) struct Follower {
 
 impl Follower {
     pub(super) fn new(
-        members: &Arc<Members>,
+        session: Session,
         own: Own,
         look: Arc<Notify>,
-        life: watch::Receiver<Option<Life>>,
+
         publications: mpsc::Sender<Publication>,
     ) -> Follower {
         let (texts, untold) = (BTreeMap::new(), BTreeSet::new());
-        Follower { members: members.clone(), own, look, life, publications, texts, untold }
+        Follower { session, own, look, publications, texts, untold }
     }
 
     pub(super) async fn run(mut self) {
         let mut failures = 0;
         loop {
             let mut was_complete = false;
-            let moved = moved(self.life.clone());
-            let stop = tokio::select! {
-                Err(stop) = self.follow(&mut was_complete) => Some(stop),
-                // Another member of etcd answers the keeper now.
-                () = moved => None,
-            };
-            if was_complete {
-                failures = 0;
-            }
-            match stop {
-                Some(Stop::ReceiverGone) => return,
-                None => {}
-                Some(Stop::Failed(error)) => {
-                    tracing::debug!(%error, "cannot follow the other instances");
-                    failures += 1;
-                    sleep(pause(failures)).await;
-                }
-            }
+            let Err(Stop::Failed(error)) = self.follow(&mut was_complete).await else { return };
+            tracing::debug!(%error, "cannot follow the other instances");
+            failures = if was_complete { 1 } else { failures + 1 };
+            sleep(pause(failures)).await;
         }
     }
 
     /// Reports everything that is not known yet, then every change.
     async fn follow(&mut self, was_complete: &mut bool) -> Result<Infallible, Stop> {
-        let mut session = Session::patient(self.members.clone());
-        if let Some(life) = *self.life.borrow() {
-            session = session.beginning_with(life.through);
-        }
-        let revision = self.read_all(&mut session).await?;
-        let mut changes = session.follow(&self.own.keys.instances(), revision + 1).await?;
+        let revision = self.read_all().await?;
+        let mut changes = Changes::of(&self.session, &self.own.keys.instances(), revision + 1).await?;
         *was_complete = true;
         loop {
-            let change = session.next_of(&mut changes).await?;
-            self.take_in(&change.ok_or_else(|| session.cancelled())?).await?;
+            self.take_in(&changes.next().await?).await?;
         }
     }
 
     /// Reads everything at one revision, which it returns, and reports what differs from what was known.
-    async fn read_all(&mut self, session: &mut Session) -> Result<i64, Stop> {
-        let (entries, revision) = read_all(session, &self.own.keys.instances()).await?;
+    async fn read_all(&mut self) -> Result<i64, Stop> {
+        let (entries, revision) = read_all(&self.session, &self.own.keys.instances()).await?;
         let mut found: BTreeMap<String, String> = BTreeMap::new();
         for (key, text) in entries.into_iter().map(etcd_client::KeyValue::into_key_value) {
             if let (Ok(key), Ok(text)) = (String::from_utf8(key), String::from_utf8(text))

@@ -19,12 +19,12 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::{Absence, LiveMember, Own, Presence};
 use crate::notation::Name;
 use crate::notation::address::is_loopback;
-use crate::store::etcd::connection::{Members, Patience};
-use crate::store::etcd::hedged::{Answer, HedgedSession};
 use crate::store::etcd::holder::Holder;
 use crate::store::etcd::lock::renew;
+use crate::store::etcd::members::Etcd;
 use crate::store::etcd::moment::Moment;
 use crate::store::etcd::pages::revision_of;
+use crate::store::etcd::session::{Patience, Session};
 use crate::store::{FencingToken, StoreError};
 
 /// How many times the lease is renewed within its length.
@@ -51,23 +51,11 @@ pub(super) struct Life {
     pub(super) lease: i64,
     /// When our key was created.
     pub(super) since_revision: i64,
-    /// The member of etcd that answers us, by its place in the list.
-    pub(super) through: usize,
-}
-
-/// Resolves when another member of etcd answers us than when this was called.
-pub(super) async fn moved(mut life: watch::Receiver<Option<Life>>) {
-    let begun = life.borrow_and_update().map(|life| life.through);
-    let elsewhere = |life: &Option<Life>| begun.is_some() && life.is_some_and(|life| Some(life.through) != begun);
-    if life.wait_for(elsewhere).await.is_err() {
-        std::future::pending::<()>().await;
-    }
 }
 
 struct Keeper {
-    members: Arc<Members>,
     own: Own,
-    etcd: Arc<HedgedSession>,
+    etcd: Arc<Session>,
     lease: Duration,
     presence: watch::Sender<Presence>,
     life: watch::Sender<Option<Life>>,
@@ -78,8 +66,8 @@ struct Keeper {
 }
 
 enum Seen {
-    /// We are among them, since this revision.
-    Alive { since_revision: i64, live: Vec<LiveMember>, at_revision: i64 },
+    /// We are among them, since this revision. The member of etcd that says so was `asked` then.
+    Alive { since_revision: i64, live: Vec<LiveMember>, at_revision: i64, asked: Moment },
     /// Our place is empty, or another instance has it.
     Dead,
 }
@@ -112,10 +100,9 @@ impl Keeper {
 
     /// Takes our place with a new lease. Returns the lease, or why this is not possible.
     async fn join(&mut self) -> Result<i64, Absence> {
-        self.follow_members();
         let root = self.own.keys.live();
-        let live = self.etcd.call(|client| read(client, root.clone())).await;
-        for other in live.map_err(|error| Absence::Unknown(error.while_running()))?.value.kvs() {
+        let live = self.etcd.call(|client: Client| read(client, root.clone())).await;
+        for other in live.map_err(|error| Absence::Unknown(error.while_running()))?.kvs() {
             let Some(LiveMember { name, .. }) = live_member(&root, other) else { continue };
             if !self.own.is_excluded_by(&name) {
                 continue;
@@ -137,19 +124,15 @@ impl Keeper {
         // Rounded up, so that etcd never ends the lease before we expect it.
         let seconds = i64::try_from(self.lease.as_millis().div_ceil(1000)).unwrap_or(i64::MAX);
         let grant = move |mut client: Client| async move { client.lease_grant(seconds, None).await };
-        let lease = self.etcd.call(grant).await.map_err(refused)?.value.id();
+        let lease = self.etcd.call(grant).await.map_err(refused)?.id();
         self.granted = Some(lease);
         let options = PutOptions::new().with_lease(lease);
         let put = TxnOp::put(self.own.live_key(), self.own.holder().written(), Some(options));
         let take = Txn::new().when(self.own.is_free()).and_then([put]);
         // With a slow etcd, the lease would end before the first look, so it is renewed at the same time. The first look
         // shows whether both have succeeded, even if an answer was lost.
-        let renewal = self.etcd.call(|client| renew(client, lease));
-        let taking = self.etcd.call(|mut client: Client| {
-            let take = take.clone();
-            async move { client.txn(take).await }
-        });
-        let (_, taken) = tokio::join!(renewal, taking);
+        let renewal = self.etcd.call(|client: Client| renew(client, lease));
+        let (_, taken) = tokio::join!(renewal, self.etcd.transact(&take));
         taken.map_err(refused)?;
         Ok(lease)
     }
@@ -164,7 +147,7 @@ impl Keeper {
         loop {
             let seen = tokio::select! {
                 () = sleep_until(next), if looks.len() < MOST_QUESTIONS => {
-                    self.follow_members();
+
                     looks.spawn(look(Arc::clone(&self.etcd), self.own.clone(), lease));
                     next = Instant::now() + self.lease / BEATS_IN_A_LEASE;
                     continue;
@@ -176,20 +159,20 @@ impl Keeper {
                 Some(Ok(seen)) = looks.join_next() => seen,
             };
             match seen {
-                Ok(Answer { value: Seen::Alive { since_revision, live, at_revision }, sent, through }) => {
+                Ok(Seen::Alive { since_revision, live, at_revision, asked }) => {
                     trouble = None;
-                    let life = Some(Life { lease, since_revision, through });
+                    let life = Some(Life { lease, since_revision });
                     self.life.send_if_modified(|known| std::mem::replace(known, life) != life);
                     // An answer may overtake another.
                     if at_revision >= newest.0 {
                         newest = (at_revision, live);
                     }
-                    valid_until = valid_until.max(sent + (self.lease - self.lease / MARGINS_IN_A_LEASE));
+                    valid_until = valid_until.max(asked + (self.lease - self.lease / MARGINS_IN_A_LEASE));
                     let live = newest.1.clone();
                     self.presence.send_replace(Presence::Present { since_revision, valid_until, live, trouble: None });
                 }
                 // A lease that has ended never comes back, whatever answers are still on their way.
-                Ok(Answer { value: Seen::Dead, .. }) => {
+                Ok(Seen::Dead) => {
                     self.granted = None;
                     let given_up = || format!("etcd has given up member {}", self.own.me);
                     return Absence::Unknown(trouble.unwrap_or_else(given_up));
@@ -207,13 +190,6 @@ impl Keeper {
         }
     }
 
-    /// Asks the members of etcd that are configured now.
-    fn follow_members(&mut self) {
-        if !self.etcd.is_up_to_date(&self.members) {
-            self.etcd = session(&self.members, self.lease);
-        }
-    }
-
     async fn revoke(&self, lease: i64) {
         let revoke = move |mut client: Client| async move { client.lease_revoke(lease).await };
         if let Err(error) = self.etcd.call(revoke).await {
@@ -222,30 +198,24 @@ impl Keeper {
     }
 }
 
-/// A conversation with etcd whose answers count for the length of a lease.
-fn session(members: &Arc<Members>, lease: Duration) -> Arc<HedgedSession> {
-    let patience = Patience { connect: lease * LEASES_TO_CONNECT, request: lease, recovery: Duration::ZERO };
-    Arc::new(HedgedSession::new(members, lease / LATE_ANSWERS_IN_A_LEASE, patience))
-}
-
 /// Renews the lease and reads which members are alive.
-async fn look(etcd: Arc<HedgedSession>, own: Own, lease: i64) -> Result<Answer<Seen>, StoreError> {
+async fn look(etcd: Arc<Session>, own: Own, lease: i64) -> Result<Seen, StoreError> {
     let (root, key) = (own.keys.live(), own.live_key());
     let both = |client: Client| {
         let (renewed, found) = (renew(client.clone(), lease), read(client, root.clone()));
-        async move { tokio::try_join!(renewed, found) }
+        async move { Ok((Moment::now(), tokio::try_join!(renewed, found)?)) }
     };
-    let Answer { value: (is_renewed, found), sent, through } = etcd.call(both).await?;
+    let (asked, (is_renewed, found)) = etcd.call(both).await?;
     let own = found.kvs().iter().find(|entry| entry.key() == key.as_bytes() && entry.lease() == lease);
-    let value = match own.filter(|_| is_renewed) {
+    Ok(match own.filter(|_| is_renewed) {
         Some(own) => Seen::Alive {
             since_revision: own.create_revision(),
             live: found.kvs().iter().filter_map(|entry| live_member(&root, entry)).collect(),
             at_revision: revision_of(&found),
+            asked,
         },
         None => Seen::Dead,
-    };
-    Ok(Answer { value, sent, through })
+    })
 }
 
 pub(super) async fn read(mut client: Client, root: String) -> Result<GetResponse, etcd_client::Error> {
@@ -278,7 +248,7 @@ impl LiveKey {
     /// Takes our place as soon as etcd allows it. The keeper reads who else is alive at once when `look` is notified. Also
     /// returns the lives that we have.
     pub(super) fn keep(
-        members: &Arc<Members>,
+        etcd: &Arc<Etcd>,
         own: Own,
         lease: Duration,
         look: Arc<Notify>,
@@ -287,8 +257,10 @@ impl LiveKey {
         let (key, release) = (own.live_key(), Arc::new(Notify::new()));
         let life = watch::Sender::new(None);
         let lives = life.subscribe();
-        let (members, etcd) = (Arc::clone(members), session(members, lease));
-        let keeper = Keeper { members, own, etcd, lease, presence: sender, life, look, granted: None };
+        // An answer counts for the length of a lease.
+        let (connect, late) = (lease * LEASES_TO_CONNECT, lease / LATE_ANSWERS_IN_A_LEASE);
+        let etcd = Arc::new(Session::new(etcd, Patience { connect, request: lease, late, recovery: Duration::ZERO }));
+        let keeper = Keeper { own, etcd, lease, presence: sender, life, look, granted: None };
         let keeper = [keeper.run(Arc::clone(&release))].into_iter().collect();
         (LiveKey { key, presence, release, keeper }, lives)
     }

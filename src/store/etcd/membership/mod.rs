@@ -31,6 +31,7 @@ pub use self::keeper::LiveKey;
 use self::own::{ALONE, Own, Place};
 use self::publish::Publisher;
 use super::moment::Moment;
+use super::session::{Patience, Session};
 use crate::notation::Name;
 use crate::store::etcd_keys::ClusterKeys;
 use crate::store::{EtcdStore, StoreError};
@@ -137,13 +138,14 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`]
     pub fn join(&self, prefix: &str, member: &Name, lease: Duration) -> Result<Membership, StoreError> {
-        let (members, own) = (&self.members, self.own(prefix, member.clone())?);
+        let own = self.own(prefix, member.clone())?;
+        let session = || Session::new(&self.etcd, Patience::OF_INSTANCES);
         let (publication_sender, publications) = mpsc::channel(PUBLICATIONS_WAITING);
         let (publisher, orders) = mpsc::unbounded_channel();
         let look = Arc::new(Notify::new());
-        let (live, lives) = LiveKey::keep(members, own.clone(), lease, Arc::clone(&look));
-        let follow = follow::Follower::new(members, own.clone(), look, lives.clone(), publication_sender);
-        let publish = Publisher::new(members, own, lives, orders);
+        let (live, lives) = LiveKey::keep(&self.etcd, own.clone(), lease, Arc::clone(&look));
+        let follow = follow::Follower::new(session(), own.clone(), look, publication_sender);
+        let publish = Publisher::new(session(), own, lives, orders);
         let mut others = JoinSet::new();
         others.spawn(follow.run());
         others.spawn(publish.run());
@@ -159,7 +161,7 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`]
     pub fn claim(&self, prefix: &str, lease: Duration) -> Result<LiveKey, StoreError> {
-        Ok(LiveKey::keep(&self.members, self.own(prefix, ALONE.into())?, lease, Arc::default()).0)
+        Ok(LiveKey::keep(&self.etcd, self.own(prefix, ALONE.into())?, lease, Arc::default()).0)
     }
 
     fn own(&self, prefix: &str, me: Name) -> Result<Own, StoreError> {

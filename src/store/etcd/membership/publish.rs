@@ -4,18 +4,17 @@
 //! directly after the one before: a late one has no effect.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use etcd_client::{Compare, CompareOp, PutOptions, Txn, TxnOp};
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
-use super::keeper::{Life, moved};
+use super::keeper::Life;
 use super::{Own, Topic};
 use crate::store::StoreError;
-use crate::store::etcd::connection::{Members, Session};
 use crate::store::etcd::pages::found;
+use crate::store::etcd::session::Session;
 use crate::store::etcd::watch::pause;
 use crate::store::etcd::writer::batches;
 
@@ -31,7 +30,6 @@ pub(super) struct Order {
 }
 
 pub(super) struct Publisher {
-    members: Arc<Members>,
     own: Own,
     session: Session,
     life: watch::Receiver<Option<Life>>,
@@ -56,15 +54,14 @@ enum Outcome {
 
 impl Publisher {
     pub(super) fn new(
-        members: &Arc<Members>,
+        session: Session,
         own: Own,
         life: watch::Receiver<Option<Life>>,
         orders: mpsc::UnboundedReceiver<Order>,
     ) -> Publisher {
         Publisher {
-            members: members.clone(),
             own,
-            session: Session::patient(members.clone()),
+            session,
             life,
             orders,
             since_revision: 0,
@@ -92,13 +89,8 @@ impl Publisher {
             }
             let texts: BTreeMap<Topic, Option<String>> =
                 self.pending.iter().take(TOPICS_AT_ONCE).map(|(topic, text)| (topic.clone(), text.clone())).collect();
-            let moved = moved(self.life.clone());
-            let written = tokio::select! {
-                written = self.write(&texts, life) => Some(written),
-                () = moved => None,
-            };
-            match written {
-                Some(Ok(Outcome::Written)) => {
+            match self.write(&texts, life).await {
+                Ok(Outcome::Written) => {
                     failures = 0;
                     for (topic, text) in texts {
                         self.pending.remove(&topic);
@@ -107,18 +99,15 @@ impl Publisher {
                             None => drop(self.written.remove(&topic)),
                         }
                     }
-                    continue;
                 }
-                Some(Ok(Outcome::Dead)) => self.pending.clear(),
-                Some(Ok(Outcome::Behind)) => {}
-                Some(Err(error)) => {
+                Ok(Outcome::Dead) => self.pending.clear(),
+                Ok(Outcome::Behind) => {}
+                Err(error) => {
                     tracing::debug!(%error, failures, "cannot publish to the other instances");
                     failures += 1;
                     sleep(pause(failures)).await;
                 }
-                None => {}
             }
-            self.session = Session::patient(self.members.clone()).beginning_with(life.through);
         }
     }
 
