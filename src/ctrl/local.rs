@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 use sd_notify::NotifyState;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::Meant;
@@ -82,9 +82,9 @@ fn hosts_of(cluster: &Cluster) -> String {
     }
 }
 
-/// Receives a message for each signal that asks us to stop.
-fn stops() -> anyhow::Result<mpsc::Receiver<()>> {
-    let (sender, receiver) = mpsc::channel(1);
+/// Counts the signals that ask us to stop.
+fn stops() -> anyhow::Result<watch::Receiver<u32>> {
+    let (sender, receiver) = watch::channel(0);
     let mut kinds = vec![SignalKind::terminate(), SignalKind::interrupt()];
     // Under nohup we keep running when the terminal is closed.
     if !ignores_hangup() {
@@ -97,8 +97,10 @@ fn stops() -> anyhow::Result<mpsc::Receiver<()>> {
     Ok(receiver)
 }
 
-async fn forward(mut signals: Signal, stops: mpsc::Sender<()>) {
-    while signals.recv().await.is_some() && stops.send(()).await.is_ok() {}
+async fn forward(mut signals: Signal, stops: watch::Sender<u32>) {
+    while signals.recv().await.is_some() {
+        stops.send_modify(|asked| *asked += 1);
+    }
 }
 
 /// Whether we were started with SIGHUP ignored, as nohup does.

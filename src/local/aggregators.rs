@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -48,9 +48,8 @@ pub async fn keep_aggregators(
     }
     loop {
         facts.forget(NOT_STARTED);
-        // Nothing is ever sent on this channel, so the aggregators are never told to stop.
-        let (_go_on, stops) = mpsc::channel(1);
-        let kept = keep(wanted.clone(), stops, &facts, || ());
+        // The aggregators are never told to stop.
+        let kept = keep(wanted.clone(), watch::channel(0).1, &facts, || ());
         tokio::pin!(kept);
         loop {
             tokio::select! {
@@ -99,7 +98,7 @@ async fn aggregators_here(
             warn!("{} is not started: it has no endpoint with maestro_comm", daemon.name);
             continue;
         };
-        if !local.has_process() && somebody_listens(daemon).await {
+        if local.earlier_process().is_none() && somebody_listens(daemon).await {
             info!("{} runs already, and was not started by maestro: it is left to whoever did", daemon.name);
             continue;
         }

@@ -1,27 +1,34 @@
-//! Keeps daemons running: carries out what the supervisor decides, with processes, files and a clock.
+//! Keeps daemons running, each by a task of its own: it starts the daemon, waits for its end, and starts it again.
 
-use std::collections::BTreeMap;
 use std::env;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
+use futures_util::future::join_all;
 use nix::sys::signal::Signal;
-use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 use tracing::warn;
 
+use super::Launch;
+use super::failures::Failures;
 use super::files::{Paths, last_lines, shorten_log};
 use super::pid_file::PidFile;
 use super::private_file::{self, replace_private};
-use super::process::{Process, allow_open_files, recognise};
-use super::{Action, Ending, Event, Found, Launch, Supervisor};
+use super::process::{Process, allow_open_files};
 use crate::cluster::Daemon;
 use crate::desired::startup::enough_memory;
-use crate::facts::Facts;
+use crate::facts::{Fact, Facts};
 use crate::notation::Name;
+use crate::notation::words::many;
 
+/// A daemon that has run for this long is well: if it fails later, its failures are counted from one again.
+const WELL_AFTER: Duration = Duration::from_secs(10);
+/// How long a daemon has to end after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have much
+/// to write.
+const STOP_PATIENCE: Duration = Duration::from_secs(10);
 /// A log that has become longer is begun anew.
 const LONGEST_LOG_BYTES: u64 = 100_000_000;
 
@@ -62,10 +69,11 @@ impl LocalDaemon {
         Some(LocalDaemon::new(daemon, launch, paths, host_name, None))
     }
 
-    /// Whether a process of this daemon is running that an earlier run has started.
-    pub(super) fn has_process(&self) -> bool {
-        PidFile::read(&self.paths.pid)
-            .is_some_and(|pid| recognise(pid, &self.launch, &self.paths.log, true) != Found::Nothing)
+    /// The process of this daemon that an earlier run has started, if it still runs.
+    pub(super) fn earlier_process(&self) -> Option<Process> {
+        let LocalDaemon { launch, paths, conf, .. } = self;
+        let is_there = |conf: &String| fs::read(&paths.conf).is_ok_and(|present| present == conf.as_bytes());
+        Process::adopt(PidFile::read(&paths.pid)?, launch, &paths.log, conf.as_ref().is_none_or(is_there))
     }
 
     fn new(
@@ -88,8 +96,8 @@ impl LocalDaemon {
     }
 }
 
-/// Keeps daemons running: starts them, and restarts those that end, until a message comes from `stops`. Then it stops
-/// them; a second message kills them at once. No daemon is left when this returns. `started` is called when each of
+/// Keeps daemons running: starts them, and restarts those that end, until `stops` has counted one. Then it stops
+/// them; at two it kills them at once. No daemon is left when this returns. `started` is called when each of
 /// them has been started once.
 ///
 /// If maestro itself is killed, or the future is dropped, the daemons go on. The next run finds them by their pid
@@ -99,136 +107,97 @@ impl LocalDaemon {
 /// The files cannot be written, or another maestro keeps one of the daemons. Nothing is started then.
 pub async fn keep(
     daemons: Vec<LocalDaemon>,
-    mut stops: mpsc::Receiver<()>,
+    stops: watch::Receiver<u32>,
     facts: &Facts,
     started: impl FnOnce(),
 ) -> anyhow::Result<()> {
-    let (events, mut incoming) = mpsc::unbounded_channel();
-    let mut kept: BTreeMap<Name, Kept> = BTreeMap::new();
-    for daemon in daemons {
+    let mut keepers = Vec::new();
+    for daemon in &daemons {
         let pid_file = PidFile::take(&daemon.paths.pid).with_context(|| format!("cannot keep {}", daemon.name))?;
-        let name = daemon.name.clone();
-        kept.insert(name, Kept { daemon, pid_file, signals: None, events: events.clone() });
+        keepers.push(Keeper { daemon, pid_file, stops: &stops, facts, failures: Failures::default(), log_start: 0 });
     }
     allow_open_files();
-    let mut supervisor = Supervisor::default();
-    let clock = Instant::now();
-    // The supervisor has to know all daemons before it hears of a stop.
-    let found: Vec<Event> = kept.iter_mut().map(|(name, daemon)| Event::Found(name.clone(), daemon.find())).collect();
-    let (mut found, mut started) = (found.into_iter(), Some(started));
-    let mut look_at_logs = tokio::time::interval(LOOK_AT_LOGS);
+    let running = join_all(keepers.into_iter().map(|mut keeper| {
+        let first = keeper.adopt().map_or_else(|| keeper.start(), Ok);
+        keeper.run(first)
+    }));
+    started();
+    let stopping = async {
+        stopped(&stops, 1).await;
+        facts.happened(Fact::news(format!("stopping {}", many(daemons.len(), "daemon"))));
+    };
+    tokio::select! {
+        _ = async { tokio::join!(stopping, running) } => {}
+        () = shorten_logs(&daemons) => {}
+    }
+    Ok(())
+}
+
+/// Resolves when the operator has asked so many times to stop.
+async fn stopped(stops: &watch::Receiver<u32>, times: u32) {
+    if stops.clone().wait_for(|asked| *asked >= times).await.is_err() {
+        std::future::pending::<()>().await;
+    }
+}
+
+async fn shorten_logs(daemons: &[LocalDaemon]) {
     loop {
-        let event = match found.next() {
-            Some(found) => found,
-            None => {
-                if let Some(started) = started.take() {
-                    started();
-                }
-                let wakes_at = supervisor.wakes_at();
-                tokio::select! {
-                    Some(event) = incoming.recv() => event,
-                    Some(()) = stops.recv() => Event::Stop,
-                    () = sleep_until(clock + wakes_at.unwrap_or_default()), if wakes_at.is_some() => Event::Wake,
-                    _ = look_at_logs.tick() => {
-                        let logs: Vec<PathBuf> = kept.values().map(|kept| kept.daemon.paths.log.clone()).collect();
-                        tokio::task::spawn_blocking(move || shorten_logs(&logs));
-                        continue;
-                    }
+        let logs: Vec<PathBuf> = daemons.iter().map(|daemon| daemon.paths.log.clone()).collect();
+        tokio::task::spawn_blocking(move || {
+            for log in logs {
+                if let Err(error) = shorten_log(&log, LONGEST_LOG_BYTES) {
+                    warn!("{} grows: it cannot be begun anew: {error}", log.display());
                 }
             }
-        };
-        if let Event::Ended { daemon, .. } = &event
-            && let Some(daemon) = kept.get_mut(daemon)
-        {
-            daemon.has_no_process();
-        }
-        for action in supervisor.handle(event, clock.elapsed()) {
-            match action {
-                Action::Start(name) => {
-                    if let Some(daemon) = kept.get_mut(&name) {
-                        daemon.start();
-                    }
-                }
-                Action::Terminate(name) => signal(&kept, &name, Signal::SIGTERM),
-                Action::Kill(name) => signal(&kept, &name, Signal::SIGKILL),
-                Action::Tell(fact) => facts.happened(*fact),
-            }
-        }
-        if supervisor.is_done() {
-            return Ok(());
-        }
+        });
+        sleep(LOOK_AT_LOGS).await;
     }
 }
 
-fn shorten_logs(logs: &[PathBuf]) {
-    for log in logs {
-        if let Err(error) = shorten_log(log, LONGEST_LOG_BYTES) {
-            warn!("{} grows: it cannot be begun anew: {error}", log.display());
-        }
-    }
-}
-
-fn signal(kept: &BTreeMap<Name, Kept>, name: &Name, signal: Signal) {
-    if let Some(signals) = kept.get(name).and_then(|daemon| daemon.signals.as_ref()) {
-        // If the signal has no receiver any more, the process has ended, and its [`Event::Ended`] is on its way.
-        let _ = signals.send(signal);
-    }
-}
-
-/// The record of a process while it runs.
-struct Running {
-    signals: mpsc::UnboundedSender<Signal>,
+/// Keeps one daemon running.
+struct Keeper<'a> {
+    daemon: &'a LocalDaemon,
+    pid_file: PidFile,
+    stops: &'a watch::Receiver<u32>,
+    facts: &'a Facts,
+    failures: Failures,
     /// The length of the log in bytes before the process was there.
     log_start: u64,
 }
 
-/// A daemon, its files, and its process if it has one.
-struct Kept {
-    daemon: LocalDaemon,
-    pid_file: PidFile,
-    signals: Option<mpsc::UnboundedSender<Signal>>,
-    events: mpsc::UnboundedSender<Event>,
-}
-
-impl Kept {
-    /// Looks for a process of an earlier run, and watches over it if there is one.
-    fn find(&mut self) -> Found {
-        let LocalDaemon { launch, paths, conf, .. } = &self.daemon;
-        let is_there = |conf: &String| fs::read(&paths.conf).is_ok_and(|present| present == conf.as_bytes());
-        let reads_the_same = conf.as_ref().is_none_or(is_there);
-        let found = match self.pid_file.pid() {
-            Some(pid) => recognise(pid, launch, &paths.log, reads_the_same),
-            None => Found::Nothing,
-        };
-        match found {
-            Found::Nothing => self.has_no_process(),
-            Found::Current { pid } | Found::Outdated { pid } => {
-                let (running, signals) = self.running();
-                self.watch(Process::adopt(pid, signals), running);
+impl Keeper<'_> {
+    async fn run(mut self, mut process: anyhow::Result<Process>) {
+        let stops = self.stops;
+        loop {
+            let pause = match process {
+                Ok(mut process) => tokio::select! {
+                    pause = self.watch(&mut process) => pause,
+                    () = stopped(stops, 1) => return self.end(&mut process).await,
+                },
+                Err(error) => self.fail(format!("cannot be started: {error}"), None),
+            };
+            if timeout(pause, stopped(stops, 1)).await.is_ok() {
+                return;
             }
-        }
-        found
-    }
-
-    fn start(&mut self) {
-        let daemon = self.daemon.name.clone();
-        let (running, signals) = self.running();
-        // Sending cannot fail: the receiver lives as long as the loop that called us.
-        match self.try_to_start(signals) {
-            Ok((process, pid)) => {
-                let _ = self.events.send(Event::Started { daemon, pid });
-                self.watch(process, running);
-                self.write_pid(Some(pid));
-            }
-            Err(error) => {
-                let ending = Ending::NotStarted(error.to_string());
-                let _ = self.events.send(Event::Ended { daemon, ending, last_words: Vec::new() });
-            }
+            process = self.start();
         }
     }
 
-    fn try_to_start(&self, signals: mpsc::UnboundedReceiver<Signal>) -> anyhow::Result<(Process, u32)> {
-        let LocalDaemon { launch, paths, conf, .. } = &self.daemon;
+    /// Takes over the process of an earlier run, if there is one.
+    fn adopt(&mut self) -> Option<Process> {
+        let process = self.daemon.earlier_process()?;
+        self.log_start = fs::metadata(&self.daemon.paths.log).map_or(0, |metadata| metadata.len());
+        self.tell(&match process {
+            Process { pid, is_outdated: false, .. } => format!("runs already as it should (pid {pid}); it is kept"),
+            Process { pid, .. } => {
+                format!("runs with another configuration (pid {pid}); it is stopped and started anew")
+            }
+        });
+        Some(process)
+    }
+
+    fn start(&mut self) -> anyhow::Result<Process> {
+        let LocalDaemon { launch, paths, conf, .. } = self.daemon;
         let cannot = |what: &str, path: &Path, error| anyhow!("cannot {what} {}: {error}", path.display());
         if let Some(conf) = conf {
             // The file is written just before the start, so that it is always what the process has read.
@@ -236,35 +205,70 @@ impl Kept {
         }
         let log = private_file::open(&paths.log, OpenOptions::new().append(true).create(true));
         let log = log.map_err(|error| cannot("write", &paths.log, error))?;
-        Process::start(launch, log, signals).map_err(|error| cannot("run", &launch.program, error))
+        self.log_start = log.metadata().map_or(0, |metadata| metadata.len());
+        let process = Process::start(launch, log).map_err(|error| cannot("run", &launch.program, error))?;
+        self.write_pid(Some(process.pid));
+        match self.failures.count {
+            0 => self.tell(&format!("is started (pid {})", process.pid)),
+            1 => self.tell(&format!("is started again (pid {})", process.pid)),
+            // While a daemon fails again and again, the operator is not told of each start.
+            _ => {}
+        }
+        Ok(process)
     }
 
-    /// The record of a process that begins now, and the receiver of its signals.
-    fn running(&self) -> (Running, mpsc::UnboundedReceiver<Signal>) {
-        let (sender, signals) = mpsc::unbounded_channel();
-        let log_start = fs::metadata(&self.daemon.paths.log).map_or(0, |metadata| metadata.len());
-        (Running { signals: sender, log_start }, signals)
+    /// Waits for the end of a process, which an outdated one is told to make. Returns the pause until the next start.
+    async fn watch(&mut self, process: &mut Process) -> Duration {
+        if process.is_outdated {
+            self.end(process).await;
+            process.ending().await;
+            return Duration::ZERO;
+        }
+        let since = Instant::now();
+        if timeout(WELL_AFTER, process.ending()).await.is_err() && std::mem::take(&mut self.failures).count > 1 {
+            self.tell("stays up now");
+        }
+        let ending = process.ending().await;
+        self.fail(ending, Some(since.elapsed()))
     }
 
-    /// Sends [`Event::Ended`] when the process ends.
-    fn watch(&mut self, process: Process, Running { signals, log_start }: Running) {
-        self.signals = Some(signals);
-        let (daemon, log, events) = (self.daemon.name.clone(), self.daemon.paths.log.clone(), self.events.clone());
-        tokio::spawn(async move {
-            let ending = process.until_it_ends().await;
-            let last_words = last_lines(&log, log_start);
-            let _ = events.send(Event::Ended { daemon, ending, last_words });
-        });
-    }
-
-    fn has_no_process(&mut self) {
-        self.signals = None;
+    /// Takes note that there is no process any more. Returns the pause until the next start.
+    fn fail(&mut self, ending: String, ran: Option<Duration>) -> Duration {
+        let LocalDaemon { name, paths, .. } = self.daemon;
         self.write_pid(None);
+        // The log of a daemon that was well for long says nothing of its end.
+        let last_words = ran.filter(|ran| *ran < WELL_AFTER).map(|_| last_lines(&paths.log, self.log_start));
+        if let Some(fact) = self.failures.add(name, ending, ran, last_words.unwrap_or_default()) {
+            self.facts.happened(fact);
+        }
+        self.failures.pause()
+    }
+
+    /// Ends a process, by force if it takes long or the operator asks a second time.
+    async fn end(&mut self, process: &mut Process) {
+        let warn =
+            |what, doing| self.facts.happened(Fact::warning(format!("{} {what}", self.daemon.name)).because(doing));
+        process.send(Signal::SIGTERM);
+        tokio::select! {
+            _ = process.ending() => {}
+            () = stopped(self.stops, 2) => {}
+            () = sleep(STOP_PATIENCE) => warn("has not ended within 10 s of SIGTERM", "it is killed"),
+        }
+        process.send(Signal::SIGKILL);
+        match timeout(STOP_PATIENCE, process.ending()).await {
+            Ok(_) => self.write_pid(None),
+            // For example on a file server that does not answer.
+            Err(_) => warn("does not end by SIGKILL either", "it hangs in the kernel, and is left behind"),
+        }
+    }
+
+    fn tell(&self, what: &str) {
+        self.facts.happened(Fact::news(format!("{} {what}", self.daemon.name)));
     }
 
     fn write_pid(&mut self, pid: Option<u32>) {
         if let Err(error) = self.pid_file.set(pid) {
-            warn!("cannot write {}: {error}; a later run would not know the daemon", self.pid_file.path().display());
+            warn!("cannot write {}: {error}; a later run would not know the daemon", self.daemon.paths.pid.display());
         }
     }
 }

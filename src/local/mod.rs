@@ -13,6 +13,7 @@
 //! - `HOSTNAME`, which configurations refer to, is rarely in the environment: an unset name expands to nothing.
 
 mod aggregators;
+mod failures;
 mod files;
 mod full_disk;
 mod keeper;
@@ -22,14 +23,11 @@ mod private_file;
 mod process;
 mod residents;
 mod store_disks;
-mod supervisor;
 
 pub use aggregators::keep_aggregators;
 pub use keeper::{LocalDaemon, keep};
 pub use launch::{Launch, find_ldmsd, find_program, withheld_variables};
 pub use private_file::replace_private;
 pub use store_disks::{storing_nothing, watch_disks};
-pub use supervisor::{Action, Event, Found, Supervisor};
 
 pub use residents::{ThisHost, hosts_here, residents};
-pub use supervisor::Ending;

@@ -65,10 +65,6 @@ impl PidFile {
         pid_in(&private_file::open(path, OpenOptions::new().read(true)).ok()?)
     }
 
-    pub(super) fn pid(&self) -> Option<u32> {
-        self.pid
-    }
-
     /// Writes a pid, or empties the file.
     pub(super) fn set(&mut self, pid: Option<u32>) -> io::Result<()> {
         self.pid = pid;
@@ -78,10 +74,6 @@ impl PidFile {
             Some(pid) => writeln!(self.file, "{pid}"),
             None => Ok(()),
         }
-    }
-
-    pub(super) fn path(&self) -> &Path {
-        &self.path
     }
 }
 
@@ -110,13 +102,13 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.pid");
         let mut file = PidFile::take(&path).unwrap();
-        assert_eq!(file.pid(), None);
+        assert_eq!(file.pid, None);
         file.set(Some(12345)).unwrap();
         file.set(Some(77)).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "77\n");
         drop(file);
         let mut file = PidFile::take(&path).unwrap();
-        assert_eq!(file.pid(), Some(77));
+        assert_eq!(file.pid, Some(77));
         file.set(None).unwrap();
         drop(file);
         assert!(!path.exists());
@@ -149,7 +141,7 @@ mod tests {
         let path = directory.path().join("a.pid");
         for text in [&b"-1"[..], b"12 13", b"\xff\xfe", b""] {
             fs::write(&path, text).unwrap();
-            assert_eq!(PidFile::take(&path).unwrap().pid(), None, "{text:?}");
+            assert_eq!(PidFile::take(&path).unwrap().pid, None, "{text:?}");
         }
     }
 }

@@ -95,6 +95,33 @@ async fn stopping_twice_does_not_wait_for_a_daemon_that_is_deaf() {
 }
 
 #[tokio::test]
+async fn a_daemon_that_is_deaf_is_killed_in_time() {
+    let machine = Machine::new();
+    machine.behave("agg", "trap 'echo deaf' TERM");
+    let mut keeper = machine.keep(&[]);
+    let pids = machine.until_up(&["agg", "sampler-1"]).await;
+    keeper.signal("TERM");
+    assert_eq!(keeper.exit_code().await, Some(0));
+    assert!(keeper.log().contains("agg has not ended within 10 s of SIGTERM: it is killed"), "{}", keeper.log());
+    assert!(!is_alive(pids["agg"]));
+}
+
+#[tokio::test]
+async fn a_daemon_that_has_stayed_up_is_forgiven() {
+    let machine = Machine::new();
+    machine.behave("agg", "exit 2");
+    let mut keeper = machine.keep(&[]);
+    keeper.until_it_says("3 failures in a row").await;
+    machine.behave("agg", "");
+    keeper.until_it_says("agg stays up now").await;
+    kill_daemon(machine.until_up(&["agg"]).await["agg"]);
+    keeper.until_it_says("agg was killed by SIGKILL").await;
+    assert_eq!(keeper.log().matches("it is started again in 1 s").count(), 2, "{}", keeper.log());
+    keeper.signal("TERM");
+    assert_eq!(keeper.exit_code().await, Some(0));
+}
+
+#[tokio::test]
 async fn what_a_killed_run_has_left_is_kept_while_it_is_right() {
     let machine = Machine::new();
     let mut first = machine.keep(&[]);

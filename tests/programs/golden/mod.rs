@@ -5,7 +5,6 @@ mod answers;
 #[expect(unreachable_pub, reason = "it belongs to several test programs")]
 mod compare;
 mod help;
-mod local;
 mod logs;
 mod routes;
 mod transcript;
