@@ -36,10 +36,6 @@ macro_rules! attributes {
                 }
             }
 
-            /// The most general word that has the number `id` in a numbering family.
-            pub fn from_id(id: u32, numbering: Numbering) -> Option<Attribute> {
-                Attribute::ALL.iter().copied().find(|attribute| attribute.id(numbering) == Some(id))
-            }
         }
     };
 }

@@ -45,9 +45,6 @@ macro_rules! verbs {
                 }
             }
 
-            pub fn from_id(id: u32, numbering: Numbering) -> Option<Verb> {
-                Verb::ALL.iter().copied().find(|verb| verb.id(numbering) == Some(id))
-            }
         }
     };
 }

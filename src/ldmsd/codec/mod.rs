@@ -1,4 +1,5 @@
-//! Turns bytes into messages and back, for both ends of a connection; no sockets, no clock, no panics.
+//! Turns bytes into messages and back; no sockets, no clock, no panics. The simulated daemons add what only a server
+//! does with requests and responses.
 //!
 //! Each layer has one module, from the outside in ([`crate::ldmsd::protocol::layers`]):
 //!

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use super::field::{Fields, length_field, until_nul, without_trailing_nuls};
-use super::record::{Message, MessageKind, RecordError, UNIDENTIFIED};
+use super::field::{Fields, length_field, without_trailing_nuls};
+use super::record::{Message, MessageKind, RecordError};
 use crate::ldmsd::attribute::Attribute;
 use crate::ldmsd::command::Command;
 use crate::ldmsd::verb::{Numbering, Verb};
@@ -23,22 +23,6 @@ impl WireAttribute {
     pub const RECORD_LENGTH: u32 = 25;
     /// The number of the attribute that carries a JSON text, the same in all numberings.
     pub const JSON: u32 = 26;
-
-    /// A message for people, NUL-terminated, as most commands send it.
-    pub fn text(text: impl Into<String>) -> WireAttribute {
-        let mut value = text.into().into_bytes();
-        value.push(0);
-        WireAttribute { id: WireAttribute::STRING, value }
-    }
-
-    /// A message for people without a NUL, as the record layer sends it.
-    pub fn raw_text(text: impl Into<String>) -> WireAttribute {
-        WireAttribute { id: WireAttribute::STRING, value: text.into().into_bytes() }
-    }
-
-    pub fn json(text: impl Into<String>) -> WireAttribute {
-        WireAttribute { id: WireAttribute::JSON, value: text.into().into_bytes() }
-    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,41 +87,9 @@ impl Request {
         Ok(Request { msg_no, id, attributes })
     }
 
-    /// The text of an attribute; the first one where it is repeated. An empty value counts as absent.
-    pub fn get(&self, attribute: Attribute, numbering: Numbering) -> Option<Cow<'_, str>> {
-        let id = attribute.id(numbering)?;
-        let found = self.attributes.iter().find(|attribute| attribute.id == id)?;
-        Some(String::from_utf8_lossy(until_nul(&found.value))).filter(|text| !text.is_empty())
-    }
-
-    /// The command that the request stands for; `None` where its number is unknown. Where several words share an
-    /// attribute number, the most general word is taken. Attributes with unknown numbers are left out.
-    pub fn to_command(&self, numbering: Numbering) -> Option<Command> {
-        let mut command = Command::new(Verb::from_id(self.id, numbering)?);
-        for WireAttribute { id, value } in &self.attributes {
-            if let Some(attribute) = Attribute::from_id(*id, numbering) {
-                command = command.with(attribute, String::from_utf8_lossy(until_nul(value)));
-            }
-        }
-        Some(command)
-    }
-
     pub fn encode(&self) -> Message {
         let body = encode_attributes(&self.attributes);
         Message { kind: MessageKind::Request, msg_no: self.msg_no, code: self.id, body }
-    }
-
-    /// Reads a message as a request, with the checks of an ldmsd.
-    ///
-    /// # Errors
-    /// [`RecordError::Attributes`] where the attribute list is malformed.
-    pub fn decode(message: &Message) -> Result<Request, RecordError> {
-        let msg_no = message.msg_no;
-        let attributes = decode_attributes(&message.body).ok_or(RecordError::Attributes { msg_no })?;
-        if attributes.iter().any(|attribute| attribute.value.last().is_some_and(|last| *last != 0)) {
-            return Err(RecordError::Attributes { msg_no });
-        }
-        Ok(Request { msg_no, id: message.code, attributes })
     }
 }
 
@@ -168,11 +120,6 @@ pub(in crate::ldmsd) fn text_of(bytes: &[u8]) -> Cow<'_, str> {
 }
 
 impl Response {
-    /// A success without a text.
-    pub fn success(msg_no: u32) -> Response {
-        Response { msg_no, code: 0, attributes: Vec::new() }
-    }
-
     /// Whether the command was carried out. The result code decides, with one exception: ldmsd answers a malformed
     /// request with code 0 too, and only the text tells ([`crate::ldmsd::protocol::records`]).
     pub fn is_ok(&self) -> bool {
@@ -198,18 +145,6 @@ impl Response {
         Some(without_trailing_nuls(&attribute.value))
     }
 
-    /// The longest record that the daemon accepts. The daemon tells it in its answer to a longer record (code 7).
-    pub fn max_record_bytes(&self) -> Option<usize> {
-        let attribute = self.attributes.iter().find(|attribute| attribute.id == WireAttribute::RECORD_LENGTH)?;
-        let bytes: [u8; 4] = attribute.value.as_slice().try_into().ok()?;
-        usize::try_from(u32::from_le_bytes(bytes)).ok()
-    }
-
-    pub fn encode(&self) -> Message {
-        let body = encode_attributes(&self.attributes);
-        Message { kind: MessageKind::Response, msg_no: self.msg_no, code: self.code.cast_unsigned(), body }
-    }
-
     /// Reads a message as a response.
     ///
     /// # Errors
@@ -224,7 +159,7 @@ impl Response {
 const ATTRIBUTE_FOLLOWS: u32 = 1;
 const END_OF_LIST: u32 = 0;
 
-fn encode_attributes(attributes: &[WireAttribute]) -> Vec<u8> {
+pub(crate) fn encode_attributes(attributes: &[WireAttribute]) -> Vec<u8> {
     let length = attributes.iter().map(|attribute| 12 + attribute.value.len()).sum::<usize>() + 4;
     let mut out = Vec::with_capacity(length);
     for attribute in attributes {
@@ -238,7 +173,7 @@ fn encode_attributes(attributes: &[WireAttribute]) -> Vec<u8> {
 }
 
 /// `None` where the list is malformed. Bytes after its end are ignored.
-fn decode_attributes(body: &[u8]) -> Option<Vec<WireAttribute>> {
+pub(crate) fn decode_attributes(body: &[u8]) -> Option<Vec<WireAttribute>> {
     let mut fields = Fields::new(body);
     let mut attributes = Vec::new();
     loop {
@@ -251,28 +186,6 @@ fn decode_attributes(body: &[u8]) -> Option<Vec<WireAttribute>> {
             }
             _ => return None,
         }
-    }
-}
-
-impl RecordError {
-    /// The answer of an ldmsd to the client that caused the error, `None` where it closes the connection.
-    pub fn answer(&self) -> Option<Response> {
-        // The texts of the record layer are not NUL-terminated, except that about a malformed request. The codes are
-        // errnos.
-        let (msg_no, code, attribute) = match *self {
-            RecordError::Marker => (UNIDENTIFIED, 22, WireAttribute::raw_text(self.to_string())),
-            RecordError::TooLong { msg_no, max_record_bytes, .. } => {
-                // In the server's native order, which is little-endian on every machine in use.
-                let advice = u32::try_from(max_record_bytes).unwrap_or(u32::MAX).to_le_bytes();
-                (msg_no, 7, WireAttribute { id: WireAttribute::RECORD_LENGTH, value: advice.to_vec() })
-            }
-            RecordError::NotStarted { msg_no } => (msg_no, 2, WireAttribute::raw_text(self.to_string())),
-            RecordError::Duplicate { msg_no } => (msg_no, 98, WireAttribute::raw_text(self.to_string())),
-            // The result code of a malformed request is 0: a client must look at the text.
-            RecordError::Attributes { msg_no } => (msg_no, 0, WireAttribute::text(self.to_string())),
-            RecordError::Truncated(_) | RecordError::Length { .. } | RecordError::TooMuch { .. } => return None,
-        };
-        Some(Response { msg_no, code, attributes: vec![attribute] })
     }
 }
 
@@ -313,12 +226,12 @@ mod tests {
     #[test]
     fn only_the_result_code_decides_except_for_malformed_requests() {
         let response = |code, text: &str| Response { msg_no: 1, code, attributes: vec![WireAttribute::text(text)] };
-        assert!(Response::success(1).is_ok());
+        assert!(Response { msg_no: 1, code: 0, attributes: Vec::new() }.is_ok());
         assert!(response(0, "0").is_ok());
         assert!(!response(-22, "").is_ok());
         assert!(!response(0, "LDMSD received a bad request.").is_ok());
         assert_eq!(response(2, "22Invalid regular expression\n").text(), "22Invalid regular expression");
-        assert_eq!(Response::success(1).text(), "");
+        assert_eq!(Response { msg_no: 1, code: 0, attributes: Vec::new() }.text(), "");
     }
 
     proptest! {

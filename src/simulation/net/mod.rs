@@ -7,6 +7,7 @@ mod messages;
 mod node;
 mod pause;
 mod peer;
+mod server_codec;
 mod wire;
 
 pub use faults::{Fault, FaultKind};
