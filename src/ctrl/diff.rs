@@ -13,7 +13,7 @@ use super::printing::{Bar, print};
 use super::running::Answer;
 use crate::cli;
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED};
-use crate::forecast::consequences::{Consequence, Loss, consequences};
+use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::secrets::{HIDDEN, hide, is_secret, is_secret_of_auth};
 use crate::notation::{Name, printable};
 use crate::placement::Situation;
@@ -137,11 +137,11 @@ fn foreseen(old: &Tree, new: &Tree, running: Option<&BTreeMap<Name, Situation>>)
     if consequences.is_empty() {
         return vec![(Style::new(), "nothing changes on the daemons".to_owned())];
     }
-    consequences.iter().map(|consequence| (style(consequence), consequence.to_string())).collect()
+    consequences.into_iter().map(|(loss, line)| (style(loss), line)).collect()
 }
 
-fn style(consequence: &Consequence) -> Style {
-    match consequence.loss {
+fn style(loss: Loss) -> Style {
+    match loss {
         Loss::Data => AnsiColor::Red.on_default(),
         Loss::Samples(_) | Loss::SamplesAbove(_) => AnsiColor::Yellow.on_default(),
         Loss::Nothing => Style::new(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::cluster::Cluster;
 use crate::facts::{Fact, Facts};
-use crate::forecast::consequences::{Consequence, Loss, consequences};
+use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::Name;
 use crate::placement::Situation;
 
@@ -19,14 +19,11 @@ pub(super) fn tell(before: Arc<Cluster>, after: Arc<Cluster>, placement: BTreeMa
         let mut all = consequences((*before).clone(), (*after).clone(), Some(&placement));
         let left_out = all.len().saturating_sub(MOST_TOLD);
         all.truncate(MOST_TOLD);
-        all.iter().for_each(|consequence| facts.happened(fact(consequence)));
+        for (loss, line) in all {
+            facts.happened(if loss == Loss::Data { Fact::warning(line) } else { Fact::news(line) });
+        }
         if left_out > 0 {
             facts.happened(Fact::news(format!("{left_out} more changes are less important")));
         }
     });
-}
-
-fn fact(consequence: &Consequence) -> Fact {
-    let what = consequence.to_string();
-    if consequence.loss == Loss::Data { Fact::warning(what) } else { Fact::news(what) }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maestro::cluster::Cluster;
-use maestro::forecast::consequences::{Consequence, Loss, consequences};
+use maestro::forecast::consequences::{Loss, consequences};
 use maestro::simulation::daemon::Imitation;
 use maestro::spec::read_cluster;
 
@@ -41,7 +41,7 @@ struct Outcome {
 }
 
 /// What is foretold of an edit, and what then happens. Without maestro at the load, one starts after it.
-fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Consequence>, Outcome) {
+fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<(Loss, String)>, Outcome) {
     let (before, after) = (read(yaml), read(&edited(yaml, edits)));
     let mut all = after.clone();
     all.daemons.extend(before.daemons.clone().into_inner());
@@ -87,8 +87,8 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Conseque
 #[track_caller]
 fn assert_true(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcome {
     let (foretold, outcome) = load(yaml, edits, with_maestro);
-    let lines: Vec<String> = foretold.iter().map(ToString::to_string).collect();
-    let samples = foretold.iter().map(|consequence| match consequence.loss {
+    let lines: Vec<String> = foretold.iter().map(|(_, line)| line.clone()).collect();
+    let samples = foretold.iter().map(|(loss, _)| match *loss {
         Loss::Samples(count) | Loss::SamplesAbove(count) => count,
         Loss::Data | Loss::Nothing => 0,
     });
@@ -108,7 +108,7 @@ fn plugins_lose_what_is_foretold() {
     let gone = assert_true(YAML, &[("[ meminfo, loadavg ]", "[ meminfo ]")], true);
     assert_eq!(gone.ended.len(), 6, "{gone:?}");
     let (foretold, renamed) = load(YAML, &[("[ meminfo,", "[ memory,"), ("  meminfo: {", "  memory: {")], true);
-    assert!(foretold[0].to_string().ends_with("its sets change their names"));
+    assert!(foretold[0].1.ends_with("its sets change their names"));
     assert!(renamed.ended.contains("node-1/meminfo") && renamed.new.contains("node-1/memory"), "{renamed:?}");
 }
 
@@ -150,8 +150,8 @@ fn daemons_that_advertise_themselves_lose_what_is_foretold() {
     ];
     let yaml = edited(YAML, &edits);
     assert_true(&yaml, &FEWER_AGGREGATORS, true);
-    let lines = load(&yaml, &FEWER_AGGREGATORS, true).0.iter().map(ToString::to_string).collect::<Vec<_>>();
-    assert!(lines.iter().all(|line| line.contains("about 3 samples of each set are lost")), "{lines:#?}");
+    let lines = load(&yaml, &FEWER_AGGREGATORS, true).0;
+    assert!(lines.iter().all(|(_, line)| line.contains("about 3 samples of each set are lost")), "{lines:#?}");
 }
 
 #[test]

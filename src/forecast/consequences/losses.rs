@@ -6,10 +6,11 @@
 //! at 10 s, six at 200 ms.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
-use super::Loss;
 use crate::cluster::{AggregatorGroup, Plugin, UpdaterMode};
 use crate::desired::Site;
+use crate::notation::words::{are, many};
 use crate::notation::{Interval, Name};
 
 /// So long a set is not updated after it has been looked up.
@@ -17,90 +18,90 @@ const NOT_UPDATED_US: u64 = 1_000_000;
 /// So long it takes on average until a producer that was started is connected.
 const CONNECTED_AFTER_US: u64 = 500_000;
 
-/// Tells what changes cost under a configuration.
-pub(super) struct Losses<'a> {
-    site: &'a Site,
-    /// The shortest interval of all samplers.
-    fastest_us: u64,
-    /// How long each sampler keeps its samples, at least.
-    kept_us: u64,
+/// The loss that a change causes, the worst last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Loss {
+    Nothing,
+    /// About so many samples of each metric set, on the levels above only.
+    SamplesAbove(usize),
+    /// About so many samples of each metric set.
+    Samples(usize),
+    /// Data are no longer collected or stored.
+    Data,
 }
 
-impl<'a> Losses<'a> {
-    pub(super) fn of(site: &'a Site) -> Losses<'a> {
-        let samplers =
-            || site.cluster.plugins.values().filter_map(|plugin| Some((plugin, us(plugin.interval.as_ref()?)?)));
-        let kept = samplers().map(|(plugin, interval_us)| interval_us.saturating_mul(kept_samples(plugin)));
-        Losses {
-            site,
-            fastest_us: samplers().map(|(_, interval_us)| interval_us).min().unwrap_or(NOT_UPDATED_US),
-            kept_us: kept.min().unwrap_or(NOT_UPDATED_US),
-        }
-    }
-
-    /// Whether an updater with this interval leaves out samples.
-    pub(super) fn leaves_out(&self, tick_us: u64) -> bool {
-        tick_us > self.kept_us
-    }
-
-    /// Whether several groups fetch from a daemon.
-    pub(super) fn is_shared(&self, daemon: &Name) -> bool {
-        self.site.relations.collected_by(daemon).len() > 1
-    }
-
-    /// A daemon makes a metric set anew that it samples at this interval.
-    pub(super) fn of_new_set(&self, daemon: &Name, sampled_us: u64) -> Loss {
-        self.worst(daemon, |tick_us| samples(tick_us, sampled_us, 0))
-    }
-
-    /// Aggregators connect to a daemon anew.
-    pub(super) fn of_new_connection(&self, daemon: &Name) -> Loss {
-        self.worst(daemon, |tick_us| samples(tick_us, self.fastest_us, CONNECTED_AFTER_US))
-    }
-
-    /// Aggregators of a group take over producers that another has just stopped.
-    pub(super) fn of_takeover(&self, group: &Name) -> Loss {
-        let producers = self.site.cluster.groups.get(group).into_iter().flat_map(|group| group.producers.values());
-        let mut daemons = producers.map(|producer| &producer.daemon).chain(self.site.relations.advertising_to(group));
-        daemons.next().map_or(Loss::Nothing, |daemon| self.of_new_connection(daemon))
-    }
-
-    /// Aggregators of a group hand over producers. The level above has to look their sets up on another aggregator,
-    /// which it can do between two samples if these are a second apart.
-    pub(super) fn of_handover(&self, group: &AggregatorGroup) -> Loss {
-        let Some(aggregator) = group.aggregators.first() else { return Loss::Nothing };
-        match self.worst(aggregator, |tick_us| match tick_us.unwrap_or(0).max(self.fastest_us) {
-            NOT_UPDATED_US.. => 0,
-            _ => samples(tick_us, self.fastest_us, 0),
-        }) {
-            Loss::Samples(count) if count > 0 => Loss::SamplesAbove(count),
-            _ => Loss::Nothing,
-        }
-    }
-
-    /// The most that any level above a daemon loses. `lost` is given the interval of an updater.
-    fn worst(&self, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
-        let mut levels: Vec<&Name> = self.site.relations.groups_above(daemon).collect();
-        let mut seen = BTreeSet::new();
-        let mut worst = None;
-        while let Some(name) = levels.pop() {
-            let Some(group) = self.site.cluster.groups.get(name).filter(|_| seen.insert(name)) else { continue };
-            let of_updaters = group.updaters.iter().map(|updater| match updater.mode {
-                UpdaterMode::Auto => lost(None),
-                _ => lost(us(&updater.interval)),
-            });
-            worst = worst.max(of_updaters.max());
-            let aggregator = group.aggregators.first();
-            levels.extend(aggregator.into_iter().flat_map(|aggregator| self.site.relations.groups_above(aggregator)));
-        }
-        worst.map_or(Loss::Nothing, Loss::Samples)
+/// `about 2 samples of each set are lost`
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (count, place) = match *self {
+            Loss::Nothing => return f.write_str("no sample is lost"),
+            Loss::SamplesAbove(count) => (count, " on the levels above"),
+            Loss::Samples(0) => return f.write_str("at most one sample of each set is lost"),
+            Loss::Samples(count) => (count, ""),
+            Loss::Data => return f.write_str("the data end"),
+        };
+        write!(f, "about {} of each set {} lost{place}", many(count, "sample"), are(count))
     }
 }
 
-/// How many samples a plugin keeps until they are fetched.
-fn kept_samples(plugin: &Plugin) -> u64 {
-    let cards = plugin.config.iter().flat_map(|config| config.values_of("set_array_card"));
-    cards.filter_map(|card| card.parse().ok()).min().unwrap_or(1)
+/// How long each sampler keeps its samples at least: a slower updater leaves some out.
+pub(super) fn kept_us(site: &Site) -> u64 {
+    shortest_us(site, |plugin| {
+        let cards = plugin.config.iter().flat_map(|config| config.values_of("set_array_card"));
+        cards.filter_map(|card| card.parse().ok()).min().unwrap_or(1)
+    })
+}
+
+/// The shortest time in which a sampler takes so many samples.
+fn shortest_us(site: &Site, samples: impl Fn(&Plugin) -> u64) -> u64 {
+    let time_us = |plugin: &Plugin| Some(us(plugin.interval.as_ref()?)?.saturating_mul(samples(plugin)));
+    site.cluster.plugins.values().filter_map(time_us).min().unwrap_or(NOT_UPDATED_US)
+}
+
+/// A daemon makes a metric set anew that it samples at this interval; `None` if only the daemon knows it.
+pub(super) fn of_new_set(site: &Site, daemon: &Name, sampled_us: Option<u64>) -> Loss {
+    worst(site, daemon, |tick_us| samples(tick_us, sampled_us.unwrap_or(NOT_UPDATED_US), 0))
+}
+
+/// Aggregators connect to a daemon anew.
+pub(super) fn of_new_connection(site: &Site, daemon: &Name) -> Loss {
+    worst(site, daemon, |tick_us| samples(tick_us, shortest_us(site, |_| 1), CONNECTED_AFTER_US))
+}
+
+/// Aggregators of a group take over producers that another has just stopped.
+pub(super) fn of_takeover(site: &Site, group: &Name) -> Loss {
+    let producers = site.cluster.groups[group].producers.values();
+    let mut daemons = producers.map(|producer| &producer.daemon).chain(site.relations.advertising_to(group));
+    daemons.next().map_or(Loss::Nothing, |daemon| of_new_connection(site, daemon))
+}
+
+/// Aggregators of a group hand over producers. The level above has to look their sets up on another aggregator,
+/// which it can do between two samples if these are a second apart.
+pub(super) fn of_handover(site: &Site, group: &AggregatorGroup) -> Loss {
+    let fastest_us = shortest_us(site, |_| 1);
+    let lost = |tick_us: Option<u64>| match tick_us.unwrap_or(0).max(fastest_us) {
+        NOT_UPDATED_US.. => 0,
+        _ => samples(tick_us, fastest_us, 0),
+    };
+    match group.aggregators.first().map(|aggregator| worst(site, aggregator, lost)) {
+        Some(Loss::Samples(count @ 1..)) => Loss::SamplesAbove(count),
+        _ => Loss::Nothing,
+    }
+}
+
+/// The most that any level above a daemon loses. `lost` is given the interval of an updater.
+fn worst(site: &Site, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
+    let (mut below, mut seen, mut worst) = (vec![daemon], BTreeSet::new(), None);
+    while let Some(daemon) = below.pop() {
+        for name in site.relations.groups_above(daemon).filter(|name| seen.insert(*name)) {
+            let AggregatorGroup { updaters, aggregators, .. } = &site.cluster.groups[name];
+            let ticks_us =
+                updaters.iter().map(|updater| us(&updater.interval).filter(|_| updater.mode != UpdaterMode::Auto));
+            worst = worst.max(ticks_us.map(&lost).max());
+            below.extend(aggregators.first());
+        }
+    }
+    worst.map_or(Loss::Nothing, Loss::Samples)
 }
 
 /// How many samples are not fetched if a set has to be looked up after a while. An updater without an interval goes by

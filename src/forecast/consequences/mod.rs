@@ -1,5 +1,6 @@
 //! Says what loading another configuration does to the running daemons: what is lost, what moves, what changes its
-//! names, and what stays as it is although the configuration says otherwise.
+//! names, and what stays as it is although the configuration says otherwise. The words stand where a change is found, and
+//! all daemons of which the same is said share a line.
 //!
 //! What daemons are asked to be comes from the functions that a running maestro asks, too, and so does the placement.
 //! How many samples a change costs was measured on real daemons (`losses`).
@@ -11,185 +12,67 @@ mod objects;
 mod producers;
 #[cfg(test)]
 mod tests;
-mod text;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use self::losses::Losses;
+pub use self::losses::Loss;
 use crate::cluster::Cluster;
-use crate::desired::{Site, Subject};
+use crate::controller::formers;
+use crate::desired::Site;
 use crate::notation::{Name, NameSet};
 use crate::placement::Situation;
-pub use objects::{Edit, Fate};
 
-/// Something that happens because another configuration is loaded.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Consequence {
-    pub what: What,
-    /// The daemons that it happens to; for [`What::Producers`] and [`What::Uncollected`], the producers.
-    pub names: NameSet,
-    pub loss: Loss,
-    pub effects: BTreeSet<Effect>,
-}
-
-/// The loss that a change causes, the worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Loss {
-    /// Data are no longer collected or stored.
-    Data,
-    /// About so many samples of each metric set.
-    Samples(usize),
-    /// About so many samples of each metric set, on the levels above only.
-    SamplesAbove(usize),
-    Nothing,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum What {
-    /// They are new, and these groups of aggregators collect from them.
-    New {
-        collected_by: Vec<Name>,
-    },
-    /// They leave the configuration, and do not aggregate.
-    Gone,
-    /// They go on under other names.
-    Renamed {
-        /// These, as a hostlist.
-        to: String,
-    },
-    /// Maestro reaches them at another address, or with another authentication.
-    Readdressed {
-        /// The addresses where it leaves daemons as they are, as a hostlist.
-        left: String,
-    },
-    /// Maestro begins or ceases to configure them.
-    Managed(bool),
-    /// Options change with which only the start of a daemon can do something.
-    StartOptions(Vec<String>),
-    /// They aggregate from now on.
-    AggregatorsNew {
-        /// The group that they join; `None` if that is new, too.
-        group: Option<Name>,
-        /// How many producers move to them, or are theirs in a new group.
-        producers: usize,
-        /// How many producers the group has.
-        of: usize,
-    },
-    /// They leave their group, and the others take over.
-    AggregatorsGone {
-        group: Name,
-        /// How many producers the others take over.
-        producers: usize,
-        then: Afterwards,
-    },
-    /// They are to collect nothing.
-    Drained {
-        /// How many producers the others take over.
-        producers: usize,
-        /// How many they keep, because no other can take over.
-        kept: usize,
-    },
-    /// They leave with their whole group, so that nobody takes over.
-    GroupGone {
-        /// They are still in the configuration, so that what made them aggregators is removed.
-        is_known: bool,
-    },
-    /// Producers move between them for an even load.
-    Balanced {
-        producers: usize,
-        /// How many producers the group has.
-        of: usize,
-    },
-    /// Producers that no aggregator can collect.
-    Uncollected {
-        group: Name,
-    },
-    Producers {
-        group: Name,
-        fate: Fate,
-    },
-    /// An object changes on each of these daemons.
-    Object {
-        object: Subject,
-        fate: Fate,
-    },
-}
-
-/// The fate of aggregators that have left their group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Afterwards {
-    /// The configuration still has them for something else.
-    Stays,
-    /// Maestro leaves them as they are when they have handed over.
-    IsLeft,
-    /// No maestro runs that could have them hand over: they go on collecting.
-    GoesOn,
-}
-
-/// A consequence of a change, apart from lost samples.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Effect {
-    /// Metric sets get other names.
-    SetNames,
-    /// The data name another producer.
-    ProducerNames,
-    /// The data have another component ID.
-    ComponentIds,
-    /// Metric sets keep the former names until their daemons restart.
-    FormerNames,
-    /// Running plugins notice nothing until they start anew.
-    ForPluginsStartedLater,
-    /// The daemon keeps it until it restarts.
-    UntilRestart,
-    /// The daemon keeps the former one until it restarts.
-    AtRestart,
-    /// Connections that exist go on as they are.
-    ForNewConnections,
-    /// The producers are connected to anew.
-    Reconnected,
-    /// An ldmsd of the development line may have to be connected to anew, since several groups fetch from it.
-    OtherSets,
-}
-
-/// The consequences when the configuration `after` takes the place of `before`, the worst first.
+/// The consequences when the configuration `after` takes the place of `before`, the worst first: a line for each, such as
+/// `agg-3: new in agg-[1-2], taking 90 of its 300 producers; no sample is lost`.
 ///
 /// `running` has the placement of the running maestro, as far as it is known, and is `None` if no maestro runs. Where
 /// the placement is not known, the producers are taken to be in blocks, with all aggregators up.
-pub fn consequences(before: Cluster, after: Cluster, running: Option<&BTreeMap<Name, Situation>>) -> Vec<Consequence> {
-    let (before, after) = (Site::of(Arc::new(before).in_full()), Site::of(Arc::new(after).in_full()));
-    let losses = Losses::of(&after);
-    let (mut all, renamed) = daemons::compare(&before.cluster, &after);
-    all.extend(aggregators::compare(&before.cluster, &after.cluster, running, &renamed, &losses));
-    all.extend(producers::compare(&before, &after, &renamed, &losses));
-    all.extend(objects::compare(&before, &after, &losses));
-    all.sort_by_key(Consequence::rank);
-    all
+pub fn consequences(
+    before: Cluster,
+    after: Cluster,
+    running: Option<&BTreeMap<Name, Situation>>,
+) -> Vec<(Loss, String)> {
+    let [before, after] = &[before, after].map(|cluster| Site::of(Arc::new(cluster).in_full()));
+    let groups = before.cluster.groups.iter().map(|(name, group)| (name, group.aggregators.as_slice()));
+    let mut load = Load {
+        before,
+        after,
+        formers: formers(&after.cluster, groups),
+        renamed: NameSet::default(),
+        said: BTreeMap::new(),
+    };
+    load.compare_daemons();
+    load.compare_aggregators(running);
+    load.compare_producers();
+    load.compare_objects();
+    load.said.into_iter().map(|((Reverse(loss), what), names)| (loss, format!("{}: {what}", names.excerpt()))).collect()
 }
 
-impl Consequence {
-    fn new(what: What, names: NameSet, loss: Loss) -> Consequence {
-        Consequence { what, names, loss, effects: BTreeSet::new() }
-    }
+/// One configuration takes the place of another.
+struct Load<'a> {
+    before: &'a Site,
+    after: &'a Site,
+    /// The former group whose work each group goes on with.
+    formers: BTreeMap<&'a Name, &'a Name>,
+    /// The former and the new names of daemons that get another one: these neither come nor go.
+    renamed: NameSet,
+    /// The daemons or producers, by what is said of them.
+    said: BTreeMap<(Reverse<Loss>, String), NameSet>,
+}
 
-    /// The place in the list: what loses data comes first, then what changes the names of data, then what moves, then
-    /// the rest.
-    fn rank(&self) -> (u8, std::cmp::Reverse<usize>) {
-        let moves = matches!(
-            self.what,
-            What::Readdressed { .. }
-                | What::AggregatorsNew { .. }
-                | What::AggregatorsGone { .. }
-                | What::Drained { .. }
-                | What::Balanced { .. }
-        );
-        let renames = [Effect::SetNames, Effect::ProducerNames, Effect::ComponentIds, Effect::FormerNames];
-        match self.loss {
-            Loss::Data => (0, std::cmp::Reverse(0)),
-            Loss::Samples(count) | Loss::SamplesAbove(count) => (1, std::cmp::Reverse(count)),
-            Loss::Nothing if renames.iter().any(|effect| self.effects.contains(effect)) => (2, std::cmp::Reverse(0)),
-            Loss::Nothing if moves => (3, std::cmp::Reverse(0)),
-            Loss::Nothing => (4, std::cmp::Reverse(0)),
+impl Load<'_> {
+    /// Says something of these daemons or producers, if there are any.
+    fn say<'n>(&mut self, names: impl IntoIterator<Item = &'n Name>, loss: Loss, what: &str) {
+        for name in names {
+            self.said.entry((Reverse(loss), what.to_owned())).or_default().insert(name.clone());
         }
     }
+}
+
+/// The keys that have other values in one map than in the other.
+fn differing<'m>(was: &'m BTreeMap<String, String>, is: &'m BTreeMap<String, String>) -> Vec<&'m str> {
+    let keys = was.keys().chain(is.keys().filter(|key| !was.contains_key(*key)));
+    keys.filter(|key| was.get(*key) != is.get(*key)).map(String::as_str).collect()
 }
