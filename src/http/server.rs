@@ -81,11 +81,6 @@ impl Port {
         Port { questions, metrics, _tasks: tasks }
     }
 
-    /// A port that is not open yet: nobody can ask.
-    pub fn closed() -> Port {
-        Port { questions: mpsc::channel(1).1, metrics: Metrics::default(), _tasks: JoinSet::new() }
-    }
-
     /// The counters for Prometheus.
     pub fn metrics(&self) -> Metrics {
         self.metrics.clone()

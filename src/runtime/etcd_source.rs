@@ -11,7 +11,7 @@ use tracing::{debug, info, warn};
 use super::large_removals::Gate;
 use super::source::{NoCluster, SourceFacts, load};
 use super::space::tell_of_space;
-use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, in_force};
+use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, in_force};
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
 use crate::facts::now_ms;
@@ -39,38 +39,16 @@ pub struct EtcdSource {
     pub host: Name,
     /// Keeps the event log next to the configuration.
     pub event_log: EventLogWriter,
-}
-
-/// The configuration in etcd, being followed.
-#[derive(Debug)]
-pub struct Following {
-    /// The name of the cluster.
-    pub prefix: String,
-    /// The checkpoint of an earlier maestro, the configuration, and every change of it.
-    pub configurations: mpsc::Receiver<ConfigEvent>,
-    /// Writes the checkpoint for the next maestro.
-    pub checkpoint_writer: CheckpointWriter,
-}
-
-/// The copy of a configuration, to work with until etcd answers.
-#[derive(Debug, Clone)]
-pub struct Stopgap {
-    /// The name of the cluster.
-    pub prefix: String,
-    /// The configuration.
-    pub cluster: Arc<Cluster>,
-    /// Where the copies are.
-    copies: LocalCopies,
-    /// Why it is needed, as the operator was told.
-    pub reason: String,
+    /// The copy of the configuration, if maestro has begun with that.
+    pub at_work: Option<Arc<Cluster>>,
 }
 
 impl EtcdSource {
-    /// Follows the configuration. `at_work` is the one that this maestro has worked with so far, if any.
+    /// Follows the configuration.
     ///
     /// # Errors
     /// etcd cannot be reached, holds no such cluster, or holds several where none was named; the text says what to do.
-    pub async fn follow(&self, at_work: Option<Arc<Cluster>>) -> anyhow::Result<Following> {
+    pub async fn follow(&self) -> anyhow::Result<Source> {
         let (prefix, snapshot) = load(&self.store, self.prefix.clone()).await?;
         let source = format!("the configuration of `{prefix}` in etcd");
         let mut reader = layout::Reader::default();
@@ -99,7 +77,7 @@ impl EtcdSource {
                 Exemptions::default()
             }
         };
-        let copies = self.copies.as_ref();
+        let (copies, at_work) = (self.copies.as_ref(), self.at_work.clone());
         let former = in_force::former(&self.store, &prefix, snapshot.revision, copies, at_work.clone()).await;
         let former = former.unwrap_or_else(|error| {
             debug!("it cannot be read which configuration was in force last: {error}");
@@ -142,69 +120,50 @@ impl EtcdSource {
                 }
             }
         });
-        Ok(Following { prefix, configurations, checkpoint_writer })
+        Ok(Source { cluster: prefix, configurations, checkpoint_writer })
     }
 
-    /// The copy of the configuration, if an `error` of [`EtcdSource::follow`] is one that passes without a restart:
-    /// etcd does not answer, or the cluster has to be loaded again.
-    pub fn stopgap(&self, error: &anyhow::Error) -> Option<Stopgap> {
-        if !is_outage(error) && !needs_load(error) {
-            return None;
-        }
-        let copies = self.copies.as_ref()?;
+    /// The copy of the configuration, if an `error` of [`EtcdSource::follow`] is one that passes without a restart: etcd does
+    /// not answer, or the cluster has to be loaded again. Nothing new comes from there, but pauses and drains end in time.
+    pub fn begin_with_copy(&mut self, error: &anyhow::Error) -> Option<Source> {
+        let copies = self.copies.clone().filter(|_| is_outage(error) || needs_load(error))?;
         let prefix = self.prefix.clone().or_else(|| copies.only_cluster())?;
-        let cluster = layout::read(&copies.read(&prefix)?).ok()?;
-        Some(Stopgap { prefix, cluster: Arc::new(cluster), copies: copies.clone(), reason: format!("{error:#}") })
+        let cluster = Arc::new(layout::read(&copies.read(&prefix)?).ok()?);
+        (self.prefix, self.at_work) = (Some(prefix.clone()), Some(Arc::clone(&cluster)));
+        let exemptions = copies.read_exemptions(&prefix).at(now_ms());
+        let first = [
+            ConfigEvent::Exempted(exemptions.clone()),
+            ConfigEvent::Changed { cluster, revision: None },
+            ConfigEvent::Trouble(with_copy(&prefix, &format!("{error:#}"))),
+        ];
+        let (sender, configurations) = mpsc::channel(first.len());
+        first.into_iter().try_for_each(|event| sender.try_send(event).ok())?;
+        tokio::spawn(ExemptionStore::Files { copies, cluster: prefix.clone() }.follow(exemptions, None, sender));
+        Some(Source { cluster: prefix, configurations, checkpoint_writer: CheckpointWriter::none() })
     }
 
-    /// Follows the configuration as soon as etcd answers. While a `stopgap` is in force, nothing that etcd answers ends
-    /// maestro, but the operator is told.
+    /// Follows the configuration as soon as etcd answers. While the copy is at work, nothing that etcd answers ends maestro, but
+    /// the operator is told.
     ///
     /// # Errors
-    /// Without a stopgap, those of [`EtcdSource::follow`], but for an etcd that does not answer.
-    pub async fn follow_in_time(&self, stopgap: Option<Stopgap>) -> anyhow::Result<Following> {
-        let prefix = stopgap.as_ref().map(|stopgap| stopgap.prefix.clone()).or_else(|| self.prefix.clone());
-        let source = EtcdSource { prefix, ..self.clone() };
+    /// Without a copy, those of [`EtcdSource::follow`], but for an etcd that does not answer.
+    pub async fn follow_in_time(&self) -> anyhow::Result<Source> {
         let mut pause = PAUSE;
         loop {
             sleep(pause).await;
-            match source.follow(stopgap.as_ref().map(|stopgap| Arc::clone(&stopgap.cluster))).await {
-                Ok(following) => {
+            match (self.follow().await, &self.prefix) {
+                (Ok(source), _) => {
                     info!("etcd answers: beginning with its configuration, as after a restart of maestro");
-                    return Ok(following);
+                    return Ok(source);
                 }
-                Err(error) if is_outage(&error) => pause = PAUSE,
-                Err(error) => {
-                    let Some(stopgap) = &stopgap else { return Err(error) };
+                (Err(error), _) if is_outage(&error) => pause = PAUSE,
+                (Err(error), Some(prefix)) if self.at_work.is_some() => {
                     pause = LONG_PAUSE;
-                    SourceFacts(self.event_log.facts.clone()).unreadable(stopgap.told_with(&format!("{error:#}")));
+                    SourceFacts(self.event_log.facts.clone()).unreadable(with_copy(prefix, &format!("{error:#}")));
                 }
+                (Err(error), _) => return Err(error),
             }
         }
-    }
-}
-
-impl Stopgap {
-    /// The copies as a source. Nothing new comes from there, but pauses and drains end in time.
-    pub async fn configurations(&self) -> mpsc::Receiver<ConfigEvent> {
-        let exemptions = self.copies.read_exemptions(&self.prefix).at(now_ms());
-        let first = [
-            ConfigEvent::Exempted(exemptions.clone()),
-            ConfigEvent::Changed { cluster: Arc::clone(&self.cluster), revision: None },
-            ConfigEvent::Trouble(self.told_with(&self.reason)),
-        ];
-        let (sender, configurations) = mpsc::channel(first.len());
-        for event in first {
-            let _ = sender.send(event).await;
-        }
-        let store = ExemptionStore::Files { copies: self.copies.clone(), cluster: self.prefix.clone() };
-        tokio::spawn(store.follow(exemptions, None, sender));
-        configurations
-    }
-
-    /// The trouble that operators read while the copy is in force because of an error.
-    pub fn told_with(&self, error: &str) -> String {
-        with_copy(&self.prefix, error)
     }
 }
 

@@ -16,7 +16,7 @@ const A_DAY: Duration = Duration::from_secs(86_400);
 
 /// The overview of this instance at this moment, among its `peers` or as the `single` maestro of the cluster.
 pub(super) fn of(
-    job: &Job,
+    (job, cluster): (&Job, &str),
     controller: &Controller,
     (source_facts, revision): (&SourceFacts, Option<i64>),
     peers: Option<&Peers>,
@@ -29,7 +29,7 @@ pub(super) fn of(
         source_facts.told_with(Configuration { revision, copy: job.copy.clone(), ..status.configuration });
     let events = source_facts.0.own_since(A_DAY);
     let gaps = Gaps::of(events.iter().map(Arc::as_ref));
-    let (cluster, findings) = (job.cluster.clone(), source_facts.others());
+    let (cluster, findings) = (cluster.to_owned(), source_facts.others());
     let status = Status { cluster, maestros, configuration, findings, gaps, ..status };
     // A maestro that waits for the end of another one does what it should.
     let is_waiting = single.is_some_and(SingleMaestro::is_waiting);
