@@ -122,7 +122,7 @@ struct Plugin {
 
 impl Sampling {
     /// The plugins that are to sample, and how often.
-    pub fn expect(&mut self, plugins: impl Iterator<Item = (Name, u64)>, now_us: u64) {
+    pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, u64)>, now_us: u64) {
         let mut known = std::mem::take(&mut self.plugins);
         let expected = plugins.map(|(name, every_us)| {
             let plugin = match known.remove(&name) {
@@ -240,7 +240,7 @@ mod tests {
         for second in (0..seconds).step_by(2) {
             let now_us = (1 + second) * SECOND_US;
             for (daemon, sampled_us) in daemons.iter_mut().zip(sampled(second)) {
-                daemon.expect([("p".into(), SECOND_US)].into_iter(), now_us);
+                daemon.note_wanted([("p".into(), SECOND_US)].into_iter(), now_us);
                 let newest = [(Name::from("p"), sampled_us)].into_iter().collect();
                 daemon
                     .take_in(&newest, now_us)
@@ -271,7 +271,7 @@ mod tests {
     fn what_is_lost_is_counted_from_the_last_sample_to_the_next() {
         let (mut habits, mut daemon, plugin) = (Habits::default(), Sampling::default(), Name::from("p"));
         (0..KNOWN_AFTER).for_each(|_| habits.note(plugin.clone(), true));
-        daemon.expect([(plugin.clone(), SECOND_US)].into_iter(), 0);
+        daemon.note_wanted([(plugin.clone(), SECOND_US)].into_iter(), 0);
         for (second, newest) in [(5, 1_005), (10, 1_010), (15, 1_011), (20, 1_011), (25, 1_011), (30, 1_011)] {
             daemon.take_in(&[(plugin.clone(), newest * SECOND_US)].into_iter().collect(), second * SECOND_US);
             if second == 20 {
@@ -289,7 +289,7 @@ mod tests {
     fn a_stopped_plugin_is_started_less_and_less_often_and_loaded_anew_once_an_hour() {
         let mut daemon = Sampling::default();
         let plugin = Name::from("p");
-        daemon.expect([(plugin.clone(), SECOND_US)].into_iter(), 0);
+        daemon.note_wanted([(plugin.clone(), SECOND_US)].into_iter(), 0);
         let (mut starts, mut loads) = (0, 0);
         for second in 0..7_200 {
             if let Some(is_anew) = daemon.cure(&plugin, second * SECOND_US) {

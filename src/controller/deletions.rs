@@ -14,13 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::daemon::Orders;
 use super::daemons::collectors;
-use super::findings::Finding;
 use super::group::GroupPlanner;
 use super::plan::{MovePhase, Release};
 use super::time::Now;
 use super::view::{Collecting, Health, ProducerView, Views};
 use super::{Controller, News};
-use crate::facts::Moving;
+use crate::facts::{Finding, Moving};
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::Name;
 
@@ -144,7 +143,7 @@ impl Controller {
     }
 
     /// Leaves out of an order what would make a daemon hang, and has the aggregators end their connections to it first.
-    pub(super) fn guard(&mut self, daemon: &Name, orders: &mut Orders, now: Now) {
+    pub(super) fn withhold_harmful_deletions(&mut self, daemon: &Name, orders: &mut Orders, now: Now) {
         let Some(own) = self.daemons.own.get(daemon) else { return };
         let sets = orders.order.as_ref().map_or(0, |order| own.sets_deleted_by(&order.changes, now));
         if sets == 0 {

@@ -18,7 +18,7 @@ use crate::desired::Site;
 use crate::facts::Fact;
 use crate::notation::Name;
 
-/// The time for which an answer is missing when a silence begins.
+/// The time for which an answer is missing when an agent reports that a silence begins.
 const LATE_US: u64 = 1_000_000;
 /// While it is not known whether a silent aggregator works, the level above is asked so often. A fetch of an aggregator
 /// that is well takes 45 ms at most.

@@ -34,7 +34,8 @@
 //! 8. [`Driver::serve`], a task for each daemon, asks an aggregator for all that it has. [`Session::heard`] makes a
 //!    [`Report::Up`] of the answers. **⇒** The loop brings it to [`Controller::hear`], which puts the group into the
 //!    queue.
-//! 9. [`GroupPlanner::plan`] waits until all aggregators of the group have answered or refused, but 3 s at most. Then
+//! 9. [`GroupPlanner::plan`] waits until all aggregators of the group have answered or refused, but 3 s at most; in a large
+//!    cluster that starts, also until most samplers are configured. Then
 //!    [`target`] chooses an aggregator for each producer, and [`assignments`] makes an [`Assignment`] for each
 //!    aggregator.
 //! 10. [`Controller::plan_group`] gets the assignments, and sends nothing. **⇒** [`Reconciler::assign`] keeps the
@@ -59,35 +60,38 @@
 //! 4. [`Silences::take_lost`], called by `review_silences` right after that, has [`sign`] read the `Flow`. With two
 //!    such answers (five while the last sample is fresh), or if `top` has lost the connection, `agg-2` is lost. With new
 //!    samples, it works, and keeps its producers. If `top` cannot tell, it is lost when `Session::timeout` reports
-//!    again, after 3 s; 30 s later if others fell silent with it and they are half of the group or more.
+//!    again, after 3 s (15 s for a slow command); 30 s later if half of the group fell silent with it; never if all did.
 //!
 //! Others take over, in the same call:
 //!
 //! 5. [`Controller::lose`] gets the name from `review_silences`, marks `agg-2` as down, and queues its group.
 //!    `review_silences` also has the task of `agg-2` begin anew, which tries to connect from now on.
-//! 6. [`Controller::plan_group`] calls [`GroupPlanner::plan`], where [`hand_over`] gives the producers to `agg-1`. Then
-//!    it puts `agg-1` into the queue of daemons.
-//! 7. [`Reconciler::reconcile`] makes the commands that start them on `agg-1`. **⇒** When `agg-1` has answered these,
-//!    the group is planned again, and [`Takeover::review`] tells whether all are collected.
+//! 6. [`Controller::plan_group`] calls [`GroupPlanner::plan`], where [`target`] chooses `agg-1` for the producers and
+//!    [`hand_over`] records that. [`Controller::boost`] wants temporary fast updaters for their sets, on `agg-1` and on
+//!    all levels above. All these go into the queue of daemons.
+//! 7. [`Controller::reconcile_daemons`] has [`Reconciler::reconcile`] look at each. [`desired::changes`] makes the
+//!    commands there: `prdcr_start_regex` for `agg-1`, and `updtr_add` to `updtr_start` for it and for `top`. **⇒** When
+//!    `agg-1` has answered, the group is planned again, and [`Takeover::review`] tells whether all are collected.
 //!
 //! `top` lets go of `agg-2`. Until then it keeps its dead copies of the metric sets, and refuses those of `agg-1`:
 //!
 //! 8. [`Controller::review_replaced`], called by `plan_group`, puts `agg-2` on the list [`Controller::replaced`], and
 //!    queues the group of `top`. **⇒** That is planned in this call of `handle`, or in the next one, which follows at
 //!    once.
-//! 9. [`is_to_wait_for`] reads the list for the assignment of `top`: `agg-2` is to be stopped there one answer
-//!    later, with the same fetch under way. To stop a producer that is well may kill `top`. **⇒** So `top`
-//!    is asked for another 1.5 s, and the third answer has its group planned again.
-//! 10. [`Reconciler::reconcile`] makes a `prdcr_stop` of that, at once: other stops wait for a time without fetches.
+//! 9. [`is_stopped_until_back`] reads the list for the assignment of `top`, and wants one more answer with the same fetch
+//!    under way: to stop a producer that is well may kill `top`. **⇒** So `review_silences` goes on asking for 1.5 s, and
+//!    `take_collected` has the group planned again when that answer comes.
+//! 10. `reconcile` makes a `prdcr_stop` of that. [`Reconciler::due`] lets it go at once, while other stops wait for a time
+//!     without fetches. Only for one line of ldmsd, [`Controller::withhold_harmful_deletions`] may hold it back.
 //!
 //! The work comes home:
 //!
 //! 11. [`Driver::keep_going`] connects until `agg-2` answers. **⇒** `hear` gets a [`Report::Up`], and queues the group.
 //! 12. [`Eligibility::review`], first in that plan, lets `agg-2` wait for work until it has stayed up for 5 s.
 //!     [`find_misplaced`] finds what `agg-2` still collects, and [`judge`] has it stopped there. **⇒** When that is
-//!     done, `review_replaced` takes `agg-2` off the list, and `top` connects to it again.
-//! 13. After the 5 s, the loop wakes the controller, and `hand_over` gives `agg-2` its producers back. `agg-1` collects
-//!     them, too, until `judge` finds that `agg-2` has their sets.
+//!     done, or `agg-2` gets work, `review_replaced` takes it off the list, and `top` connects to it again.
+//! 13. After the 5 s, the loop wakes the controller, and `target` gives `agg-2` its producers back. `agg-1` collects them,
+//!     too, until `judge` has seen them through the phases that its file begins with. Then `top` is boosted again.
 //!
 //! # `maestro_ctrl status`, from the answers of the daemons to its first line
 //!
@@ -116,6 +120,9 @@
 //! [`Assignment`]: crate::desired::Assignment
 //! [`Cluster`]: crate::cluster::Cluster
 //! [`ControlLoop::overview`]: ../../http/question/struct.ControlLoop.html#method.overview
+//! [`Controller::boost`]: crate::controller::Controller::boost
+//! [`Controller::reconcile_daemons`]: crate::controller::Controller::reconcile_daemons
+//! [`Controller::withhold_harmful_deletions`]: crate::controller::Controller::withhold_harmful_deletions
 //! [`Controller::carry_out`]: crate::controller::Controller::carry_out
 //! [`Controller::configure`]: crate::controller::Controller::configure
 //! [`Controller::enforce`]: crate::controller::Controller::enforce
@@ -144,6 +151,7 @@
 //! [`Reader::read_entry`]: ../../spec/aggregators/struct.Reader.html#method.read_entry
 //! [`Reader::read`]: crate::store::layout::Reader::read
 //! [`Reconciler::assign`]: ../../controller/daemon/struct.Reconciler.html#method.assign
+//! [`Reconciler::due`]: ../../controller/daemon/struct.Reconciler.html#method.due
 //! [`Reconciler::reconcile`]: ../../controller/daemon/struct.Reconciler.html#method.reconcile
 //! [`Reconciler::take_in`]: ../../controller/daemon/struct.Reconciler.html#method.take_in
 //! [`Report::Looked`]: crate::agent::Report::Looked
@@ -163,10 +171,11 @@
 //! [`Watch::follow`]: ../../store/etcd/watch/struct.Watch.html#method.follow
 //! [`Writer::complete`]: ../../store/etcd/writer/struct.Writer.html#method.complete
 //! [`assignments`]: ../../controller/group/assignments/fn.assignments.html
+//! [`desired::changes`]: crate::desired::changes()
 //! [`find_misplaced`]: ../../controller/group/handover/fn.find_misplaced.html
 //! [`hand_over`]: ../../controller/group/handover/fn.hand_over.html
 //! [`headline`]: ../../status/text/overview/fn.headline.html
-//! [`is_to_wait_for`]: ../../controller/group/assignments/fn.is_to_wait_for.html
+//! [`is_stopped_until_back`]: ../../controller/group/assignments/fn.is_stopped_until_back.html
 //! [`joined`]: ../../http/other_instances/fn.joined.html
 //! [`judge`]: ../../controller/group/handover/fn.judge.html
 //! [`leave_out_advertised`]: ../../spec/aggregators/struct.PendingGroups.html#method.leave_out_advertised

@@ -9,7 +9,7 @@ use crate::controller::time::Now;
 use crate::controller::view::{Flow, ProducerView, SetsView};
 use crate::desired::Site;
 use crate::ldmsd::Observation;
-use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet, SetState};
+use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
 use crate::notation::Name;
 use crate::placement::{Load, Weight};
 
@@ -100,7 +100,7 @@ impl Reconciler {
             offered: found.sets.len(),
             ready,
             unready_since_us: was_unready.map_or(now.mono_us, |before| before.unready_since_us),
-            is_fetched: found.sets.iter().any(|set| set.state == SetState::Ready),
+
             ready_since_us: goes_on.map_or(now.mono_us, |before| before.ready_since_us),
             seen_us: if is_outdated { before.map_or(0, |before| before.seen_us) } else { now.mono_us },
             flow: before.filter(|before| before.is_connected).map_or_else(Flow::default, |before| before.flow),

@@ -1,8 +1,8 @@
 //! Whether the clock of a daemon's host is right: its samples carry that time, and whoever compares hosts by it would get a
 //! wrong answer.
 
-use crate::controller::findings::{Finding, Loss};
 use crate::controller::time::Now;
+use crate::facts::{Finding, Loss};
 use crate::notation::Name;
 use crate::notation::words::lasting;
 

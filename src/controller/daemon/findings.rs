@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::{Reconciler, meddling};
-use crate::controller::findings::{Finding, Loss};
 use crate::desired::startup::{NotInForce, not_in_force};
 use crate::desired::{DaemonConfig, Renamed, Site, Strangers};
+use crate::facts::{Finding, Loss};
 use crate::notation::Name;
 
 impl Reconciler {
-    pub(super) fn find(&self, site: &Site, config: &DaemonConfig) -> Vec<Finding> {
+    pub(super) fn findings(&self, site: &Site, config: &DaemonConfig) -> Vec<Finding> {
         let mut found: Vec<Finding> = self.contest.is_on().then(meddling::finding).into_iter().collect();
         let Strangers { updaters, producers } = site.strangers(self.name(), config, &self.observed);
         let alone = |harm: &str, command: &str, first: &Name| {

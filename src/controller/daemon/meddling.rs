@@ -8,9 +8,9 @@
 //! allowed at once, and after that one a minute. A doubt that is not allowed yet is made up for later, because nothing
 //! else would reveal what was undone.
 
-use crate::controller::findings::{Finding, Loss};
 use crate::controller::time::Now;
 use crate::desired::{BoostConfig, Change};
+use crate::facts::{Finding, Loss};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::notation::Patience;
 

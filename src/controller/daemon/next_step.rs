@@ -11,18 +11,17 @@ use super::questions::scope_of;
 use super::{Orders, PluginAmiss, Reconciler};
 use crate::agent::{Order, Scope};
 use crate::arrival::{Amiss, Habits};
-use crate::cluster::UpdaterMode;
+
 use crate::controller::calendar::{Calendar, FAR_FROM_A_TICK_US, calm_in_us, until_next_tick_us, until_ticked_us};
 use crate::controller::time::{Now, earlier};
 use crate::controller::view::{Collecting, ProducerView, SETS_OF_A_NEW_PRODUCER};
-use crate::desired::startup::log_file_lasts_us;
+
 use crate::desired::{
-    Advertising, Assignment, Change, DaemonConfig, PluginWanted, Roles, Schedule, Site, Subject, UpdaterWanted,
-    belongs_to, changes, doubt_messages, has_levels_of_logs, is_shared, needing_restart, review, revival, samplers,
+    Assignment, Change, DaemonConfig, Site, Subject, belongs_to, changes, doubt_messages, revival, samplers,
 };
 use crate::facts::Fact;
 use crate::ldmsd::observation::ProducerState;
-use crate::ldmsd::{Attribute, Numbering, Verb};
+use crate::ldmsd::{Attribute, Verb};
 use crate::notation::Name;
 
 /// How long maestro waits before it asks whether a producer has stopped or connected again.
@@ -33,8 +32,6 @@ const ILL_PAUSE_US: u64 = 1_000_000;
 const ILL_AT_ONCE: usize = 50;
 /// How long a producer may take to offer its first metric sets.
 const SETS_MADE_WITHIN_US: u64 = 5_000_000;
-/// An aggregator that has taken a daemon's advertisement is known to be connected within this time.
-const HEARD_WITHIN_US: u64 = 1_500_000;
 /// A set becomes ready at a tick, and maestro asks for it so much later.
 const AFTER_A_TICK_US: u64 = 60_000;
 /// The shortest pause between two questions for a producer that is being handed over, and the longest, while a temporary
@@ -42,6 +39,17 @@ const AFTER_A_TICK_US: u64 = 60_000;
 const SHORTEST_MOVE_PAUSE_US: u64 = 250_000;
 const BOOSTED_MOVE_PAUSE_US: u64 = 1_000_000;
 const LONGEST_MOVE_PAUSE_US: u64 = 10_000_000;
+
+#[derive(Default)]
+struct Due {
+    changes: Vec<Change>,
+    /// They undo what somebody else has done.
+    is_undoing: bool,
+    /// Others wait for long: they were refused, or somebody undoes them.
+    is_postponed: bool,
+    /// Others wait for a moment between two ticks.
+    is_untimely: bool,
+}
 
 impl Reconciler {
     /// Says what to send to the daemon so that it becomes as it should be. If nothing has to be sent, says what to ask
@@ -60,84 +68,88 @@ impl Reconciler {
         if !self.is_up() || self.in_flight.is_some() {
             return orders;
         }
-        if !is_paused {
-            self.doubt(site, &mut orders, now);
+        self.mind_meddlers(site, is_paused, &mut orders, now);
+        self.follow_reconnections(&assignment);
+        let config = self.should_be(site, &assignment, habits, &mut orders, now);
+        let wanted = self.wanted(&config, habits, is_paused, now);
+        let due = self.due(wanted, &config, self.until_sets_may_go_us(site, calendar, now), &mut orders, now);
+        if !due.changes.is_empty() {
+            self.order(due, &config, &mut orders);
+        } else if due.is_untimely {
+            // Nothing is asked meanwhile, and the checkpoint notes the daemon as not at rest.
+            orders.is_noteworthy = Some(false);
+        } else {
+            self.settle(site, due.is_postponed || is_paused, is_weighed, &mut orders);
+            orders.findings = config.is_calm.then(|| self.findings(site, &config));
+            self.ask(site, &assignment, &mut orders, now);
         }
-        if self.contest.take_end(now) {
-            let what = format!("nobody undoes any more what maestro does to {}", self.name());
-            orders.facts.push(Fact::news(what));
-        }
-        orders.look_again(self.contest.ends_us());
-        if self.reconnections.review(&self.observed, &assignment, self.questions.last_round_us) {
+        orders
+    }
+
+    /// A producer that has stopped in order to connect anew has forgotten its subscriptions.
+    fn follow_reconnections(&mut self, assignment: &Assignment) {
+        if self.reconnections.review(&self.observed, assignment, self.questions.last_round_us) {
             doubt_messages(&mut self.last_applied);
         }
-        let mut config = self.config(site, &assignment, &mut orders, now);
-        let policies = config.policies.keys().cloned().collect();
-        let schema = |policy: &Name| config.policies.get(policy)?.policy.schema.as_deref();
-        let has_lists = |policy: &Name| schema(policy).is_some_and(|schema| habits.has_lists(schema));
-        let (withheld, again_us) = self.suspects.withheld(&policies, has_lists, now.mono_us);
-        config.policies.retain(|policy, _| !withheld.contains(policy));
-        orders.look_again(again_us);
-        review(&config, &self.observed, &mut self.last_applied, self.numbering);
-        self.look_up_anew(&mut config);
-        self.tell_of_needed_restart(&config, &mut orders);
+    }
 
-        let mut wanted = match is_paused {
-            true => Vec::new(),
-            false => changes(&config, &self.observed, &self.last_applied, self.numbering),
-        };
-        self.sampling.expect(samplers(&config, self.numbering), now.mono_us);
-        let stopped = self.amiss(habits).into_iter().filter(|one| one.amiss == Amiss::Stopped && !is_paused);
-        for PluginAmiss { plugin, .. } in stopped {
+    /// All that differs from the configuration, and what revives the plugins that ldmsd has stopped.
+    fn wanted(&mut self, config: &DaemonConfig, habits: &Habits, is_paused: bool, now: Now) -> Vec<Change> {
+        self.sampling.note_wanted(samplers(config, self.numbering), now.mono_us);
+        if is_paused {
+            return Vec::new();
+        }
+        let mut wanted = changes(config, &self.observed, &self.last_applied, self.numbering);
+        for PluginAmiss { plugin, .. } in self.amiss(habits).into_iter().filter(|one| one.amiss == Amiss::Stopped) {
             let is_new = wanted.iter().all(|change| change.subject != Subject::Plugin(plugin.clone()));
             let is_anew = self.sampling.cure(&plugin, now.mono_us).filter(|_| is_new);
-            wanted.extend(is_anew.and_then(|is_anew| revival(&config, &plugin, is_anew, self.numbering)));
+            wanted.extend(is_anew.and_then(|is_anew| revival(config, &plugin, is_anew, self.numbering)));
         }
-        self.retries.keep(&wanted, now);
-        let deleting_us = self.until_sets_may_go_us(site, calendar, now);
-        let (mut due, mut is_postponed, mut is_untimely) = (Vec::new(), is_paused, false);
+        wanted
+    }
+
+    /// Those of the wanted changes whose time it is. Those that delete metric sets wait for so long.
+    fn due(
+        &mut self,
+        wanted: Vec<Change>,
+        config: &DaemonConfig,
+        until_calm_us: u64,
+        orders: &mut Orders,
+        now: Now,
+    ) -> Due {
+        self.retries.note_wanted(&wanted, now);
+        let mut due = Due { is_undoing: self.view.in_sync && self.contest.is_undoing(now), ..Due::default() };
         for change in wanted {
-            if let Some(at_us) = self.retries.postponed_to_us(&change, now) {
-                is_postponed = true;
-                orders.look_again(at_us);
-                continue;
-            }
             let wait_us = match &change.subject {
-                // Nothing that is stored has been fetched of it, and each moment costs samples.
+                // Its fetch hangs, so no sample of it is on its way to a store; and each moment costs samples.
                 Subject::ProducerStopped(name) if self.collecting(name) == (Collecting::Stuck { is_sure: true }) => 0,
-                _ if deletes_sets(&change) => deleting_us,
-                _ => goes_on_for_us(&change, &config, now),
+                _ if deletes_sets(&change) => until_calm_us,
+                _ => goes_on_for_us(&change, config, now),
             };
-            if wait_us > 0 {
-                is_untimely = true;
+            if let Some(at_us) = self.retries.postponed_to_us(&change, now) {
+                due.is_postponed = true;
+                orders.look_again(at_us);
+            } else if wait_us > 0 {
+                due.is_untimely = true;
                 orders.look_again(now.mono_us + wait_us);
-                continue;
+            } else {
+                due.changes.push(change);
             }
-            due.push(change);
         }
-        let is_undoing = self.view.in_sync && self.contest.is_undoing(now);
-        if let Some(until_us) = self.contest.waits_until_us(&due, now) {
-            due.retain(|change| !stops_something(change));
-            is_postponed = true;
+        if let Some(until_us) = self.contest.waits_until_us(&due.changes, now) {
+            due.changes.retain(|change| !stops_something(change));
+            due.is_postponed = true;
             orders.look_again(until_us);
         }
-        if !due.is_empty() {
-            self.tell_of_removals(&due, &mut orders);
-            self.is_undoing = is_undoing;
-            self.view.in_sync = false;
-            let scope = scope_of(&due, &config, &self.observed);
-            let within_us = due.iter().any(deletes_sets).then_some(Calendar::SETS_MAY_GO_FOR_US);
-            orders.order = Some(Order { session: self.session, changes: due.into(), scope, within_us });
-            return orders;
-        }
-        if is_untimely {
-            orders.is_noteworthy = Some(false);
-            return orders;
-        }
-        self.settle(site, is_postponed, is_weighed, &mut orders);
-        orders.findings = config.is_calm.then(|| self.find(site, &config));
-        self.ask(site, &assignment, &mut orders, now);
-        orders
+        due
+    }
+
+    fn order(&mut self, Due { changes, is_undoing, .. }: Due, config: &DaemonConfig, orders: &mut Orders) {
+        self.tell_of_removals(&changes, orders);
+        (self.view.in_sync, self.is_undoing) = (false, is_undoing);
+        let scope = scope_of(&changes, config, &self.observed);
+        let within_us = changes.iter().any(deletes_sets).then_some(Calendar::SETS_MAY_GO_FOR_US);
+        orders.order = Some(Order { session: self.session, changes: changes.into(), scope, within_us });
     }
 
     /// How many metric sets of the daemon go with these changes; rather too many where it has not told of them yet.
@@ -160,8 +172,8 @@ impl Reconciler {
     }
 
     /// If somebody else has changed the daemon, doubts what it was sent: now, or as soon as another doubt is allowed.
-    fn doubt(&mut self, site: &Site, orders: &mut Orders, now: Now) {
-        if self.doubts.take_due(now) {
+    fn mind_meddlers(&mut self, site: &Site, is_paused: bool, orders: &mut Orders, now: Now) {
+        if !is_paused && self.doubts.take_due(now) {
             self.last_applied.doubt();
             let (cluster, name) = (&site.cluster, &self.target.daemon);
             let is_subscribed_to = site.relations.subscriptions(cluster, name).next().is_some();
@@ -172,112 +184,10 @@ impl Reconciler {
                 orders.facts.push(Fact::news(what));
             }
         }
-        orders.look_again(self.doubts.due_us());
-    }
-
-    fn config(&mut self, site: &Site, assignment: &Arc<Assignment>, orders: &mut Orders, now: Now) -> DaemonConfig {
-        let advertising = Advertising {
-            advertisers: site.advertisers.get(self.name()).cloned().unwrap_or_default(),
-            // Maestro itself starts the producers that advertise themselves, each on one aggregator.
-            starts_what_comes: false,
-        };
-        // No daemon deletes a producer that has advertised itself.
-        let mut to_prune = self.to_prune.clone();
-        let is_advertised = |name: &Name| self.observed.producers.get(name).is_some_and(|found| found.is_advertised());
-        to_prune.producers.retain(|name| !is_advertised(name));
-        // As they are wanted, they are started again when they have stopped.
-        let refused = self.unheard_advertisers(site).filter(|(name, since_us)| self.is_refused(name, *since_us));
-        to_prune.advertisers.extend(refused.map(|(name, _)| name.clone()));
-        to_prune.advertisers.extend(self.take_cut_off(site));
-        let roles = Roles {
-            assignment: self.reconnections.applied_to(assignment),
-            to_prune,
-            advertising: Some(advertising),
-            boosts: self.boosts.at(&self.observed, now),
-        };
-        orders.look_again(self.boosts.next_end_us());
-        let mut config = site.daemon_config(self.name(), &roles, &self.observed);
-        if is_shared(&self.observed) {
-            site.keep_to_own(self.name(), &mut config, &self.observed);
+        if self.contest.take_end(now) {
+            orders.facts.push(Fact::news(format!("nobody undoes any more what maestro does to {}", self.name())));
         }
-        let options = site.cluster.daemons.get(self.name()).map(|daemon| &daemon.options);
-        if let Some(lasts_us) = options.and_then(log_file_lasts_us) {
-            let written_us = now.wall_us % lasts_us;
-            config.log_file_since_us = Some(now.wall_us - written_us);
-            orders.look_again(now.mono_us + lasts_us - written_us);
-        }
-        if self.observed.development_line {
-            let pushing =
-                |updater: &&mut UpdaterWanted| matches!(updater.mode, UpdaterMode::Push | UpdaterMode::OnChange);
-            for updater in config.updaters.iter_mut().filter(pushing) {
-                updater.updater.mode = UpdaterMode::Pull;
-                let what = "pulls at the same interval where the configuration says push";
-                self.do_otherwise(what, "its line of ldmsd dies of the first push", orders);
-            }
-        }
-        if self.numbering == Numbering::V44 {
-            let is_early = |wanted: &PluginWanted| wanted.schedule.as_ref().is_some_and(Schedule::is_early);
-            if config.plugins.values().any(is_early) {
-                let what = "samples at half of the interval where the configuration has a negative offset";
-                self.do_otherwise(what, "ldmsd 4.4 would sample without pause", orders);
-            }
-            if has_levels_of_logs(&config) {
-                let why = "ldmsd 4.4 has one level for all of its logs: set `log_level`";
-                self.do_otherwise("does not get its `log_levels`", why, orders);
-            }
-        }
-        config
-    }
-
-    /// The advertisers of the daemon, each with the aggregator that it advertises the daemon to.
-    fn advertisers<'a>(&self, site: &'a Site) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
-        site.advertisers.get(self.name()).into_iter().flatten().filter_map(|(name, wanted)| {
-            Some((name, site.relations.aggregator_at(&wanted.target.host, wanted.target.port)?))
-        })
-    }
-
-    /// The advertisers to aggregators that have no connection to the daemon, each with since when that is known.
-    fn unheard_advertisers<'a>(&'a self, site: &'a Site) -> impl Iterator<Item = (&'a Name, u64)> {
-        self.advertisers(site).filter_map(|(name, aggregator)| Some((name, *self.deaf.get(aggregator)?)))
-    }
-
-    /// The advertisers whose connections their aggregators have ended, until they have stopped.
-    fn take_cut_off(&mut self, site: &Site) -> Vec<Name> {
-        let runs = |name: &Name| self.view.producers.get(name).is_some_and(|found| found.is_started);
-        let cut_off =
-            self.advertisers(site).filter(|(name, aggregator)| self.cut_off_by.contains(*aggregator) && runs(name));
-        let (names, aggregators) = cut_off.map(|(name, aggregator)| (name.clone(), aggregator.clone())).unzip();
-        self.cut_off_by = aggregators;
-        names
-    }
-
-    /// Whether an advertiser goes on saying that it is connected, although the aggregator is known to have no connection.
-    /// If it has been started anew in vain, that takes as long again as it has lasted.
-    fn is_refused(&self, advertiser: &Name, deaf_since_us: u64) -> bool {
-        self.view.producers.get(advertiser).is_some_and(|found| {
-            let connected_us = found.connection_since_us.max(deaf_since_us);
-            let lasts_us = HEARD_WITHIN_US.max(connected_us - deaf_since_us);
-            found.is_connected && found.seen_us >= connected_us + lasts_us
-        })
-    }
-
-    /// Tells once what a daemon of this line does in place of what the configuration says.
-    fn do_otherwise(&mut self, what: &'static str, why: &str, orders: &mut Orders) {
-        if self.otherwise.insert(what) {
-            orders.facts.push(Fact::warning(format!("{} {what}", self.name())).because(why));
-        }
-    }
-
-    /// Has the hosts that have lost an address looked up for each connection from now on, which takes a producer that is made
-    /// anew. One that is connected goes on.
-    fn look_up_anew(&self, config: &mut DaemonConfig) {
-        for name in &self.moved {
-            let found = self.observed.producers.get(name);
-            let is_connected = found.is_some_and(|found| found.state == ProducerState::Connected);
-            if let Some(wanted) = config.producers.get_mut(name).filter(|_| !is_connected) {
-                Arc::make_mut(&mut wanted.definition).producer.cache_ip.get_or_insert(false);
-            }
-        }
+        orders.look_again(earlier(self.doubts.due_us().filter(|_| !is_paused), self.contest.ends_us()));
     }
 
     /// Tells of the updaters that go because they are called like maestro's, although no maestro is known to have made them.
@@ -288,16 +198,6 @@ impl Reconciler {
             let why = "it is called like those of maestro, and the configuration has no such updater";
             orders.facts.push(Fact::news(what).because(why));
         }
-    }
-
-    fn tell_of_needed_restart(&mut self, config: &DaemonConfig, orders: &mut Orders) {
-        let needing_restart = needing_restart(config, &self.last_applied, self.numbering);
-        for kept in needing_restart.difference(&self.needs_restart) {
-            let name = self.name();
-            let what = format!("{kept} has left the configuration of {name}, which keeps it until it restarts");
-            orders.facts.push(Fact::warning(what));
-        }
-        self.needs_restart = needing_restart;
     }
 
     fn collecting(&self, producer: &Name) -> Collecting {
@@ -411,8 +311,8 @@ fn goes_on_for_us(change: &Change, config: &DaemonConfig, now: Now) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Updater;
-    use crate::desired::Subject;
+    use crate::cluster::{Updater, UpdaterMode};
+
     use crate::ldmsd::Command;
     use crate::notation::Interval;
 

@@ -112,7 +112,7 @@ impl Retries {
     }
 
     /// Takes note of which changes are wanted now.
-    pub(super) fn keep(&mut self, wanted: &[Change], now: Now) {
+    pub(super) fn note_wanted(&mut self, wanted: &[Change], now: Now) {
         let subjects: BTreeSet<&Subject> = wanted.iter().map(|change| &change.subject).collect();
         for (subject, attempt) in self.attempts.iter_mut() {
             let was_wanted = std::mem::replace(&mut attempt.is_wanted, subjects.contains(subject));
@@ -262,7 +262,7 @@ mod tests {
         for now in (from_us..to_us).step_by(10_000).map(at) {
             let verb = if sent % 2 == 0 { Verb::PrdcrDel } else { Verb::PrdcrAdd };
             let wanted = change(verb, "node-1");
-            retries.keep(std::slice::from_ref(&wanted), now);
+            retries.note_wanted(std::slice::from_ref(&wanted), now);
             if retries.postponed_to_us(&wanted, now).is_none() {
                 retries.note(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
                 sent += 1;
@@ -290,10 +290,10 @@ mod tests {
         for round in 0..20 {
             let (now, later) = (at(round * 30 * SECOND_US), at((round * 30 + 1) * SECOND_US));
             let wanted = change(Verb::PrdcrAdd, "node-1");
-            retries.keep(std::slice::from_ref(&wanted), now);
+            retries.note_wanted(std::slice::from_ref(&wanted), now);
             assert_eq!(retries.postponed_to_us(&wanted, now), None, "round {round}");
             retries.note(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
-            retries.keep(&[], later);
+            retries.note_wanted(&[], later);
         }
     }
 

@@ -8,13 +8,14 @@ use std::collections::BTreeSet;
 
 use regex::Regex;
 
-use super::{Finding, Loss, Place};
+use super::Place;
 use crate::arrival::schemas_of;
 use crate::cluster::{AggregatorGroup, Collision, MatchField, StoragePolicy, Updater};
 use crate::controller::Controller;
 use crate::controller::time::Now;
 use crate::controller::view::Views;
 use crate::desired::Coverage;
+use crate::facts::{Finding, Loss};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedPlugin, ObservedProducer, ObservedProducerSet};
 use crate::notation::words::{NAMES_WIDTH, fitted};

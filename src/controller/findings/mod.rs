@@ -3,17 +3,15 @@
 //! Everybody who looks at a daemon or at a group says all that is wrong there at that moment. The same at many places is
 //! one fact.
 
-mod finding;
 mod groups;
 
 use std::collections::BTreeMap;
 
-pub(super) use self::finding::{Finding, Loss};
 pub(super) use self::groups::AFTER_ARRIVAL_US;
 use super::Controller;
 use super::event::Action;
 use super::time::{Now, earlier};
-use crate::facts::{Fact, Tone};
+use crate::facts::{Fact, Finding, Loss, Tone};
 use crate::notation::words::{NAMES_WIDTH, fitted};
 use crate::notation::{Name, NameSet};
 

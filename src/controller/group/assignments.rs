@@ -44,7 +44,7 @@ pub(super) fn assignments(
     }
     for (producer, owner) in &state.owners {
         let Some(assignment) = all.get_mut(owner) else { continue };
-        if is_to_wait_for(c, producer, owner) {
+        if is_stopped_until_back(c, producer, owner) {
             assignment.stopped.insert(producer.clone());
         } else if is_beside_its_whole(state, c, producer, owner) {
             assignment.standbys.insert(producer.clone());
@@ -89,7 +89,7 @@ pub(super) fn assignments(
 /// Whether a producer is an aggregator that does not answer and whose work others have taken over, and has to be stopped
 /// until it answers. As long as its connection exists, `owner` keeps the copies of its sets and refuses those of the
 /// others. A new connection to a silent host can be neither used nor ended.
-fn is_to_wait_for(c: Circumstances<'_>, producer: &Name, owner: &Name) -> bool {
+fn is_stopped_until_back(c: Circumstances<'_>, producer: &Name, owner: &Name) -> bool {
     let is_replaced = c.group.producers.get(producer).is_some_and(|producer| c.replaced.contains(&producer.daemon));
     let is_stuck = |found: &ProducerView| found.collecting() == Collecting::Stuck { is_sure: true };
     is_replaced && c.views.running(owner, producer).is_none_or(is_stuck)

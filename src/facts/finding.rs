@@ -1,20 +1,21 @@
+//! Something that works otherwise than it seems, as it is found at one place. The same at many places becomes one fact.
+
 use crate::notation::{Name, NameSet};
 
-/// Something that works otherwise than it seems.
 #[derive(Debug)]
-pub(in crate::controller) struct Finding {
+pub(crate) struct Finding {
     /// The fact, before and after the names of the daemons or groups. It is the same for the same finding.
-    pub(in crate::controller) what: [String; 2],
+    pub(crate) what: [String; 2],
     /// The objects that it is about, where there may be many.
-    pub(in crate::controller) objects: NameSet,
+    pub(crate) objects: NameSet,
     /// Why, and what to do about it.
-    pub(in crate::controller) cure: String,
-    pub(in crate::controller) loss: Loss,
+    pub(crate) cure: String,
+    pub(crate) loss: Loss,
 }
 
 /// The loss because of a finding.
 #[derive(Debug)]
-pub(in crate::controller) enum Loss {
+pub(crate) enum Loss {
     Nothing,
     /// Some samples, again and again.
     Samples,
@@ -28,7 +29,7 @@ pub(in crate::controller) enum Loss {
 }
 
 impl Finding {
-    pub(in crate::controller) fn new(before: impl Into<String>, after: &str, cure: impl Into<String>) -> Finding {
+    pub(crate) fn new(before: impl Into<String>, after: &str, cure: impl Into<String>) -> Finding {
         let what = [before.into(), after.to_owned()];
         Finding { what, objects: NameSet::default(), cure: cure.into(), loss: Loss::Nothing }
     }
