@@ -82,7 +82,7 @@ impl Load<'_> {
     }
 }
 
-/// What is lost when an object of a daemon `was` one way and is `now` another, and what follows from it; `None` if nobody notices.
+/// The loss when an object of a daemon `was` one way and is `now` another, with its words; `None` if nobody notices.
 fn judge(
     site: &Site,
     daemon: &Name,

@@ -25,7 +25,7 @@ const PING_DEADLINE: Duration = Duration::from_secs(4);
 /// How often the files for TLS are looked at while no connection needs them.
 const LOOK_INTERVAL: Duration = Duration::from_hours(1);
 
-/// What all sessions of a store share.
+/// The part of a store that all its sessions share.
 pub(super) struct Etcd {
     /// They are replaced when etcd.yaml has changed.
     pub(super) members: watch::Sender<Arc<Members>>,
@@ -111,7 +111,7 @@ impl Members {
         StoreError::Unreachable { members: self.endpoints.join(", "), reason }
     }
 
-    /// What an error of a member means.
+    /// The meaning of an error that a member has answered with.
     pub(super) fn fault(&self, member: usize, error: &Error) -> Fault {
         let (member, reason) = (self.endpoints[member].clone(), reason(error));
         let certificates = self.certificates.as_ref();
