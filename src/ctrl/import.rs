@@ -18,7 +18,7 @@ use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions, Observation};
 use crate::local::replace_private;
 use crate::notation::address::host_and_port;
-use crate::notation::{hostlist, words};
+use crate::notation::{Gather, hostlist, words};
 use crate::{import, spec};
 
 /// The arguments of `maestro_ctrl import`.
@@ -109,7 +109,7 @@ async fn ask(arguments: &ImportArguments) -> anyhow::Result<Vec<ConfigurationFil
         return Ok(Vec::new());
     }
     let options: BTreeMap<String, String> =
-        arguments.conf.iter().map(|conf| ("conf".to_owned(), conf.clone())).collect();
+        arguments.conf.iter().map(|conf| ("conf".to_owned(), conf.clone())).gather();
     let auth = AuthDomain { name: arguments.auth.as_str().into(), plugin: arguments.auth.clone(), options };
     let method = AuthMethod::from_options(&auth.plugin, &auth.options)?;
     let mut asked = Vec::new();

@@ -13,7 +13,7 @@ use super::printing::json;
 use crate::cli;
 use crate::forecast::{AggregatorForecast, Assumed, Collected, Forecast, Move, State, Why, configured};
 use crate::notation::words::many;
-use crate::notation::{Name, hostlist};
+use crate::notation::{Gather, Name, hostlist};
 use crate::placement::Situation;
 use crate::spec::diagnostic::nearest;
 
@@ -55,7 +55,7 @@ pub async fn plan(meant: &Meant, arguments: &PlanArguments) -> anyhow::Result<Ex
     let waiting: BTreeSet<Name> = waiting.map(|each| each.name.clone()).collect();
     let mut groups: BTreeMap<Name, Assumed> = match &cluster {
         Some(cluster) => configured(&now, cluster),
-        None => now.into_iter().map(|(name, situation)| (name, situation.into())).collect(),
+        None => now.into_iter().map(|(name, situation)| (name, situation.into())).gather(),
     };
     let known = || groups.values().flat_map(|group| &group.situation.candidates).map(|each| &each.name);
     let (drained, lost) = (named(&arguments.drain, known())?, named(&arguments.down, known())?);
@@ -74,7 +74,7 @@ pub async fn plan(meant: &Meant, arguments: &PlanArguments) -> anyhow::Result<Ex
         bail!("no group has a plan yet");
     }
     let forecasts: BTreeMap<Name, Forecast> =
-        planned.iter().map(|(name, group)| (name.clone(), group.forecast())).collect();
+        planned.iter().map(|(name, group)| (name.clone(), group.forecast())).gather();
     if arguments.json {
         print!("{}", json(&forecasts)?);
     } else {

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 
 use super::Meant;
 use crate::http::AskError;
+use crate::notation::Arrange;
 use crate::notation::address::{host_and_port, is_loopback};
 use crate::runtime::cluster_name;
 use crate::store::{EtcdOptions, EtcdStore, Instance, LocalCopies, StoreError};
@@ -136,7 +137,7 @@ impl Meant {
     async fn instances(&self, store: &EtcdStore) -> anyhow::Result<(String, Vec<Instance>)> {
         let cluster = cluster_name(store, self.prefix.clone()).await?;
         let mut instances = store.instances(&cluster).await?;
-        instances.sort_by_key(|instance| !instance.is_here);
+        instances.arrange_by_key(|instance| !instance.is_here);
         Ok((cluster, instances))
     }
 }

@@ -16,7 +16,7 @@ use crate::cluster::{Cluster, EVERY_DAEMON, Exemption, Exemptions, daemons_named
 use crate::facts::{in_ms, now_ms};
 use crate::http::with_names;
 use crate::local::ThisHost;
-use crate::notation::{Name, NameSet, hostlist};
+use crate::notation::{Gather, Name, NameSet, hostlist};
 use crate::runtime::ExemptionStore;
 use crate::status::Status;
 use crate::status::exempted::terms;
@@ -121,7 +121,7 @@ impl Word {
         if daemons.is_empty() {
             return Ok(());
         }
-        let changes: ExemptionChanges = daemons.iter().map(|daemon| (daemon.clone(), said.cloned())).collect();
+        let changes: ExemptionChanges = daemons.iter().map(|daemon| (daemon.clone(), said.cloned())).gather();
         self.store.write(kind, &changes).await?;
         let what = match (kind, said.is_some()) {
             (StateKind::Paused, true) => "paused",

@@ -57,21 +57,28 @@ fn options(given: &[PluginConfig], to_attributes: &[(&str, &str)], to_lines: &[(
 
 /// `key=value` words: first the defaults, overridden where the attributes have them, then the rest.
 fn words(defaults: &[(&str, &str)], attributes: &BTreeMap<String, Vec<String>>) -> String {
-    let first = defaults.iter().flat_map(|(key, value)| match attributes.get(*key) {
-        Some(values) => assignments(key, values),
-        None => vec![format!("{key}={value}")],
-    });
-    let is_default = |key: &str| defaults.iter().any(|(default, _)| *default == key);
-    let rest = attributes.iter().filter(|(key, _)| !is_default(key)).flat_map(|(key, values)| assignments(key, values));
-    first.chain(rest).collect::<Vec<_>>().join(" ")
+    let mut line = String::new();
+    for (key, default) in defaults {
+        match attributes.get(*key) {
+            Some(values) => assign(&mut line, key, values),
+            None => line.extend([key, "=", default, " "]),
+        }
+    }
+    for (key, values) in attributes.iter().filter(|(key, _)| defaults.iter().all(|(default, _)| default != key)) {
+        assign(&mut line, key, values);
+    }
+    line.pop();
+    line
 }
 
-/// An attribute with each of its values, or the keyword alone.
-fn assignments(key: &str, values: &[String]) -> Vec<String> {
+/// Adds an attribute with each of its values, or the keyword alone. A blank follows each word.
+fn assign(line: &mut String, key: &str, values: &[String]) {
     if values.is_empty() {
-        return vec![key.to_owned()];
+        line.extend([key, " "]);
     }
-    values.iter().map(|value| octal_word(&format!("{key}={value}")).into_owned()).collect()
+    for value in values {
+        line.extend([&octal_word(&format!("{key}={value}")), " "]);
+    }
 }
 
 /// Writes `perm=0o640` as `perm=0640`: plugins read only digits, and refuse `0o640` as a permission of nothing.

@@ -93,11 +93,9 @@ pub(super) fn changes(
                 None => Vec::new(),
             },
         };
-        let started = wanted.schedule.as_ref().map(|schedule| (schedule, started(&name, schedule)));
-        let (steps, entry) = match started {
-            Some((schedule, started)) if steps.is_empty() && last_applied.contradicts(&started) => {
-                (restart(&name, schedule), started)
-            }
+        let schedule = wanted.schedule.as_ref().filter(|_| steps.is_empty());
+        let (steps, entry) = match schedule.map(|schedule| (schedule, started(&name, schedule))) {
+            Some((schedule, started)) if last_applied.contradicts(&started) => (restart(&name, schedule), started),
             _ => (steps, entry),
         };
         if !steps.is_empty() {
@@ -234,8 +232,8 @@ pub(super) fn assume(
     for (instance, wanted) in &config.plugins {
         let name = instance_name(instance, &wanted.plugin, numbering);
         let (Some(schedule), Some(found)) = (&wanted.schedule, observed.plugins.get(&name)) else { continue };
-        let entry = entry(&name, wanted, Some(found), last_applied);
-        if last_applied.holds(&entry) && found.sets.iter().all(|set| set.hint.is_none()) {
+        let has_no_hints = found.sets.iter().all(|set| set.hint.is_none());
+        if has_no_hints && last_applied.holds(&entry(&name, wanted, Some(found), last_applied)) {
             last_applied.assume(started(&name, schedule));
         }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use super::remark::Remarks;
 use super::stated::{Stated, StatedProducer, as_name};
 use crate::cluster::{AuthDomain, Daemon, Endpoint, Producer, Service};
-use crate::notation::{Name, address, hostlist};
+use crate::notation::{Arrange, Gather, Name, address, hostlist};
 
 /// Where a daemon listens if nothing says it.
 const USUAL_PORT: u16 = 411;
@@ -29,7 +29,7 @@ impl Addresses {
             }
             of_producers.push(of_daemon);
         }
-        let seen: BTreeSet<usize> = found.keys().filter_map(Owner::file).collect();
+        let seen: BTreeSet<usize> = found.keys().filter_map(Owner::file).gather();
         found.extend(
             (0..stated.len()).filter(|index| !seen.contains(index)).map(|index| (Owner::File(index), Vec::new())),
         );
@@ -61,7 +61,7 @@ impl Addresses {
         let daemon = |node: &Node| {
             let (name, host, endpoints) = (node.name.clone(), node.host.clone(), node.endpoints.clone());
             let mut daemon = Daemon { group: name.clone(), name, host, endpoints, ..Daemon::default() };
-            daemon.endpoints.sort_by(|a, b| a.name.cmp(&b.name));
+            daemon.endpoints.arrange_by(|a, b| a.name.cmp(&b.name));
             if let Some(stated) = &node.stated {
                 daemon.environment.clone_from(&stated.environment);
                 let is_on = |service| stated.services.contains(&service).then_some(true);
@@ -70,7 +70,7 @@ impl Addresses {
             }
             (node.name.clone(), daemon)
         };
-        self.nodes.iter().map(daemon).collect()
+        self.nodes.iter().map(daemon).gather()
     }
 }
 
@@ -298,7 +298,7 @@ impl<'s> Owners<'s> {
                 && daemon.listens.iter().all(|listen| listen.host.is_none())
         };
         let producers = || stated.iter().enumerate().flat_map(|(at, from)| from.producers.iter().map(move |p| (at, p)));
-        let seen: BTreeSet<usize> = producers().filter_map(|(at, producer)| owners.file_at(at, producer)).collect();
+        let seen: BTreeSet<usize> = producers().filter_map(|(at, producer)| owners.file_at(at, producer)).gather();
         owners.shared = stated
             .iter()
             .enumerate()

@@ -30,7 +30,7 @@ pub use observed::shown_daemon;
 pub use remark::{Place, Remark};
 
 use crate::cluster::Cluster;
-use crate::notation::{Name, hostlist};
+use crate::notation::{Gather, Name, hostlist};
 use crate::spec::plugins::PluginTable;
 use addresses::Addresses;
 use remark::Remarks;
@@ -119,7 +119,7 @@ fn leave_out_options_of_one(cluster: &mut Cluster, addresses: &Addresses, remark
     }
     values.retain(|_, values| values.len() > 1 && values.iter().collect::<BTreeSet<_>>().len() == values.len());
     let own: BTreeSet<(Name, String)> =
-        values.into_keys().map(|(group, option)| (group.clone(), option.to_owned())).collect();
+        values.into_keys().map(|(group, option)| (group.clone(), option.to_owned())).gather();
     for node in &addresses.nodes {
         let (Some(daemon), Some(stated)) = (cluster.daemons.get_mut(&node.name), &node.stated) else { continue };
         let group = daemon.group.clone();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use crate::notation::hostlist;
+use crate::notation::{Arrange, hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
@@ -73,7 +73,7 @@ impl Remarks {
     pub(super) fn into_list(self) -> Vec<Remark> {
         let remark = |((text, is_missing), places)| Remark { places, text, is_missing };
         let mut list: Vec<Remark> = self.0.into_iter().map(remark).collect();
-        list.sort_by(|a, b| a.places.cmp(&b.places));
+        list.arrange_by(|a, b| a.places.cmp(&b.places));
         list
     }
 }

@@ -10,7 +10,7 @@ use super::remark::Remarks;
 use super::script::{self, Script, Started};
 use super::{ConfigurationFile, Included, Place, processes};
 use crate::desired::startup::StartupFiles;
-use crate::notation::Name;
+use crate::notation::{Arrange, Name};
 use crate::spec;
 
 /// The commands of one daemon.
@@ -52,14 +52,14 @@ pub(super) fn sources(files: &[ConfigurationFile], included: Included<'_>, remar
     };
     // A file that reads another one has read more files than that. Of two that read each other, the first one counts.
     let mut all: Vec<_> = files.iter().enumerate().map(read).collect();
-    all.sort_by_key(|(_, reads, ..)| Reverse(reads.len()));
+    all.arrange_by_key(|(_, reads, ..)| Reverse(reads.len()));
     let mut read = BTreeSet::new();
     all.retain(|(index, reads, ..)| {
         let counts = !read.contains(&files[*index].path);
         read.extend(reads.iter().filter(|_| counts).cloned());
         counts
     });
-    all.sort_by_key(|(index, ..)| *index);
+    all.arrange_by_key(|(index, ..)| *index);
     let sources = all.into_iter().flat_map(|(_, _, sources, own)| {
         remarks.extend(own);
         sources

@@ -13,7 +13,7 @@ use super::status::field::{flag, given, is_running, number, number_or_zero};
 use super::status::{SetInfo, SetOrigin};
 pub use super::status::{SetState, UpdateHint};
 use crate::notation::shared::Dense;
-use crate::notation::{Name, UpdaterMode};
+use crate::notation::{Gather, Name, UpdaterMode};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observation {
@@ -360,7 +360,7 @@ impl Observation {
     }
 
     pub fn listeners_from(entries: Vec<ObservedListener>) -> BTreeMap<Name, ObservedListener> {
-        entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
+        entries.into_iter().map(|entry| (entry.name.clone(), entry)).gather()
     }
 
     /// Updaters by name, with their match lists.
@@ -369,7 +369,7 @@ impl Observation {
         matches: Vec<UpdaterMatches>,
     ) -> BTreeMap<Name, ObservedUpdater> {
         let mut updaters: BTreeMap<Name, ObservedUpdater> =
-            entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
+            entries.into_iter().map(|entry| (entry.name.clone(), entry)).gather();
         for UpdaterMatches { name, matches } in matches {
             if let Some(updater) = updaters.get_mut(&name) {
                 updater.matches = matches.into_iter().map(|entry| (entry.selector, entry.regex)).collect();
@@ -379,7 +379,7 @@ impl Observation {
     }
 
     pub fn policies_from(entries: Vec<ObservedPolicy>) -> BTreeMap<Name, ObservedPolicy> {
-        entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
+        entries.into_iter().map(|entry| (entry.name.clone(), entry)).gather()
     }
 
     /// Plugins by name, with what the directory tells of their sets.
@@ -389,7 +389,7 @@ impl Observation {
         directory: Vec<SetInfo>,
     ) -> LiteMap<Name, ObservedPlugin> {
         let mut directory: BTreeMap<String, SetInfo> =
-            directory.into_iter().map(|set| (set.name.clone(), set)).collect();
+            directory.into_iter().map(|set| (set.name.clone(), set)).gather();
         let mut plugins: LiteMap<Name, ObservedPlugin> =
             entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         for PluginSets { plugin, sets } in sets {

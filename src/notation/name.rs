@@ -44,14 +44,12 @@ impl Name {
     }
 
     fn cmp_in_full(&self, other: &Name) -> Ordering {
+        if self.key_and_text == other.key_and_text {
+            return Ordering::Equal;
+        }
         // Names that differ only in leading zeros have the same sort key.
         let by_text = || self.len().cmp(&other.len()).then_with(|| self.as_str().cmp(other));
         self.sort_key().cmp(other.sort_key()).then_with(by_text)
-    }
-
-    #[inline]
-    fn is_same(&self, other: &Name) -> bool {
-        ArcStr::ptr_eq(&self.key_and_text, &other.key_and_text)
     }
 }
 
@@ -65,12 +63,10 @@ impl From<&str> for Name {
     fn from(text: &str) -> Name {
         // No character stands for a few lengths beyond 50 000. Such a name goes without a key.
         let key = sort_key(text).and_then(|key| Some((char::from_u32(key.len().try_into().ok()?)?, key)));
-        let (length, key) = key.unwrap_or_default();
-        let mut key_and_text = String::with_capacity(length.len_utf8() + key.len() + text.len());
-        key_and_text.push(length);
-        key_and_text += &key;
-        key_and_text += text;
-        Name { head: head(if key.is_empty() { text } else { &key }), key_and_text: key_and_text.into() }
+        let (length, mut key) = key.unwrap_or_default();
+        let head = head(if key.is_empty() { text } else { &key });
+        key.insert(0, length);
+        Name { head, key_and_text: (key + text).into() }
     }
 }
 
@@ -82,7 +78,7 @@ impl From<String> for Name {
 
 impl PartialEq for Name {
     fn eq(&self, other: &Name) -> bool {
-        self.head == other.head && (self.is_same(other) || self.key_and_text == other.key_and_text)
+        self.head == other.head && self.key_and_text == other.key_and_text
     }
 }
 
@@ -153,9 +149,7 @@ impl PartialOrd for Name {
 impl Ord for Name {
     #[inline]
     fn cmp(&self, other: &Name) -> Ordering {
-        self.head
-            .cmp(&other.head)
-            .then_with(|| if self.is_same(other) { Ordering::Equal } else { self.cmp_in_full(other) })
+        self.head.cmp(&other.head).then_with(|| self.cmp_in_full(other))
     }
 }
 
@@ -164,8 +158,8 @@ fn head(key: &str) -> [u64; 2] {
     let mut bytes = [0; 16];
     let length = key.len().min(bytes.len());
     bytes[..length].copy_from_slice(&key.as_bytes()[..length]);
-    let [first, second] = [0, 8].map(|at| &bytes[at..at + 8]);
-    [first, second].map(|part| part.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
+    let (parts, _) = bytes.as_chunks();
+    [parts[0], parts[1]].map(u64::from_be_bytes)
 }
 
 /// The text in a form whose bytes sort in counting order: each number is replaced by the count of its digits and then
@@ -176,7 +170,8 @@ fn sort_key(text: &str) -> Option<String> {
     const NUMBER: char = '0';
     /// The most digits that one byte counts. A larger byte would not be valid text.
     const MOST: u8 = 127;
-    let mut key = String::new();
+    // The text will follow it.
+    let mut key = String::with_capacity(2 * text.len() + 8);
     let mut rest = text;
     while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
         let (before, number) = rest.split_at(start);

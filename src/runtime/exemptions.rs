@@ -14,7 +14,7 @@ use super::ConfigEvent;
 use super::task::result_of;
 use crate::cluster::{Exemption, Exemptions};
 use crate::facts::now_ms;
-use crate::notation::Name;
+use crate::notation::{Gather, Name};
 use crate::store::{
     EtcdStore, ExemptionChanges, LocalCopies, State, StateChanges, StateKey, StateKind, StoreError, read_exemptions,
     write_exemptions,
@@ -97,7 +97,7 @@ impl ExemptionStore {
         let key = StateKey { kind: StateKind::Commands, name, part: None };
         let known = state.read(StateKind::Commands).await?.entries;
         let old = known.into_keys().rev().skip(TYPED_KEPT - 1).map(|key| (key, None));
-        let changes: StateChanges = old.chain([(key, Some(serde_json::to_string(&typed)?))]).collect();
+        let changes: StateChanges = old.chain([(key, Some(serde_json::to_string(&typed)?))]).gather();
         Ok(state.write(&changes, None).await?)
     }
 
@@ -106,7 +106,7 @@ impl ExemptionStore {
         let Exemptions { drained, paused } = self.read().await?;
         for (kind, all) in [(StateKind::Drained, drained), (StateKind::Paused, paused)] {
             let over = all.into_iter().filter(|(_, exemption)| exemption.is_over(at_ms));
-            let over: ExemptionChanges = over.map(|(daemon, _)| (daemon, None)).collect();
+            let over: ExemptionChanges = over.map(|(daemon, _)| (daemon, None)).gather();
             if !over.is_empty() {
                 self.write(kind, &over).await?;
             }

@@ -6,7 +6,7 @@ use super::state::GroupState;
 use crate::controller::plan::{Circumstances, PlanChanges};
 use crate::controller::view::{Collecting, Health, ProducerView};
 use crate::desired::Assignment;
-use crate::notation::Name;
+use crate::notation::{Gather, Name};
 
 /// In groups of up to so many aggregators, each aggregator has all producers, running or not, as in the Python program.
 /// In larger groups, a producer is added only where it runs or stands by. Otherwise every aggregator would have
@@ -36,7 +36,7 @@ pub(super) fn assignments(
         names_producers,
         ..Assignment::default()
     };
-    let mut all: BTreeMap<Name, Assignment> = c.group.aggregators.iter().map(|name| (name.clone(), new())).collect();
+    let mut all: BTreeMap<Name, Assignment> = c.group.aggregators.iter().map(|name| (name.clone(), new())).gather();
     let services_us = placed_us + SERVICES_FIRST_US;
     let waits_for_services = !c.group.subscriptions.is_empty() && c.now.mono_us < services_us;
     if waits_for_services {
@@ -90,7 +90,8 @@ pub(super) fn assignments(
 /// until it answers. As long as its connection exists, `owner` keeps the copies of its sets and refuses those of the
 /// others. A new connection to a silent host can be neither used nor ended.
 fn is_stopped_until_back(c: Circumstances<'_>, producer: &Name, owner: &Name) -> bool {
-    let is_replaced = c.group.producers.get(producer).is_some_and(|producer| c.replaced.contains(&producer.daemon));
+    let is_replaced = !c.replaced.is_empty()
+        && c.group.producers.get(producer).is_some_and(|producer| c.replaced.contains(&producer.daemon));
     let is_stuck = |found: &ProducerView| found.collecting() == Collecting::Stuck { is_sure: true };
     is_replaced && c.views.running(owner, producer).is_none_or(is_stuck)
 }
@@ -98,7 +99,8 @@ fn is_stopped_until_back(c: Circumstances<'_>, producer: &Name, owner: &Name) ->
 /// Whether a share has to wait because its whole producer still runs on the same aggregator: a daemon has each set only
 /// once.
 fn is_beside_its_whole(state: &GroupState, c: Circumstances<'_>, producer: &Name, owner: &Name) -> bool {
-    c.share(producer).is_some_and(|share| state.handovers.contains_key(&(share.of.clone(), owner.clone())))
+    !state.handovers.is_empty()
+        && c.share(producer).is_some_and(|share| state.handovers.contains_key(&(share.of.clone(), owner.clone())))
 }
 
 /// Whether a producer may be started although the group has subscriptions. A subscription takes effect when the

@@ -7,7 +7,7 @@ use super::{GroupPlanner, advertised};
 use crate::controller::plan::{Circumstances, PlanChanges};
 use crate::controller::time::Now;
 use crate::controller::view::Health;
-use crate::notation::Name;
+use crate::notation::{Gather, Name};
 use crate::placement::{Band, Load, Situation, Unit, Weight};
 
 /// Metric sets are balanced only when every sampler that is up has told of its own, or so long after the first
@@ -36,7 +36,7 @@ impl GroupPlanner {
     }
 }
 
-/// Says which aggregator should collect each producer, and where each configured one belongs from now on.
+/// Says which aggregator should collect each producer that is advertised or moves, and notes where the configured belong.
 pub(super) fn target(
     state: &mut GroupState,
     situation: &Situation,
@@ -56,8 +56,9 @@ pub(super) fn target(
         }
     }
     let advertised = situation.advertised.keys().zip(situation.place_advertised(&placement));
-    let owners = situation.producers.iter().zip(placement.owners).chain(advertised);
-    owners.filter_map(|(name, owner)| Some((name.clone(), situation.name_of(owner)?.clone()))).collect()
+    let configured = situation.producers.iter().zip(&situation.units).zip(placement.owners);
+    let moved = configured.filter(|((_, unit), owner)| unit.owner != *owner).map(|((name, _), owner)| (name, owner));
+    moved.chain(advertised).filter_map(|(name, owner)| Some((name.clone(), situation.name_of(owner)?.clone()))).gather()
 }
 
 /// Says where each producer stands by: on the aggregator that would take it over.

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::{Gauges, Labels, PREFIX};
 use crate::facts::Tone;
 use crate::http::Overview;
+use crate::notation::Gather;
 use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why, loses_rows};
 
 /// The metrics, for one answer.
@@ -215,7 +216,7 @@ fn reasons(group: &Group, is_meant: impl Fn(&Uncollected) -> bool) -> BTreeMap<S
         Why::NotReady,
         Why::Stale,
     ];
-    let mut reasons: BTreeMap<String, usize> = known.iter().map(|why| (word(why), 0)).collect();
+    let mut reasons: BTreeMap<String, usize> = known.iter().map(|why| (word(why), 0)).gather();
     for uncollected in group.uncollected.iter().filter(|these| is_meant(these)) {
         *reasons.entry(word(&uncollected.why)).or_default() += uncollected.producers.len();
     }

@@ -42,17 +42,10 @@ impl Message {
     pub fn records(&self, max_record_bytes: usize) -> Vec<Vec<u8>> {
         // Each record carries at least one byte of the body, however small the maximum is.
         let piece_bytes = max_record_bytes.clamp(HEADER_BYTES + 1, MAX_RECORD_BYTES) - HEADER_BYTES;
-        let pieces: Vec<&[u8]> = if self.body.is_empty() { vec![&[]] } else { self.body.chunks(piece_bytes).collect() };
-        let last = pieces.len() - 1;
-        pieces
-            .into_iter()
-            .enumerate()
-            .map(|(index, piece)| {
-                let start = if index == 0 { START } else { 0 };
-                let end = if index == last { END } else { 0 };
-                self.record(start | end, piece)
-            })
-            .collect()
+        let last = self.body.len().saturating_sub(1) / piece_bytes;
+        let mut pieces = self.body.chunks(piece_bytes);
+        let flags = |index| if index == 0 { START } else { 0 } | if index == last { END } else { 0 };
+        (0..=last).map(|index| self.record(flags(index), pieces.next().unwrap_or_default())).collect()
     }
 
     fn record(&self, flags: u32, piece: &[u8]) -> Vec<u8> {

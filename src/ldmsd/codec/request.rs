@@ -78,11 +78,8 @@ impl Request {
                 }
                 return Err(EncodeError::Attribute { verb, attribute });
             };
-            let mut bytes = value.clone().into_bytes();
-            if !bytes.is_empty() {
-                bytes.push(0);
-            }
-            attributes.push(WireAttribute { id, value: bytes });
+            let value = if value.is_empty() { Vec::new() } else { [value.as_bytes(), &[0]].concat() };
+            attributes.push(WireAttribute { id, value });
         }
         Ok(Request { msg_no, id, attributes })
     }
