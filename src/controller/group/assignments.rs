@@ -75,8 +75,8 @@ pub(super) fn assignments(
             assignment.standbys.insert(producer.clone());
         }
     }
-    let released = c.group.producers.iter().filter(|(_, producer)| c.released.contains_key(&producer.daemon));
-    for (producer, _) in released {
+    let released = c.released.keys().flat_map(|daemon| c.site.relations.collected_by(daemon));
+    for (_, producer) in released.filter(|(group, _)| group == c.name) {
         for Assignment { started, kept, stopped, .. } in all.values_mut() {
             if started.remove(producer) | kept.remove(producer) {
                 stopped.insert(producer.clone());
