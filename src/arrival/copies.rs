@@ -26,7 +26,8 @@ const BEHIND: u32 = 2;
 pub struct Copies {
     /// By the name of the set. Several producers may offer the same.
     pub(super) sets: BTreeMap<Arc<str>, Vec<Copy>>,
-    watched: BTreeMap<Name, Watched>,
+    /// The metric sets that stand for a producer where a look has to be quick: one or two that get new samples.
+    watched: BTreeMap<Name, Vec<Arc<str>>>,
     /// `None` if the daemon does not tell.
     pub memory: Option<SetMemory>,
     /// When the last look was taken, on maestro's clock; 0 for never.
@@ -54,14 +55,6 @@ impl Row {
     }
 }
 
-/// The metric sets that stand for a producer where a look has to be quick: one or two that get new samples.
-#[derive(Debug)]
-struct Watched {
-    sets: Vec<Arc<str>>,
-    /// The producer name that the samples carry, and that stores write; empty if it is not known.
-    origin: String,
-}
-
 /// The ready metric sets of a producer together, as a look has shown them.
 #[derive(Debug, Default)]
 pub struct Shown {
@@ -71,7 +64,6 @@ pub struct Shown {
     pub fetched_after_us: u64,
     /// The first and the last of the sets that have had no newer sample since then.
     latest: Vec<Arc<str>>,
-    origin: String,
 }
 
 /// A metric set of one producer.
@@ -133,13 +125,13 @@ impl Copy {
 }
 
 impl Shown {
-    fn add(&mut self, set: &Arc<str>, copy: &Copy, origin: String) {
+    fn add(&mut self, set: &Arc<str>, copy: &Copy) {
         // A copy that is seen for the first time may have stood still before.
         let has_moved = copy.fetched_after_us > 0;
         let later = if has_moved { copy.since_us.cmp(&self.since_us) } else { self.since_us.cmp(&copy.since_us) };
         let is_latest = (has_moved, later).cmp(&(self.fetched_after_us > 0, Ordering::Equal));
         if self.latest.is_empty() || is_latest.is_gt() {
-            (self.since_us, self.origin) = (copy.since_us, origin);
+            self.since_us = copy.since_us;
             self.latest = vec![Arc::clone(set)];
         } else if is_latest.is_eq() {
             self.latest.truncate(1);
@@ -172,7 +164,7 @@ impl Copies {
             shared.insert(Arc::clone(&schema));
             let copy = Copy::after(before, &set, schema, now_us);
             if copy.is_ready {
-                shown.entry(copy.producer.clone()).or_default().add(&name, &copy, set.origin);
+                shown.entry(copy.producer.clone()).or_default().add(&name, &copy);
             }
             match self.sets.entry(name) {
                 // Nearly all sets have one copy here, and a list that grows takes room for four.
@@ -193,22 +185,17 @@ impl Copies {
 
     /// Chooses the sets that stand for a producer. They stay the same as long as they get new samples.
     fn watch(&mut self, producer: &Name, shown: &mut Shown, is_of_all: bool) {
-        let (latest, origin) = (std::mem::take(&mut shown.latest), std::mem::take(&mut shown.origin));
+        let latest = std::mem::take(&mut shown.latest);
         let is_latest = |copy: &Copy| copy.since_us == shown.since_us;
         let is_kept = !is_of_all || self.watched(producer).any(|(_, copy)| is_latest(copy));
-        let sets = self.watched.remove(producer).filter(|_| is_kept).map_or(latest, |watched| watched.sets);
-        self.watched.insert(producer.clone(), Watched { sets, origin });
+        let sets = self.watched.remove(producer).filter(|_| is_kept).unwrap_or(latest);
+        self.watched.insert(producer.clone(), sets);
     }
 
     /// The metric sets that stand for a producer.
     pub fn watched(&self, producer: &Name) -> impl Iterator<Item = (&Arc<str>, &Copy)> {
-        let sets = self.watched.get(producer).into_iter().flat_map(|watched| &watched.sets);
+        let sets = self.watched.get(producer).into_iter().flatten();
         sets.filter_map(move |set| Some((set, self.sets.get(set)?.iter().find(|copy| copy.producer == *producer)?)))
-    }
-
-    /// The producer name that the samples of a producer carry; `None` if it is not known.
-    pub fn origin_of(&self, producer: &Name) -> Option<&str> {
-        self.watched.get(producer).map(|watched| &*watched.origin).filter(|origin| !origin.is_empty())
     }
 
     /// The copy of a set that has the newest sample.
@@ -218,7 +205,7 @@ impl Copies {
 
     /// Forgets which fetches from a producer seemed to hang.
     pub fn forget_fetches(&mut self, producer: &Name) {
-        for set in self.watched.get(producer).into_iter().flat_map(|watched| &watched.sets) {
+        for set in self.watched.get(producer).into_iter().flatten() {
             let copies = self.sets.get_mut(set).into_iter().flatten();
             copies.filter(|copy| copy.producer == *producer).for_each(|copy| copy.fetching_looks = 0);
         }

@@ -130,7 +130,7 @@ fn told_of_store(
                 instance: set.to_string(),
                 schema: copy.schema.to_string(),
                 state: if copy.is_ready { SetState::Ready } else { SetState::Unready },
-                origin: String::new(),
+
                 producer: copy.producer.to_string(),
                 timestamp_s: Some(copy.sampled_us / SECOND_US + 1),
                 timestamp_us: None,

@@ -224,7 +224,7 @@ mod tests {
                 instance: format!("s-1/{number}"),
                 schema: "meminfo".into(),
                 state,
-                origin: "s-1".into(),
+
                 producer: "s-1".into(),
                 timestamp_s: Some(sampled_s),
                 timestamp_us: None,

@@ -14,17 +14,6 @@ pub enum UpdaterMode {
 }
 
 impl UpdaterMode {
-    /// Reads the word of the YAML, in lower case.
-    pub fn of_word(word: &str) -> Option<UpdaterMode> {
-        match word {
-            "pull" => Some(UpdaterMode::Pull),
-            "auto" | "auto_interval" => Some(UpdaterMode::Auto),
-            "push" => Some(UpdaterMode::Push),
-            "onchange" => Some(UpdaterMode::OnChange),
-            _ => None,
-        }
-    }
-
     /// The word of the YAML.
     pub fn word(self) -> &'static str {
         match self {

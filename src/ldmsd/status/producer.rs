@@ -44,9 +44,7 @@ pub struct CollectedSet {
     pub schema: String,
     #[serde(default)]
     pub state: SetState,
-    /// The daemon that samples it.
-    #[serde(default)]
-    pub origin: String,
+
     #[serde(default)]
     pub producer: String,
     /// When it was sampled: seconds since 1970.
