@@ -39,7 +39,7 @@ fn swaps(length: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usiz
     comes_from.sort_by(|one, other| compare(*one, *other));
     let mut swaps = Vec::new();
     for first in 0..length {
-        // What was first is passed on until it is in its place.
+        // The entry at `first` is swapped onward until it is in its place.
         let mut at = first;
         while let from = std::mem::replace(&mut comes_from[at], at)
             && from != first
