@@ -17,6 +17,7 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter}
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::registry::LookupSpan;
 
+use super::output::errln;
 use crate::facts::{Facts, Logged};
 
 /// How much is logged. The names are those of the Python program.
@@ -79,7 +80,7 @@ pub(super) fn log_without_waiting(logging: Logging, facts: Option<Facts>) -> io:
 pub(super) fn say(level: Level, message: impl Display) {
     match FORMAT.get() {
         Some(format) => QUEUE.add(format.written(level, &message.to_string()).as_bytes()),
-        None => eprintln!("{message}"),
+        None => errln!("{message}"),
     }
 }
 
@@ -93,8 +94,11 @@ fn install(logging: Logging, writer: impl for<'w> MakeWriter<'w> + Send + Sync +
     // told at every level.
     let level = LevelFilter::from(logging.level);
     let filter = Targets::new().with_target("maestro", level).with_target(TARGET, level.max(LevelFilter::WARN));
-    let lines =
-        tracing_subscriber::fmt::layer().with_writer(writer).with_ansi(io::stderr().is_terminal()).with_target(false);
+    let lines = tracing_subscriber::fmt::layer()
+        .log_internal_errors(false)
+        .with_writer(writer)
+        .with_ansi(io::stderr().is_terminal())
+        .with_target(false);
     let lines = match logging.format {
         LogFormat::Text => lines.boxed(),
         format => lines.with_ansi(false).event_format(InFormat(format)).boxed(),

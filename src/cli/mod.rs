@@ -6,7 +6,9 @@ mod lasting;
 mod log;
 mod manual;
 mod operator;
+pub(crate) mod output;
 mod state_directory;
+pub mod time;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -17,6 +19,7 @@ use git_version::git_version;
 pub use instance::own_member;
 pub use log::{LogFormat, LogLevel, Logging, log_to_stderr};
 pub use operator::operator;
+use output::errln;
 pub use state_directory::state_directory;
 
 pub use files::{
@@ -39,7 +42,7 @@ pub fn arguments<A: Parser>() -> A {
     let matches = command.clone().get_matches_from(spelt_as_known(&command, arguments.into_iter()));
     if let Some(directory) = matches.get_one::<PathBuf>(manual::OPTION) {
         if let Err(error) = manual::write(&A::command(), directory) {
-            eprintln!("cannot write the manual to {}: {error}", directory.display());
+            errln!("cannot write the manual to {}: {error}", directory.display());
             process::exit(1);
         }
         process::exit(0);

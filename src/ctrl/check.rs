@@ -2,6 +2,7 @@
 
 use super::Meant;
 use crate::cli;
+use crate::cli::output::{errln, outln};
 use crate::cluster::Cluster;
 use crate::desired::startup::wrong_options;
 use crate::notation::hostlist;
@@ -15,13 +16,9 @@ pub fn check(meant: &Meant) -> anyhow::Result<()> {
     let ldms_config = meant.yaml()?;
     let cluster = cli::read_cluster(ldms_config)?;
     for (error, daemons) in wrong_options(&cluster) {
-        eprintln!(
-            "{}: warning: {} would not start from a file: {error}",
-            ldms_config.display(),
-            hostlist::fold(&daemons)
-        );
+        errln!("{}: warning: {} would not start from a file: {error}", ldms_config.display(), hostlist::fold(&daemons));
     }
-    println!("{} is right: {}", ldms_config.display(), size(&cluster));
+    outln!("{} is right: {}", ldms_config.display(), size(&cluster));
     Ok(())
 }
 

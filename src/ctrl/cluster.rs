@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 
 use crate::cli;
+use crate::cli::output::errln;
 use crate::cluster::{Cluster, Daemon};
 use crate::runtime::{WITHOUT_ETCD, cluster_name, read_from_etcd};
 use crate::status::Status;
@@ -118,7 +119,7 @@ pub(super) async fn name_for(
                 ldms_config.display()
             );
         }
-        eprintln!("warning: {found}: if you need only one of them, `maestro_ctrl delete NAME` deletes the other");
+        errln!("warning: {found}: if you need only one of them, `maestro_ctrl delete NAME` deletes the other");
     }
     Ok(name.to_owned())
 }

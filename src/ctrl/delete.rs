@@ -1,7 +1,7 @@
 //! Deletes a cluster from etcd.
 
 use std::io;
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use anyhow::bail;
@@ -10,7 +10,9 @@ use clap::Args;
 use super::Meant;
 use super::check::size;
 use super::history::told;
-use crate::notation::NameSet;
+use super::printing::print;
+use crate::cli::output::outln;
+use crate::notation::{NameSet, printable};
 use crate::store::{EtcdStore, StoreError, layout};
 
 /// The arguments of `maestro_ctrl delete`.
@@ -43,24 +45,24 @@ pub async fn delete(meant: &Meant, arguments: &DeleteArguments) -> anyhow::Resul
         (name, prefix) => name.clone().or(prefix),
     };
     let prefix = Meant { prefix: named, ..meant.clone() }.name_said(&store).await?;
-    println!("{prefix}: {}", what_is_there(&store, &prefix).await?);
+    outln!("{prefix}: {}", what_is_there(&store, &prefix).await?);
     if let Some(newest) = store.editions(&prefix).await?.first() {
-        println!("loaded {}", told(&newest.origin));
+        outln!("loaded {}", told(&newest.origin));
     }
     let hosts: NameSet = store.instances(&prefix).await?.into_iter().map(|instance| instance.host).collect();
     match hosts.is_empty() {
-        true => println!("no maestro runs it"),
+        true => outln!("no maestro runs it"),
         false if arguments.force => {
-            println!("maestro runs it on {}, and goes on with it, from its copy also after a restart", hosts.folded());
+            outln!("maestro runs it on {}, and goes on with it, from its copy also after a restart", hosts.folded());
         }
         false => bail!("nothing was deleted: maestro runs it on {}; end that first, or say --force", hosts.folded()),
     }
     if !arguments.yes && !is_meant(&prefix)? {
-        println!("nothing was deleted");
+        outln!("nothing was deleted");
         return Ok(ExitCode::FAILURE);
     }
     store.delete(&prefix).await?;
-    println!("{prefix} is deleted from etcd; its daemons go on as they are");
+    outln!("{prefix} is deleted from etcd; its daemons go on as they are");
     Ok(ExitCode::SUCCESS)
 }
 
@@ -85,8 +87,7 @@ fn is_meant(prefix: &str) -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
         bail!("nothing was deleted: say --yes to delete it without being asked");
     }
-    print!("Delete {prefix} with its history? This cannot be taken back [y/N] ");
-    io::stdout().flush()?;
+    print(&format!("Delete {} with its history? This cannot be taken back [y/N] ", printable(prefix)))?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))

@@ -12,6 +12,7 @@ use super::load::{LOAD_ALL, objection};
 use super::printing::{Bar, print};
 use super::running::Answer;
 use crate::cli;
+use crate::cli::output::errln;
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED};
 use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::secrets::{HIDDEN, hide, is_secret, is_secret_of_auth};
@@ -86,10 +87,10 @@ fn tell(in_force: InForce, cluster: &Cluster, detail: Detail) -> anyhow::Result<
         print(&styled(lines(&difference)))?;
     }
     let (changed, added, removed) = (difference.changed.len(), difference.added.len(), difference.removed.len());
-    eprintln!("{name}: {changed} changed, {added} added, {removed} removed; nothing was written");
+    errln!("{name}: {changed} changed, {added} added, {removed} removed; nothing was written");
     let objection = |old: Cluster| objection(&old, cluster, DEFAULT_MAX_REMOVED, cure?);
     if let Some(objection) = layout::read(&old).ok().and_then(objection) {
-        eprintln!("{name}: {objection}");
+        errln!("{name}: {objection}");
     }
     Ok(!difference.is_empty())
 }
@@ -114,7 +115,7 @@ async fn without_etcd(meant: &Meant) -> anyhow::Result<Option<InForce>> {
 async fn in_etcd(meant: &Meant, store: &EtcdStore, prefix: String) -> anyhow::Result<InForce> {
     let snapshot = Bar::new().shown_if_it_lasts(store.load(&prefix)).await?;
     if snapshot.is_none() {
-        eprintln!("etcd holds no cluster `{prefix}`: all of it would be added");
+        errln!("etcd holds no cluster `{prefix}`: all of it would be added");
     }
     let tree = snapshot.map(|snapshot| Tree::clone(&snapshot.tree)).unwrap_or_default();
     let is_running = store.instances(&prefix).await.is_ok_and(|instances| !instances.is_empty());
@@ -150,7 +151,7 @@ fn style(loss: Loss) -> Style {
 
 /// The lines, each in its style.
 fn styled(lines: Vec<(Style, String)>) -> String {
-    lines.into_iter().map(|(style, line)| format!("{style}{line}{style:#}\n")).collect()
+    lines.into_iter().map(|(style, line)| format!("{style}{}{style:#}\n", printable(&line))).collect()
 }
 
 /// The keys that differ, each in the colour of its change, in counting order.

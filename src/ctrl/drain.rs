@@ -14,8 +14,9 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use super::Meant;
-use super::printing::json;
+use super::printing::{json, print};
 use super::word::{Terms, Word, pasted};
+use crate::cli::output::{errln, outln};
 use crate::cluster::{Cluster, Exemption};
 use crate::notation::{Name, NameSet, counted, hostlist};
 use crate::placement::Situation;
@@ -121,23 +122,23 @@ pub async fn drain(meant: &Meant, arguments: &DrainArguments) -> anyhow::Result<
     let anew = if says_more { names.iter().cloned().collect() } else { done.changed.clone() };
     word.say(StateKind::Drained, &anew, Some(&said)).await?;
     if arguments.json {
-        print!("{}", json(&done)?);
+        print(&json(&done)?)?;
     } else {
         if !done.unchanged.is_empty() {
-            println!("drained already: {}", hostlist::fold(&done.unchanged));
+            outln!("drained already: {}", hostlist::fold(&done.unchanged));
         }
         if !done.changed.is_empty() {
             let (names, pasted) = (hostlist::fold(&done.changed), pasted(&done.changed));
-            println!("drained: {names}; `maestro_ctrl undrain {pasted}` ends it");
+            outln!("drained: {names}; `maestro_ctrl undrain {pasted}` ends it");
         }
     }
     if arguments.wait && !aggregators.is_empty() {
-        eprintln!("waiting until nothing is left there; the drain stays in force if you end this command");
+        errln!("waiting until nothing is left there; the drain stays in force if you end this command");
         let mut noticed = BTreeSet::new();
         until_nothing(async || Ok(left_on(&word.meant.ask("/status").await?, &aggregators, &mut noticed))).await?;
         if !arguments.json {
             let have = if aggregators.len() == 1 { "has" } else { "have" };
-            println!("{} {have} {}", hostlist::fold(&aggregators), Drained::DONE);
+            outln!("{} {have} {}", hostlist::fold(&aggregators), Drained::DONE);
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -154,13 +155,13 @@ pub async fn undrain(meant: &Meant, arguments: &UndrainArguments) -> anyhow::Res
     let done = Done::of(&names, false, &word.exemptions.drained);
     word.say(StateKind::Drained, &done.changed, None).await?;
     if arguments.json {
-        print!("{}", json(&done)?);
+        print(&json(&done)?)?;
     } else {
         if !done.unchanged.is_empty() {
-            println!("not drained by command: {}", hostlist::fold(&done.unchanged));
+            outln!("not drained by command: {}", hostlist::fold(&done.unchanged));
         }
         if !done.changed.is_empty() {
-            println!("no longer drained by command: {}", hostlist::fold(&done.changed));
+            outln!("no longer drained by command: {}", hostlist::fold(&done.changed));
         }
     }
     let configured: BTreeSet<&Name> = names.iter().filter(|name| word.cluster.is_drained(name)).collect();
@@ -179,7 +180,7 @@ pub async fn undrain(meant: &Meant, arguments: &UndrainArguments) -> anyhow::Res
         .await?;
         if !arguments.json {
             let have = if names.len() == 1 { "has its" } else { "have their" };
-            println!("{} {have} producers back", hostlist::fold(&names));
+            outln!("{} {have} producers back", hostlist::fold(&names));
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -238,7 +239,7 @@ pub(super) async fn until_nothing(
         let now = awaited().await?;
         let Some(text) = &now else { return Ok(()) };
         if told != now {
-            eprintln!("{text}");
+            errln!("{text}");
         }
         told = now;
     }

@@ -1,16 +1,19 @@
 //! Shows what has happened in a cluster, and why.
 
 use std::process::ExitCode;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::Context;
 use clap::Args;
 use form_urlencoded::Serializer;
 
+use super::Meant;
 use super::printing::{json, print};
-use super::{Meant, moment};
-use crate::facts::{Asked, Gap, LoggedEvent, in_ms, now_ms, select};
+use crate::cli::output::{errln, outln};
+use crate::cli::time::parse_time_ago;
+use crate::facts::{Asked, Gap, LoggedEvent, in_ms, now_ms, select, utc};
 use crate::http::AskError;
+use crate::notation::printable::printable_lines;
 use crate::notation::words::many;
 use crate::runtime::{read_event_log, read_from_etcd};
 
@@ -26,11 +29,11 @@ pub struct EventsArguments {
     names: Vec<String>,
 
     /// How far to look back, such as 10m or 2days, or since when, such as yesterday or 08:30 (UTC)
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = moment::ago)]
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_time_ago)]
     since: Duration,
 
     /// Only what happened before then
-    #[arg(long, value_name = "TIME", value_parser = moment::ago, conflicts_with = "follow")]
+    #[arg(long, value_name = "TIME", value_parser = parse_time_ago, conflicts_with = "follow")]
     until: Option<Duration>,
 
     /// Only what is marked with `!`, and what it has cost
@@ -57,7 +60,7 @@ pub async fn events(meant: &Meant, arguments: &EventsArguments) -> anyhow::Resul
     let mut events = match ask(meant, arguments.since, &arguments.names).await {
         Err(error) if !matches!(error.downcast_ref(), Some(AskError::Refused(_))) => {
             let events = read(meant, arguments).await.with_context(|| format!("{error:#}\nand etcd does not tell"))?;
-            eprintln!("{error:#}\nThis is what all instances of maestro have noted in etcd:");
+            errln!("{error:#}\nThis is what all instances of maestro have noted in etcd:");
             events
         }
         answer => answer?,
@@ -71,10 +74,9 @@ pub async fn events(meant: &Meant, arguments: &EventsArguments) -> anyhow::Resul
         print(&json(&events)?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let lines =
-        |events: &[LoggedEvent]| events.iter().map(|event| shown(event, &time(event.at_ms))).collect::<String>();
+    let lines = |events: &[LoggedEvent]| events.iter().map(|event| shown(event, &utc(event.at_ms))).collect::<String>();
     if events.is_empty() && !arguments.follow {
-        println!(
+        outln!(
             "nothing has happened within {}",
             humantime::format_duration(Duration::from_secs(arguments.since.as_secs()))
         );
@@ -94,7 +96,7 @@ pub async fn events(meant: &Meant, arguments: &EventsArguments) -> anyhow::Resul
             // It may be back soon.
             Err(error) if error.to_string() != silence => {
                 silence = error.to_string();
-                eprintln!("{silence}");
+                errln!("{silence}");
             }
             Err(_) => {}
         }
@@ -124,11 +126,6 @@ async fn read(meant: &Meant, arguments: &EventsArguments) -> anyhow::Result<Vec<
     Ok(select(events, arguments.since, asked.as_ref()))
 }
 
-/// A time in milliseconds since the epoch, as the log writes it.
-pub(super) fn time(at_ms: u64) -> String {
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(at_ms)).to_string()
-}
-
 /// An event as an operator reads it: its line, and below it who is concerned.
 pub(super) fn shown(event: &LoggedEvent, time: &str) -> String {
     let mark = if event.is_warning { '!' } else { ' ' };
@@ -144,14 +141,14 @@ pub(super) fn shown(event: &LoggedEvent, time: &str) -> String {
         lines.push(format!("  not collected: {}", event.uncollected.excerpt()));
     }
     if let Some(Gap { samples, from_ms, until_ms, samplers }) = event.gap.as_deref() {
-        let (from, until) = (self::time(*from_ms), self::time(*until_ms));
+        let (from, until) = (utc(*from_ms), utc(*until_ms));
         lines.push(format!(
             "  lost: about {} of {}, between {from} and {until}",
             many(*samples, "sample"),
             samplers.excerpt()
         ));
     }
-    lines.join(&margin) + "\n"
+    printable_lines(&lines.join(&margin)) + "\n"
 }
 
 #[cfg(test)]

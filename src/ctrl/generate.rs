@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,7 +11,8 @@ use std::{panic, thread};
 
 use anyhow::{Context, bail};
 
-use super::Meant;
+use super::{Meant, printing};
+use crate::cli::output::{errln, outln};
 use crate::cluster::Cluster;
 use crate::desired::startup::{MARK, StartupError, StartupFiles, enough_memory};
 use crate::local::replace_private;
@@ -28,8 +29,8 @@ const NAMED_IN_WARNING: usize = 5;
 pub async fn print(meant: &Meant, daemon: &str) -> anyhow::Result<()> {
     let cluster = Arc::new(with_enough_memory(meant.read().await?));
     let name = find(&cluster, daemon)?;
-    print!("{}", StartupFiles::of(&cluster)?.file(name)?);
-    io::stdout().flush().context("cannot print")
+    printing::print(&StartupFiles::of(&cluster)?.file(name)?)?;
+    Ok(())
 }
 
 /// Writes the configuration file of each daemon, or of `daemon` alone, into a directory, which is made if need be.
@@ -59,9 +60,9 @@ pub async fn generate(meant: &Meant, directory: &Path, daemon: Option<&str>) -> 
         }
         anyhow::Ok(())
     })?;
-    println!("LDMSD v4 config files generated");
+    outln!("LDMSD v4 config files generated");
     let written = written.into_inner();
-    eprintln!("{}: {} written, {} as they were", directory.display(), written, names.len() - written);
+    errln!("{}: {} written, {} as they were", directory.display(), written, names.len() - written);
     if daemon.is_none() {
         warn_of_stale_files(directory, &names);
     }
@@ -119,10 +120,10 @@ fn warn_of_stale_files(directory: &Path, names: &[&Name]) {
     let named: Vec<&str> = stale.iter().take(NAMED_IN_WARNING).map(Name::as_str).collect();
     match stale.len() {
         0 => {}
-        1 => eprintln!("warning: one file is of no daemon of this cluster, and stays: {}", named.join(", ")),
+        1 => errln!("warning: one file is of no daemon of this cluster, and stays: {}", named.join(", ")),
         number => {
             let more = if number > named.len() { ", …" } else { "" };
-            eprintln!("warning: {number} files are of no daemon of this cluster, and stay: {}{more}", named.join(", "));
+            errln!("warning: {number} files are of no daemon of this cluster, and stay: {}{more}", named.join(", "));
         }
     }
 }

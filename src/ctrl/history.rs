@@ -8,10 +8,11 @@ use serde::Serialize;
 
 use super::Meant;
 use super::diff::diff_in_etcd;
-use super::events::time;
 use super::load::{origin, save};
 use super::printing::{json, print};
+use crate::cli::output::outln;
 use crate::cluster::{Cluster, changes};
+use crate::facts::utc;
 use crate::notation::printable;
 use crate::notation::words::many;
 use crate::runtime::{Typed, cluster_name, read_from_etcd, typed};
@@ -57,7 +58,7 @@ pub async fn history(meant: &Meant, arguments: &HistoryArguments) -> anyhow::Res
     }
     let width = editions.first().map_or(0, |newest| newest.number.to_string().len());
     let command = |Typed { at_ms, by, what }: &&Typed| {
-        printable(&format!("{:width$}  {} by {by}: {what}", "", time(*at_ms))).into_owned() + "\n"
+        printable(&format!("{:width$}  {} by {by}: {what}", "", utc(*at_ms))).into_owned() + "\n"
     };
     let told = |one: &Shown<'_>| one.commands.iter().map(command).collect::<String>() + &shown(one.edition, width);
     print(&all.iter().map(told).collect::<String>())?;
@@ -108,7 +109,7 @@ pub(super) fn told(Origin { at_ms, by, file, back_to }: &Origin) -> String {
         (None, None) => String::new(),
     };
     let by = by.as_deref().unwrap_or("another program, or an earlier version of this one");
-    printable(&format!("{} by {by}{from}", time(*at_ms))).into_owned()
+    printable(&format!("{} by {by}{from}", utc(*at_ms))).into_owned()
 }
 
 /// The arguments of `maestro_ctrl rollback`.
@@ -140,9 +141,9 @@ pub async fn rollback(meant: &Meant, arguments: &RollbackArguments) -> anyhow::R
         diff_in_etcd(meant, &store, prefix, &cluster).await?;
         return Ok(ExitCode::SUCCESS);
     }
-    println!("{prefix}: back to configuration {}, {}", edition.number, told(&edition.origin));
+    outln!("{prefix}: back to configuration {}, {}", edition.number, told(&edition.origin));
     if let Some(Ok(present)) = store.load(&prefix).await?.map(|present| layout::read(&present.tree)) {
-        println!("{}", changes(&present, &cluster));
+        outln!("{}", changes(&present, &cluster));
     }
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
     let draft = Draft { origin, yaml: &yaml, cluster: &cluster };

@@ -5,6 +5,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::cluster::{Meant, name_for};
 use super::printing::Bar;
 use crate::cli;
+use crate::cli::output::{errln, outln};
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED, Removal};
 use crate::facts::now_ms;
 use crate::store::{Draft, EtcdStore, Origin, SaveTerms, Tree, layout};
@@ -64,7 +65,7 @@ pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: Sa
     let bar = Bar::new();
     let saving = store.save_on_terms(prefix, tree, terms, |progress| bar.show(&progress), stop);
     let report = bar.shown_if_it_lasts(saving).await?;
-    eprintln!("{prefix}: {} changed, {} added, {} removed", report.changed, report.added, report.removed);
-    println!("LDMS cluster configuration saved to etcd cluster.");
+    errln!("{prefix}: {} changed, {} added, {} removed", report.changed, report.added, report.removed);
+    outln!("LDMS cluster configuration saved to etcd cluster.");
     Ok(())
 }

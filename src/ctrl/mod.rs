@@ -13,7 +13,6 @@ mod history;
 mod import;
 mod load;
 mod local;
-mod moment;
 mod nodes;
 mod pause;
 mod plan;

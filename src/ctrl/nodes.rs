@@ -7,6 +7,7 @@ use form_urlencoded::Serializer;
 
 use super::Meant;
 use super::printing::{json, print};
+use crate::cli::output::errln;
 use crate::facts::{now_ms, utc};
 use crate::notation::printable;
 use crate::notation::words::lasting;
@@ -49,10 +50,10 @@ pub async fn nodes(meant: &Meant, arguments: &NodesArguments) -> anyhow::Result<
     let NodesArguments { names, down, late, output } = arguments;
     let nodes = ask(meant, names, Only { down: *down, late: *late }).await?;
     if nodes.is_empty() && output.is_none() {
-        eprintln!("there are none");
+        errln!("there are none");
     }
     let text = match *output {
-        Some(Output::Name) => nodes.iter().map(|node| format!("{}\n", node.name)).collect(),
+        Some(Output::Name) => nodes.iter().map(|node| format!("{}\n", printable(&node.name))).collect(),
         Some(Output::Json) => json(&nodes)?,
         output => rows(&nodes, output.is_some()),
     };
@@ -77,7 +78,7 @@ pub async fn names(meant: &Meant) -> anyhow::Result<()> {
     let status: Status = meant.ask("/status").await?;
     let samplers = ask(meant, &[], Only::default()).await?.into_iter().map(|node| node.name);
     let all = status.aggregators().map(|one| one.name.clone()).chain(samplers);
-    print(&all.map(|name| format!("{name}\n")).collect::<String>())?;
+    print(&all.map(|name| format!("{}\n", printable(&name))).collect::<String>())?;
     Ok(())
 }
 

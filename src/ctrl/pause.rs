@@ -7,6 +7,7 @@ use clap::Args;
 
 use super::Meant;
 use super::word::{Terms, Word, pasted};
+use crate::cli::output::outln;
 use crate::cluster::EVERY_DAEMON;
 use crate::facts::now_ms;
 use crate::notation::{Name, NameSet};
@@ -51,10 +52,10 @@ pub async fn pause(meant: &Meant, arguments: &PauseArguments) -> anyhow::Result<
     word.say(StateKind::Paused, &daemons, Some(&said)).await?;
     let (names, terms) = (daemons.folded(), terms(&said, now_ms()));
     match arguments.daemons.is_empty() {
-        true => println!(
+        true => outln!(
             "paused: all daemons, {terms}; nobody replaces an aggregator that fails. `maestro_ctrl resume` ends it"
         ),
-        false => println!("paused: {names}, {terms}; `maestro_ctrl resume {}` ends it", pasted(&daemons)),
+        false => outln!("paused: {names}, {terms}; `maestro_ctrl resume {}` ends it", pasted(&daemons)),
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -75,10 +76,10 @@ pub async fn resume(meant: &Meant, arguments: &ResumeArguments) -> anyhow::Resul
     if !untouched.is_empty() || ended.is_empty() {
         let of_all =
             if paused.contains_key(&Name::from(EVERY_DAEMON)) { "; all are: `maestro_ctrl resume`" } else { "" };
-        println!("not paused: {}{of_all}", if untouched.is_empty() { "nobody".to_owned() } else { names(&untouched) });
+        outln!("not paused: {}{of_all}", if untouched.is_empty() { "nobody".to_owned() } else { names(&untouched) });
     }
     if !ended.is_empty() {
-        println!("no longer paused: {}", names(&ended));
+        outln!("no longer paused: {}", names(&ended));
     }
     Ok(ExitCode::SUCCESS)
 }

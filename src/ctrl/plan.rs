@@ -9,9 +9,11 @@ use anyhow::{Context, bail};
 use clap::Args;
 
 use super::Meant;
-use super::printing::json;
+use super::printing::{json, print};
 use crate::cli;
+use crate::cli::output::errln;
 use crate::forecast::{AggregatorForecast, Assumed, Collected, Forecast, Move, State, Why, configured};
+use crate::notation::printable::printable_lines;
 use crate::notation::words::many;
 use crate::notation::{Gather, Name, hostlist};
 use crate::placement::Situation;
@@ -68,7 +70,7 @@ pub async fn plan(meant: &Meant, arguments: &PlanArguments) -> anyhow::Result<Ex
         groups.into_iter().partition(|(_, group)| is_waiting(group));
     for name in unplanned.keys() {
         let reason = "maestro has just started, or none of these aggregators has been up since then";
-        eprintln!("{name} is left out, as it has no plan yet: {reason}");
+        errln!("{name} is left out, as it has no plan yet: {reason}");
     }
     if planned.is_empty() {
         bail!("no group has a plan yet");
@@ -76,9 +78,9 @@ pub async fn plan(meant: &Meant, arguments: &PlanArguments) -> anyhow::Result<Ex
     let forecasts: BTreeMap<Name, Forecast> =
         planned.iter().map(|(name, group)| (name.clone(), group.forecast())).gather();
     if arguments.json {
-        print!("{}", json(&forecasts)?);
+        print(&json(&forecasts)?)?;
     } else {
-        print!("{}", Text(&forecasts));
+        print(&printable_lines(&Text(&forecasts).to_string()))?;
     }
     let is_calm = |forecast: &Forecast| forecast.moving() == 0 && forecast.uncollected.is_empty();
     Ok(if forecasts.values().all(is_calm) { ExitCode::SUCCESS } else { ExitCode::from(WOULD_MOVE) })

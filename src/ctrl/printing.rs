@@ -8,6 +8,7 @@ use anyhow::Context;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde::Serialize;
 
+use crate::cli::output::errln;
 use crate::notation::secrets;
 use crate::store::Progress;
 
@@ -33,7 +34,7 @@ pub(super) fn json(value: &impl Serialize) -> serde_json::Result<String> {
 /// Warns whoever gets a YAML with passwords.
 pub(super) fn warn_of_secrets(yaml: &str) {
     if secrets::are_in(yaml) {
-        eprintln!("warning: passwords are in this YAML: keep it where only you can read it");
+        errln!("warning: passwords are in this YAML: keep it where only you can read it");
     }
 }
 

@@ -10,6 +10,7 @@ use form_urlencoded::Serializer;
 use super::printing::{json, print};
 use super::running::Answer;
 use super::{Meant, events};
+use crate::cli::output::errln;
 use crate::facts::LoggedEvent;
 use crate::http::AskError;
 use crate::notation::words::lasting;
@@ -113,7 +114,7 @@ async fn picture(
     let Answer { said: status, address, etcd_away } = meant.find::<Status>("/status").await?;
     let etcd_away = etcd_away.map(|why| format!("{why}; the maestro at {address} answers without it\n"));
     if let Some(warning) = etcd_away.as_ref().filter(|_| arguments.json) {
-        eprint!("warning: {warning}");
+        errln!("warning: {}", warning.trim_end());
     }
     let etcd_away = etcd_away.unwrap_or_default();
     if arguments.names.is_empty() {

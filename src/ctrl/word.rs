@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
-use humantime::parse_duration;
 use tokio::time::{sleep, timeout};
 
 use super::Meant;
 use super::running::Answer;
 use crate::cli;
+use crate::cli::output::errln;
 use crate::cluster::{Cluster, EVERY_DAEMON, Exemption, Exemptions, daemons_named};
 use crate::facts::{in_ms, now_ms};
 use crate::http::with_names;
@@ -36,7 +36,7 @@ pub(super) struct Terms {
     pub reason: String,
 
     /// End it by itself after this time, such as 2h or 7d
-    #[arg(long = "for", value_name = "TIME", value_parser = lasting)]
+    #[arg(long = "for", value_name = "TIME", value_parser = cli::time::parse_time_left)]
     pub lasts: Option<Duration>,
 }
 
@@ -46,11 +46,6 @@ fn reason(text: &str) -> Result<String, String> {
         0..=LONGEST_REASON => Ok(words),
         _ => Err(format!("write at most {LONGEST_REASON} characters")),
     }
-}
-
-fn lasting(text: &str) -> Result<Duration, String> {
-    let lasts = parse_duration(text).ok().filter(|lasts| !lasts.is_zero());
-    lasts.ok_or_else(|| "write how long, such as `2h` or `7d`".to_owned())
 }
 
 impl Terms {
@@ -91,7 +86,7 @@ impl Word {
             }
         };
         let exemptions = store.read().await?.at(now_ms());
-        eprintln!("cluster {name}:");
+        errln!("cluster {name}:");
         Ok(Word { store, cluster, exemptions, meant })
     }
 
@@ -135,8 +130,8 @@ impl Word {
         self.store.note(&cli::operator(), format!("{what} {}{}", daemons.folded(), why.unwrap_or_default())).await?;
         match timeout(NOTICED_WITHIN, self.until_noticed(kind, daemons, said.is_some())).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => eprintln!("warning: {error:#}\nmaestro will follow this when it runs"),
-            Err(_) => eprintln!("warning: maestro has not taken notice yet; an earlier release may not do so"),
+            Ok(Err(error)) => errln!("warning: {error:#}\nmaestro will follow this when it runs"),
+            Err(_) => errln!("warning: maestro has not taken notice yet; an earlier release may not do so"),
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use humantime::format_rfc3339_seconds;
 use serde::{Deserialize, Serialize};
 
 use crate::notation::NameSet;
-use crate::notation::words::{are, many};
+use crate::notation::words::{LATEST_MS, are, many};
 
 /// Times that are closer together are told as one.
 pub const TOGETHER_MS: u64 = 5_000;
@@ -61,9 +61,9 @@ impl Phrase {
     }
 }
 
-/// `2026-03-01T19:54:07Z`
+/// `2026-03-01T19:54:07Z`. A time after the year 9999 is shown as the end of that year.
 pub(crate) fn utc(ms: u64) -> String {
-    format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms)).to_string()
+    format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.min(LATEST_MS))).to_string()
 }
 
 /// `19:54`, or `2026-03-01 19:54` if that is not today.

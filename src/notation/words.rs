@@ -7,6 +7,9 @@ use super::{Name, NameSet, hostlist};
 /// The room for names in a line of the log.
 pub const NAMES_WIDTH: usize = 60;
 
+/// The end of the year 9999 in milliseconds since the epoch: the latest time that RFC 3339 can express.
+pub const LATEST_MS: u64 = 253_402_300_799_999;
+
 /// How long something has lasted: `8 s`, `12 min`, `3 h`, `5 days`.
 pub fn lasting(ms: u64) -> String {
     let s = ms / 1_000;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use super::here;
+use crate::cli::output::errln;
 use crate::cli::{self, LogFormat, LogLevel, Logging};
 use crate::ctrl::{self, Detail, Meant};
 use anyhow::{Context, bail};
@@ -165,9 +166,15 @@ pub fn maestro_ctrl() -> ExitCode {
     }
     cli::log_to_stderr(level(LogLevel::Warning));
     match wait_for(run(&arguments, meant)) {
-        Ok(code) => code,
+        Ok(code) => match cli::output::stdout_failure() {
+            None => code,
+            Some(error) => {
+                errln!("the command has run, but its output cannot be written: {error}");
+                ExitCode::FAILURE
+            }
+        },
         Err(error) => {
-            eprintln!("{error:#}");
+            errln!("{error:#}");
             ExitCode::FAILURE
         }
     }

@@ -8,6 +8,7 @@ use anyhow::{Context, bail};
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
 use crate::facts::{Fact, Facts};
+use crate::notation::printable::shell_quoted;
 use crate::status::Configuration;
 use crate::store::{EtcdStore, Snapshot, StoreError, layout};
 
@@ -55,7 +56,8 @@ impl NoCluster {
     /// The error where etcd holds only `others`.
     pub(super) fn of(prefix: &str, others: &[String]) -> NoCluster {
         let hint = if others.is_empty() { String::new() } else { format!(" (it holds {})", others.join(", ")) };
-        NoCluster(format!("etcd holds no cluster `{prefix}`{hint}: load it with maestro_ctrl --prefix {prefix}"))
+        let quoted = shell_quoted(prefix);
+        NoCluster(format!("etcd holds no cluster `{prefix}`{hint}: load it with maestro_ctrl --prefix {quoted}"))
     }
 }
 

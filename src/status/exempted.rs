@@ -47,7 +47,7 @@ impl Exempted {
 /// `DIMM, says anna@mgmt-1, until 15:00 UTC`
 pub(crate) fn terms(terms: &Exemption, now_ms: u64) -> String {
     let Exemption { until_ms, until_up, by, reason, .. } = terms;
-    let said = match (reason.as_str(), by.as_str()) {
+    let said = match (reason.as_str(), &*printable(by)) {
         ("", "") => None,
         ("", by) => Some(format!("by {by}")),
         (reason, "") => Some(printable(reason).into_owned()),

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::etcd::{State, StateChanges};
 use super::etcd_keys::{StateKey, StateKind};
 use crate::cluster::Exemption;
+use crate::notation::words::LATEST_MS;
 use crate::notation::{Gather, Name};
 
 /// What operators say of daemons from now on; `None` ends what they have said.
@@ -26,17 +27,23 @@ pub fn write_exemptions(kind: StateKind, changes: &ExemptionChanges) -> StateCha
 
 /// An earlier release, or somebody by hand, has written only the time of the beginning, or nothing.
 fn understood(text: &str) -> Exemption {
-    serde_json::from_str(text).unwrap_or_else(|_| {
+    bounded(serde_json::from_str(text).unwrap_or_else(|_| {
         let since = humantime::parse_rfc3339(text).ok().and_then(|since| since.duration_since(UNIX_EPOCH).ok());
         let since_ms = since.and_then(|since| u64::try_from(since.as_millis()).ok());
         Exemption { since_ms, ..Exemption::default() }
-    })
+    }))
 }
 
 /// The same of a file.
 pub(super) fn understood_in_file(value: Value) -> Exemption {
     let since_ms = value.as_u64();
-    serde_json::from_value(value).unwrap_or_else(|_| Exemption { since_ms, ..Exemption::default() })
+    bounded(serde_json::from_value(value).unwrap_or_else(|_| Exemption { since_ms, ..Exemption::default() }))
+}
+
+/// Limits the times to those that can be printed. Earlier releases stored any end that `--for` gave them.
+fn bounded(exemption: Exemption) -> Exemption {
+    let bound = |time_ms: Option<u64>| time_ms.map(|time_ms| time_ms.min(LATEST_MS));
+    Exemption { since_ms: bound(exemption.since_ms), until_ms: bound(exemption.until_ms), ..exemption }
 }
 
 #[cfg(test)]

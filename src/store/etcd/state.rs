@@ -69,14 +69,14 @@ impl StateStore {
     ///
     /// # Errors
     ///
-    /// [`StoreError::NotText`], and those of a connection.
+    /// Those of a connection.
     pub async fn read(&mut self, kind: StateKind) -> Result<State, StoreError> {
         let (found, revision) = read_all(&self.session, &self.keys.state_root(kind)).await?;
         let mut state = State { revision, ..State::default() };
         for (key, text) in found.into_iter().map(etcd_client::KeyValue::into_key_value) {
             if let Some(entry) = self.keys.read_state_entry(kind, &key) {
-                let not_text = |_| StoreError::NotText { key: String::from_utf8_lossy(&key).into_owned() };
-                state.entries.insert(entry, String::from_utf8(text).map_err(not_text)?);
+                // One garbled value must not hide the other entries, such as all drains.
+                state.entries.insert(entry, String::from_utf8_lossy(&text).into_owned());
             }
         }
         Ok(state)

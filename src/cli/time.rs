@@ -1,0 +1,270 @@
+//! Parses the durations and points in time of the command line. A time without a zone is in UTC, like all output.
+
+use std::sync::LazyLock;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use regex::{Captures, Regex};
+
+use crate::notation::shell::expression;
+use crate::notation::words::LATEST_MS;
+
+const DAY: Duration = Duration::from_hours(24);
+
+/// Slurm's time limits: `D-HH`, `D-HH:MM`, `D-HH:MM:SS` and `HH:MM:SS`.
+static SLURM_DURATION: LazyLock<Regex> = LazyLock::new(|| {
+    expression(r"^(?:([0-9]+)-([0-9]{1,2})(?::([0-5][0-9])(?::([0-5][0-9]))?)?|([0-9]+):([0-5][0-9]):([0-5][0-9]))$")
+});
+
+/// A number with the unit `M`, which means minutes in the cluster YAML and months in many other tools.
+static CAPITAL_M: LazyLock<Regex> = LazyLock::new(|| expression(r"[0-9.]\s*M(?:[^A-Za-z]|$)"));
+
+static TWO_NUMBERS: LazyLock<Regex> = LazyLock::new(|| expression(r"^[0-9]+:[0-9]+$"));
+
+/// A day, a time of day, or both, with an optional zone. Covers every form of `date -I` and `date --rfc-3339`.
+static POINT_IN_TIME: LazyLock<Regex> = LazyLock::new(|| {
+    expression(
+        r"(?xi) ^
+        (?P<day> [0-9]{4}-[0-9]{2}-[0-9]{2} | today | yesterday )?
+        (?: (?: ^ | T | \s+ ) (?P<hour> [0-9]{1,2} )
+            (?: : (?P<minute> [0-9]{2} ) (?: : (?P<second> [0-9]{2} ) (?: [.,] (?P<fraction> [0-9]{1,9} ) )? )? )? )?
+        \s* (?: Z | UTC | GMT | (?P<sign> [+-] ) (?P<zone_hours> [01][0-9] ) (?: :? (?P<zone_minutes> [0-5][0-9] ) )? )?
+        $",
+    )
+});
+
+/// Why a time on the command line is refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum TimeError {
+    #[error("write a duration with a unit, such as `30m`, `2h` or `7d`, or in Slurm's form, such as `7-00:00:00`")]
+    NotADuration,
+    #[error("write a duration, such as `10m` or `2d`, or a time, such as `yesterday`, `08:30` or `2026-12-24 08:30`")]
+    NotATime,
+    #[error("`M` can mean minutes or months: write `m` or `months`")]
+    AmbiguousUnit,
+    #[error("two numbers can mean hours and minutes, or minutes and seconds: write HH:MM:SS, or units as in `2h30m`")]
+    AmbiguousFields,
+    #[error("this time is in the future")]
+    InTheFuture,
+    #[error("the end must be in the future")]
+    NotInTheFuture,
+    #[error("this would end after the year 9999; a drain without --for has no end")]
+    TooFar,
+}
+
+/// Parses a duration, such as `90s`, `1.5h`, `1 week` or `7-00:00:00`. Units may be in upper case, except `M`.
+///
+/// # Errors
+/// The text is not a duration, or has two meanings.
+pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
+    let text = text.trim();
+    if let Some(fields) = SLURM_DURATION.captures(text) {
+        let field = |index| fields.get(index).map_or("0", |field| field.as_str());
+        let with_units = if fields.get(1).is_some() {
+            format!("{}d {}h {}m {}s", field(1), field(2), field(3), field(4))
+        } else {
+            format!("{}h {}m {}s", field(5), field(6), field(7))
+        };
+        return parse_duration(&with_units);
+    }
+    if CAPITAL_M.is_match(text) {
+        return Err(TimeError::AmbiguousUnit);
+    }
+    if TWO_NUMBERS.is_match(text) {
+        return Err(TimeError::AmbiguousFields);
+    }
+    humantime::parse_duration(&text.to_ascii_lowercase()).map_err(|error| match error {
+        humantime::DurationError::NumberOverflow => TimeError::TooFar,
+        _ => TimeError::NotADuration,
+    })
+}
+
+/// Parses how long a drain or pause lasts: a duration, or the date and time at which it ends.
+///
+/// # Errors
+/// The text is neither, or the end is not between now and the year 9999.
+pub fn parse_time_left(text: &str) -> Result<Duration, TimeError> {
+    time_left(text, SystemTime::now())
+}
+
+/// Parses a past time, given as a point in time or as a duration, and returns how long ago it was.
+///
+/// # Errors
+/// The text is neither, or the time is in the future.
+pub fn parse_time_ago(text: &str) -> Result<Duration, TimeError> {
+    time_ago(text, SystemTime::now())
+}
+
+fn time_left(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
+    let left = match point_in_time(text, now) {
+        Some(Point::Dated(end)) => end.duration_since(now).unwrap_or_default(),
+        _ => parse_duration(text)?,
+    };
+    if left.is_zero() {
+        return Err(TimeError::NotInTheFuture);
+    }
+    let latest = UNIX_EPOCH + Duration::from_millis(LATEST_MS);
+    if left > latest.duration_since(now).unwrap_or_default() {
+        return Err(TimeError::TooFar);
+    }
+    Ok(left)
+}
+
+fn time_ago(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
+    match point_in_time(text, now) {
+        Some(Point::Dated(then) | Point::TimeOfDay(then)) => {
+            now.duration_since(then).map_err(|_| TimeError::InTheFuture)
+        }
+        None => parse_duration(text.trim().trim_end_matches(" ago")).map_err(|error| match error {
+            TimeError::AmbiguousUnit => error,
+            _ => TimeError::NotATime,
+        }),
+    }
+}
+
+enum Point {
+    Dated(SystemTime),
+    /// The most recent occurrence of a time that was written without a day.
+    TimeOfDay(SystemTime),
+}
+
+fn point_in_time(text: &str, now: SystemTime) -> Option<Point> {
+    let fields = POINT_IN_TIME.captures(text.trim())?;
+    let date_of = |time| humantime::format_rfc3339_seconds(time).to_string()[.."YYYY-MM-DD".len()].to_owned();
+    match fields.name("day").map(|day| day.as_str().to_ascii_lowercase()).as_deref() {
+        Some("today") => on_date(&date_of(now), &fields).map(Point::Dated),
+        Some("yesterday") => on_date(&date_of(now - DAY), &fields).map(Point::Dated),
+        Some(date) => on_date(date, &fields).map(Point::Dated),
+        None => {
+            // A bare number is not a time of day.
+            fields.name("minute")?;
+            // In another zone, today's date may be one day ahead of or behind the date in UTC.
+            let dates = [now + DAY, now, now - DAY, now - 2 * DAY].map(date_of);
+            let mut occurrences = dates.iter().filter_map(|date| on_date(date, &fields));
+            occurrences.find(|then| *then <= now).map(Point::TimeOfDay)
+        }
+    }
+}
+
+/// Combines a date with the time of day and the zone of a match of [`POINT_IN_TIME`].
+fn on_date(date: &str, fields: &Captures<'_>) -> Option<SystemTime> {
+    let field = |name| fields.name(name).map_or("00", |field| field.as_str());
+    let local = format!("{date}T{:0>2}:{}:{}.{}Z", field("hour"), field("minute"), field("second"), field("fraction"));
+    let local = humantime::parse_rfc3339(&local).ok()?;
+    let offset = Duration::from_hours(field("zone_hours").parse().ok()?)
+        + Duration::from_mins(field("zone_minutes").parse().ok()?);
+    if field("sign") == "-" { local.checked_add(offset) } else { local.checked_sub(offset) }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn now() -> SystemTime {
+        humantime::parse_rfc3339("2026-03-01T10:00:00Z").unwrap()
+    }
+
+    fn hours(duration: Duration) -> f64 {
+        duration.as_secs_f64() / 3_600.0
+    }
+
+    #[test]
+    fn a_past_time_is_a_duration_or_a_point_in_time_with_its_zone() {
+        for (text, expected) in [
+            ("90m", 1.5),
+            ("2H", 2.0),
+            ("1 hour ago", 1.0),
+            ("1-12:00:00", 36.0),
+            ("today", 10.0),
+            ("Yesterday", 34.0),
+            ("yesterday 22:00", 12.0),
+            ("08:30", 1.5),
+            ("8:30", 1.5),
+            ("08:30:00", 1.5),
+            ("22:00", 12.0),
+            ("11:30+02:00", 0.5),
+            ("00:00+15:00", 1.0),
+            ("2026-02-28", 34.0),
+            ("2026-02-28 22:00", 12.0),
+            ("2026-02-28 22:00 UTC", 12.0),
+            ("2026-02-28T22:00:00Z", 12.0),
+            ("2026-03-01T11:00:00+02:00", 1.0),
+            ("2026-03-01T11:00:00.000+02:00", 1.0),
+            ("2026-03-01T02:00:00,000000000-07:00", 1.0),
+            ("2026-03-01T14:30+0530", 1.0),
+            ("2026-03-01T09+00:00", 1.0),
+        ] {
+            assert_eq!(time_ago(text, now()).map(hours), Ok(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_past_time_with_an_unknown_zone_or_two_meanings_is_refused() {
+        for (text, expected) in [
+            ("soon", TimeError::NotATime),
+            ("8", TimeError::NotATime),
+            ("25:00", TimeError::NotATime),
+            ("2026-02-30", TimeError::NotATime),
+            ("2026-02-28 22:00 CET", TimeError::NotATime),
+            ("30M", TimeError::AmbiguousUnit),
+            ("2026-03-02", TimeError::InTheFuture),
+            ("2026-03-01T09:00:00-02:00", TimeError::InTheFuture),
+        ] {
+            assert_eq!(time_ago(text, now()), Err(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_time_left_is_a_duration_with_units_or_in_slurms_form_or_an_end() {
+        for (text, expected) in [
+            ("30m", 0.5),
+            ("30Min", 0.5),
+            ("1.5h", 1.5),
+            ("7D", 168.0),
+            ("1 week", 168.0),
+            ("7-00:00:00", 168.0),
+            ("1-12", 36.0),
+            ("1-00:30", 24.5),
+            ("2:00:00", 2.0),
+            ("48:30:00", 48.5),
+            ("999y", 999.0 * 365.25 * 24.0),
+            ("2026-03-01T13:00:00+01:00", 2.0),
+        ] {
+            assert_eq!(time_left(text, now()).map(hours), Ok(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_left_that_is_ambiguous_or_out_of_range_is_refused() {
+        for (text, expected) in [
+            ("30M", TimeError::AmbiguousUnit),
+            ("1h30M", TimeError::AmbiguousUnit),
+            ("1M2d", TimeError::AmbiguousUnit),
+            ("2:30", TimeError::AmbiguousFields),
+            ("90", TimeError::NotADuration),
+            ("0s", TimeError::NotInTheFuture),
+            ("2026-02-28", TimeError::NotInTheFuture),
+            ("9999y", TimeError::TooFar),
+            ("100000000h", TimeError::TooFar),
+            ("99999999999999999999-00:00:00", TimeError::TooFar),
+            ("9999-12-31T23:59:59-01:00", TimeError::TooFar),
+        ] {
+            assert_eq!(time_left(text, now()), Err(expected), "{text}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(2_000))]
+
+        #[test]
+        fn no_text_panics_and_every_accepted_end_can_be_printed(
+            text in r"([0-9]{1,21}(\.[0-9]{1,21})?(ns|ms|s|m|M|h|d|w|y|-|:| )){1,4}|[0-9]{4}-[01][0-9]-[0-3][0-9]T[0-9:+.-]{0,14}|\PC{0,12}"
+        ) {
+            let _ = time_ago(&text, now());
+            if let Ok(left) = time_left(&text, now()) {
+                prop_assert!(humantime::format_rfc3339(now() + left).to_string().len() >= 20);
+            }
+        }
+    }
+}
