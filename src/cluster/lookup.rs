@@ -7,7 +7,7 @@ use crate::document::diagnostic::nearest;
 use crate::notation::hostlist::Hostlist;
 use crate::notation::{Name, excerpt};
 
-/// The most memory that the names of one hostlist may take. Anybody can ask for names. Those of 30 000 nodes take 3 MB.
+/// The most memory that the names of one request may take. Any client can send names; those of 30,000 nodes take 3 MB.
 const MOST_BYTES: usize = 16 << 20;
 
 /// Why the names that an operator has given cannot be looked for: the cluster has none of these, they are no hostlist, or
@@ -26,12 +26,16 @@ pub fn daemons_named<'c, S: AsRef<str>>(
     hostlists: &[S],
 ) -> Result<Vec<&'c Daemon>, UnknownNames> {
     let (mut wanted, mut mistake) = (BTreeSet::new(), None);
+    let mut bytes = 0;
     for text in hostlists.iter().map(AsRef::as_ref) {
         match Hostlist::parse(text) {
-            Ok(list) if list.bytes() > MOST_BYTES => {
-                return Err(UnknownNames(format!("{} stands for too many names", excerpt(text))));
+            Ok(list) => {
+                bytes += list.bytes();
+                if bytes > MOST_BYTES {
+                    return Err(UnknownNames(format!("{} stands for too many names", excerpt(text))));
+                }
+                wanted.extend(list.expand());
             }
-            Ok(list) => wanted.extend(list.expand()),
             // The brackets of an IPv6 address are not those of a hostlist.
             Err(error) => {
                 wanted.insert(text.trim().to_owned());

@@ -1,6 +1,8 @@
 //! Finds the names of hosts that somebody calls by their addresses, as other monitoring does.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
@@ -16,13 +18,11 @@ const MOST: usize = 8;
 
 /// A hostlist with the names of hosts in place of their addresses, where the cluster does not have these.
 pub async fn with_names(hostlist: String, cluster: &Cluster) -> String {
-    let is_at = |daemon: &Daemon, host: &str| {
-        daemon.host == host || daemon.endpoints.iter().any(|endpoint| daemon.host_of(endpoint) == host)
-    };
+    let hosts = LazyLock::new(|| cluster.daemons.values().flat_map(hosts_of).collect::<HashSet<&str>>());
     let (mut names, mut looked_up) = (Vec::new(), 0);
     for text in hostlist.split(',') {
         let address = address::ip(text.trim()).filter(|_| looked_up < MOST);
-        let address = address.filter(|_| !cluster.daemons.values().any(|daemon| is_at(daemon, text.trim())));
+        let address = address.filter(|_| !hosts.contains(text.trim()));
         looked_up += usize::from(address.is_some());
         let name = match address {
             Some(address) => name_of(address).await,
@@ -31,6 +31,10 @@ pub async fn with_names(hostlist: String, cluster: &Cluster) -> String {
         names.push(name.unwrap_or_else(|| text.to_owned()));
     }
     names.join(",")
+}
+
+fn hosts_of(daemon: &Daemon) -> impl Iterator<Item = &str> {
+    daemon.endpoints.iter().map(|endpoint| daemon.host_of(endpoint)).chain([daemon.host.as_str()])
 }
 
 async fn name_of(address: IpAddr) -> Option<String> {

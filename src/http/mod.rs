@@ -4,6 +4,7 @@
 //! else is done beside it. systemd and the operator's command (`--notify`), which cannot ask, are told from here, too.
 
 mod client;
+mod connections;
 mod fresh;
 mod host;
 mod host_names;

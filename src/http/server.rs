@@ -1,40 +1,20 @@
-//! Listens, and serves a bounded number of clients. Those that say nothing give way.
+//! The HTTP port of maestro, with the tasks that report to systemd and to the notification program.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use axum::Router;
-use hyper::Request;
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::{Service, service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::mpsc;
-use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{sleep, timeout};
-use tracing::{debug, info};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tracing::info;
 
+use super::connections::serve;
 use super::question::{ControlLoop, Overview, Question};
 use super::{Metrics, Notify, notify_command, paths, systemd};
 use crate::facts::{Fact, Facts};
 use crate::notation::Name;
 use crate::notation::address::is_loopback;
-
-/// How long a client may take to send its request.
-const PATIENCE: Duration = Duration::from_secs(5);
-
-/// How long a client may stay until it has read the answer.
-const LONGEST_VISIT: Duration = Duration::from_secs(30);
-
-/// The most clients that are connected.
-const CLIENTS: usize = 32;
-
-/// The longest head of a request. A browser sends all cookies that other programs on this host have given it.
-const REQUEST_SIZE_BYTES: usize = 64 << 10;
 
 /// How many questions wait for the control loop; the clients of others wait to ask.
 const QUESTIONS: usize = 8;
@@ -75,7 +55,7 @@ impl Port {
                 let listener = listen(&address, &told).await;
                 told.forget(CLOSED);
                 info!("tells status and metrics at http://{address}/");
-                serve(listener, router, LONGEST_VISIT).await;
+                serve(listener, router).await;
             });
         }
         Port { questions, metrics, _tasks: tasks }
@@ -132,72 +112,23 @@ async fn listen(address: &str, facts: &Facts) -> TcpListener {
     }
 }
 
-struct Client {
-    task: AbortHandle,
-    /// Whether it has sent a whole request.
-    has_asked: Arc<AtomicBool>,
-}
-
-async fn serve(listener: TcpListener, router: Router, longest_visit: Duration) {
-    let mut clients: VecDeque<Client> = VecDeque::new();
-    loop {
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
-            Err(error) => {
-                debug!("no client can connect: {error}");
-                sleep(Duration::from_millis(100)).await;
-                continue;
-            }
-        };
-        clients.retain(|client| !client.task.is_finished());
-        if clients.len() == CLIENTS {
-            let silent = clients.iter().position(|client| !client.has_asked.load(Ordering::Relaxed));
-            if let Some(client) = clients.remove(silent.unwrap_or(0)) {
-                client.task.abort();
-            }
-        }
-        let has_asked = Arc::new(AtomicBool::new(false));
-        let visit = answer(stream, router.clone(), Arc::clone(&has_asked));
-        let task = tokio::spawn(async move {
-            let end = timeout(longest_visit, visit).await;
-            debug!(?end, "a client has gone");
-        });
-        clients.push_back(Client { task: task.abort_handle(), has_asked });
-    }
-}
-
-async fn answer(stream: TcpStream, router: Router, has_asked: Arc<AtomicBool>) -> hyper::Result<()> {
-    let router = TowerToHyperService::new(router);
-    let service = service_fn(|request: Request<Incoming>| {
-        has_asked.store(true, Ordering::Relaxed);
-        router.call(request)
-    });
-    // One request for each connection: a client that stays without a word would take the place of others.
-    let mut connection = http1::Builder::new();
-    connection.keep_alive(false).max_buf_size(REQUEST_SIZE_BYTES);
-    connection.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
-    connection.serve_connection(TokioIo::new(stream), service).await
-}
-
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::AtomicUsize;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpStream;
 
     use super::*;
     use crate::status::Status;
 
     /// A port whose control loop knows the cluster `orion`, and is asked as often as the counter says.
-    async fn port(longest_visit: Duration) -> (u16, Arc<AtomicUsize>) {
+    async fn port() -> (u16, Arc<AtomicUsize>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let number = listener.local_addr().unwrap().port();
         let (sender, questions) = mpsc::channel(1);
-        tokio::spawn(serve(
-            listener,
-            paths::router(&["127.0.0.1:0"], sender, Metrics::default(), Facts::default()),
-            longest_visit,
-        ));
+        tokio::spawn(serve(listener, paths::router(&["127.0.0.1:0"], sender, Metrics::default(), Facts::default())));
         let times = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&times);
         tokio::spawn(async move {
@@ -226,7 +157,7 @@ mod tests {
 
     #[tokio::test]
     async fn each_path_has_its_answer() {
-        let (port, _) = port(LONGEST_VISIT).await;
+        let (port, _) = port().await;
         for (request, status, text) in [
             ("GET /livez HTTP/1.0\r\n\r\n", "200 OK", "maestro is at work\n"),
             ("GET /readyz HTTP/1.0\r\n\r\n", "503 ", "\r\n\r\nagg-[1-3] has no plan yet\n"),
@@ -249,29 +180,14 @@ mod tests {
 
     #[tokio::test]
     async fn the_control_loop_is_asked_once_for_many_clients() {
-        let (port, times) = port(LONGEST_VISIT).await;
+        let (port, times) = port().await;
         let started = tokio::time::Instant::now();
-        let clients = (0..CLIENTS / 2).map(|_| tokio::spawn(ask(port, "GET /status HTTP/1.0\r\n\r\n")));
+        let clients = (0..16).map(|_| tokio::spawn(ask(port, "GET /status HTTP/1.0\r\n\r\n")));
         for client in clients.collect::<Vec<_>>() {
             assert!(client.await.unwrap().contains("orion"));
         }
         // On a busy machine they may take longer than one answer lasts.
         let most = 1 + started.elapsed().as_secs() as usize;
         assert!((1..=most).contains(&times.load(Ordering::Relaxed)), "{times:?}");
-    }
-
-    #[tokio::test]
-    async fn clients_that_say_nothing_keep_nobody_from_an_answer() {
-        let (port, _) = port(Duration::MAX).await;
-        let mut silent = Vec::new();
-        for _ in 0..4 * CLIENTS {
-            silent.push(TcpStream::connect(("127.0.0.1", port)).await.unwrap());
-        }
-        assert!(ask(port, "GET /livez HTTP/1.0\r\n\r\n").await.contains("maestro is at work"));
-        // Most of them hold no connection here any more.
-        for mut client in silent.into_iter().take(3 * CLIENTS) {
-            let end = timeout(Duration::from_secs(40), client.read_u8()).await.unwrap();
-            assert!(end.is_err());
-        }
     }
 }

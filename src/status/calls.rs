@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::{Fact, Phrase, TOGETHER_MS, Tone, in_ms, utc};
+use crate::facts::{Fact, Phrase, Tone, in_ms, utc};
 use crate::notation::{Arrange, Gather, Name, NameSet, printable};
 
 /// So many calls may come at once.
@@ -23,7 +23,7 @@ pub struct News {
     pub tone: Tone,
     pub what: String,
     pub doing: String,
-    /// Only if it is true of all names.
+    /// When the problem began. The value is the same in all notifications from `begins` to `ends`.
     pub since: Option<String>,
     /// Of whom it is told: a hostlist. It is empty if `what` names the only one.
     pub names: String,
@@ -58,6 +58,9 @@ struct Matter {
     /// The gravity that people were told.
     tone: Tone,
     called_ms: u64,
+    /// The start that the notifications report, until the problem ends. Earlier releases did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    began_ms: Option<u64>,
     /// How it is told: of other names, or always in the same words.
     phrase: Option<Box<Phrase>>,
     what: String,
@@ -166,7 +169,7 @@ impl Matter {
                 return true;
             }
             let over_ms = *case.over_ms.get_or_insert(now_ms);
-            case.is_told || (case.ends > 0 && now_ms < over_ms + LONGEST_CALM_MS)
+            case.is_told || (case.ends > 0 && now_ms < over_ms.saturating_add(LONGEST_CALM_MS))
         });
     }
 
@@ -175,7 +178,7 @@ impl Matter {
         let tone = fact.map_or(Tone::Well, |fact| fact.tone);
         let lasts = |since_ms: u64, for_ms: u64| now_ms >= since_ms.saturating_add(for_ms);
         let is_due = |case: &Case| match case.over_ms {
-            None => !case.is_told && lasts(if case.since_ms == 0 { case.seen_ms } else { case.since_ms }, after_ms),
+            None => !case.is_told && lasts(case.began_ms(), after_ms),
             Some(_) => case.is_over(after_ms, now_ms),
         };
         let is_graver = tone < self.tone && self.cases.values().any(|case| case.is_told);
@@ -184,16 +187,18 @@ impl Matter {
     }
 
     fn tell(&mut self, key: &str, fact: Option<&Fact>, after_ms: u64, now_ms: u64) -> News {
-        let (mut new, mut over, mut left) = (BTreeMap::new(), NameSet::default(), NameSet::default());
+        let reported = self.cases.values().filter(|case| case.is_told || case.over_ms.is_none());
+        let began_ms = self.began_ms.or(reported.map(Case::began_ms).min());
+        let (mut new, mut over, mut left) = (NameSet::default(), NameSet::default(), NameSet::default());
         for (name, case) in &mut self.cases {
             match (case.is_told, case.over_ms) {
                 (false, None) => {
                     case.is_told = true;
-                    new.insert(name.clone(), case.since_ms);
+                    new.insert(name.clone());
                 }
                 // Names that are back by now are told with the others.
                 (true, Some(_)) if case.ends == 0 || case.is_over(after_ms, now_ms) => {
-                    (case.is_told, case.ends) = (false, case.ends + 1);
+                    (case.is_told, case.ends) = (false, case.ends.saturating_add(1));
                     over.insert(name.clone());
                 }
                 (true, _) => {
@@ -210,10 +215,7 @@ impl Matter {
         let before = self.tone;
         self.tone = fact.map_or(before, |fact| fact.tone);
         self.called_ms = now_ms;
-        let since_ms =
-            new.values().min().filter(|first| **first > 0 && new.values().all(|one| one - *first < TOGETHER_MS));
-        let since = since_ms.map(|since_ms| utc(*since_ms));
-        let new: NameSet = new.into_keys().collect();
+        self.began_ms = if event == Turn::Ends { None } else { began_ms };
         let what = self.words(&new, &over, &left);
         let told = match event {
             Turn::Ends => &over,
@@ -231,7 +233,7 @@ impl Matter {
                 Some(fact) if event != Turn::Ends => printable(&fact.doing).into_owned(),
                 _ => "It is over.".to_owned(),
             },
-            since,
+            since: began_ms.map(utc),
             names: told.folded(),
             count: told.len(),
             over: if event == Turn::Changes { over.folded() } else { String::new() },
@@ -256,11 +258,16 @@ impl Matter {
 }
 
 impl Case {
+    /// When the problem began for this name or, if that is unknown, when maestro first saw it.
+    fn began_ms(&self) -> u64 {
+        if self.since_ms == 0 { self.seen_ms } else { self.since_ms }
+    }
+
     /// Whether it has been over for long enough. People who are called again and again by something that comes and goes stop
     /// listening.
     fn is_over(&self, after_ms: u64, now_ms: u64) -> bool {
         let calm_ms = after_ms.saturating_mul(1 << self.ends.min(12)).min(LONGEST_CALM_MS.max(after_ms));
-        self.is_told && self.over_ms.is_some_and(|over_ms| now_ms >= over_ms + calm_ms)
+        self.is_told && self.over_ms.is_some_and(|over_ms| now_ms >= over_ms.saturating_add(calm_ms))
     }
 }
 
@@ -393,6 +400,49 @@ mod tests {
         assert_eq!(told(&mut people, 10..300, all).len(), 10);
         let with_alarm = |time| [vec![matter("b", Tone::Alarm)], all(time)].concat();
         assert_eq!(told(&mut people, 300..360, with_alarm), ["Begins Alarm b is wrong [] over []"]);
+    }
+
+    #[test]
+    fn since_is_the_start_of_the_problem_in_each_of_its_notifications() {
+        let down = |cases: &[(u64, &str)]| {
+            let cases = cases.iter().map(|(since_s, name)| (since_s * 1_000, NameSet::from_iter([Name::from(*name)])));
+            vec![Fact { cases: cases.collect(), ..samplers(&[], Tone::Warning) }]
+        };
+        let problems = |time_s| match time_s {
+            60..500 => down(&[(60, "n1")]),
+            500..900 => down(&[(60, "n1"), (500, "n2")]),
+            900..1_500 => down(&[(500, "n2")]),
+            3_600..4_000 => down(&[(3_600, "n1")]),
+            _ => Vec::new(),
+        };
+        let mut state = Told::default();
+        let mut notifications = Vec::new();
+        for time_s in (10..5_000).step_by(10) {
+            notifications.extend(state.look(problems(time_s).iter(), AFTER, 1_000 * time_s));
+            // maestro may restart at any moment.
+            state = serde_json::from_str(&serde_json::to_string(&state).unwrap()).unwrap();
+        }
+        let seen: Vec<_> = notifications.iter().map(|news| (news.event, news.since.as_deref())).collect();
+        let (first, second) = (Some("1970-01-01T00:01:00Z"), Some("1970-01-01T01:00:00Z"));
+        let expected = [
+            (Turn::Begins, first),
+            (Turn::Changes, first),
+            (Turn::Changes, first),
+            (Turn::Ends, first),
+            (Turn::Begins, second),
+            (Turn::Ends, second),
+        ];
+        assert_eq!(seen, expected);
+    }
+
+    #[test]
+    fn a_problem_that_an_earlier_release_has_reported_ends_with_its_start() {
+        let stored = r#"{"matters":{"samplers":{"tone":"warning","called_ms":90000,"phrase":null,"what":"down",
+            "cases":[[{"since_ms":60000,"seen_ms":61000,"is_told":true,"over_ms":null,"ends":0},["n1"]]]}}}"#;
+        let mut state: Told = serde_json::from_str(stored).unwrap();
+        state.look([].into_iter(), AFTER, 200_000);
+        let ended = state.look([].into_iter(), AFTER, 300_000);
+        assert_eq!((ended[0].event, ended[0].since.as_deref()), (Turn::Ends, Some("1970-01-01T00:01:00Z")));
     }
 
     #[test]
