@@ -24,14 +24,14 @@ use crate::facts::{Facts, Logged};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "lower")]
 pub enum LogLevel {
-    /// The commands to each daemon, and everything below.
+    /// Also log every command that is sent to a daemon
     Debug,
-    /// Each change, and what maestro does about it.
+    /// Also log changes in the cluster and the actions of maestro
     Info,
-    /// What is wrong.
+    /// Also log problems
     #[value(alias = "warn")]
     Warning,
-    /// What stops maestro from doing its work.
+    /// Log only errors that stop maestro from working
     #[value(aliases = ["critical", "fatal"])]
     Error,
 }
@@ -111,11 +111,11 @@ fn install(logging: Logging, writer: impl for<'w> MakeWriter<'w> + Send + Sync +
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "lower")]
 pub enum LogFormat {
-    /// Time, level and message, for people
+    /// Time, level and message as plain text
     Text,
-    /// An object a line with `timestamp`, `level` and `message`, for programs
+    /// One JSON object per line, with `timestamp`, `level` and `message`
     Json,
-    /// The message after its level as systemd's journal reads it, which notes the time by itself
+    /// The message with a priority prefix for the systemd journal
     Journal,
 }
 

@@ -10,11 +10,12 @@ pub(crate) mod output;
 mod state_directory;
 pub mod time;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process;
 
-use clap::{Command, Parser};
+use clap::error::ContextValue;
+use clap::{Arg, ArgMatches, Command, Parser};
 use git_version::git_version;
 pub use instance::own_member;
 pub use log::{LogFormat, LogLevel, Logging, log_to_stderr};
@@ -27,6 +28,8 @@ pub use files::{
 };
 pub use lasting::run_daemon;
 
+use crate::notation::excerpt;
+
 /// The version of the programs and, where they are built from a clone, the commit.
 pub const VERSION: &str = git_version!(
     args = ["--always", "--abbrev=9", "--exclude=*"],
@@ -35,11 +38,25 @@ pub const VERSION: &str = git_version!(
     fallback = env!("CARGO_PKG_VERSION")
 );
 
-/// The arguments of this program. Ends it where they are wrong, or where they ask for help, or for the manual.
+/// The arguments of this program. Exits if they are wrong, or ask for help or for the manual.
 pub fn arguments<A: Parser>() -> A {
+    try_arguments().map_or_else(|error| exit_with(&error), |(arguments, _)| arguments)
+}
+
+/// The arguments of this program, and where each value came from. Exits if they ask for the manual.
+///
+/// # Errors
+/// The arguments are wrong, or ask for help or for the version.
+pub fn try_arguments<A: Parser>() -> Result<(A, ArgMatches), clap::Error> {
     let command = manual::with_option(A::command());
-    let arguments = without_output_syntax(std::env::args_os());
-    let matches = command.clone().get_matches_from(spelt_as_known(&command, arguments.into_iter()));
+    let arguments = spelt_as_known(&command, without_output_syntax(std::env::args_os()).into_iter());
+    // An empty variable counts as unset. `--manual` excludes all other options, and variables must not count as such.
+    let wants_manual = arguments.iter().any(|word| word.to_string_lossy().split('=').next() == Some("--manual"));
+    let is_ignored =
+        |variable: &OsStr| wants_manual || std::env::var_os(variable).is_some_and(|value| value.is_empty());
+    let command =
+        command.mut_args(|option| if option.get_env().is_some_and(is_ignored) { option.env(None) } else { option });
+    let matches = command.try_get_matches_from(arguments)?;
     if let Some(directory) = matches.get_one::<PathBuf>(manual::OPTION) {
         if let Err(error) = manual::write(&A::command(), directory) {
             errln!("cannot write the manual to {}: {error}", directory.display());
@@ -47,7 +64,44 @@ pub fn arguments<A: Parser>() -> A {
         }
         process::exit(0);
     }
-    A::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    Ok((A::from_arg_matches(&matches)?, matches))
+}
+
+/// Prints a usage error, the help or the version, and exits.
+pub fn exit_with(error: &clap::Error) -> ! {
+    if !error.use_stderr() {
+        error.exit();
+    }
+    errln!("{}", usage_message(error));
+    process::exit(error.exit_code());
+}
+
+/// The text of a usage error, with the value that it quotes shortened and escaped.
+pub fn usage_message(error: &clap::Error) -> String {
+    let mut message = error.render().ansi().to_string();
+    for (_, value) in error.context() {
+        if let ContextValue::String(value) = value
+            && !value.is_empty()
+        {
+            message = message.replace(value, &excerpt(value));
+        }
+    }
+    anstream::adapter::strip_str(&message).to_string().trim_end().to_owned()
+}
+
+/// The subcommand on a command line that may not parse: the first word that names one and is not the value of an option.
+pub fn subcommand_given<A: Parser>() -> Option<String> {
+    let command = A::command();
+    let takes_value = |word: &str| {
+        let is_word = |option: &&Arg| option.get_long().is_some_and(|long| word.strip_prefix("--") == Some(long));
+        command.get_arguments().find(is_word).is_some_and(|option| option.get_action().takes_values())
+    };
+    let words = spelt_as_known(&command, std::env::args_os());
+    let words: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
+    let candidates = || words.windows(2).filter(|pair| command.find_subcommand(&*pair[1]).is_some());
+    // In `--address status`, the value is what is missing.
+    let found = candidates().find(|pair| !takes_value(&pair[0])).or_else(|| candidates().next());
+    found.map(|pair| pair[1].to_string())
 }
 
 /// What a program of this kind was started with; `None` if it would not have started.
@@ -75,7 +129,7 @@ fn without_output_syntax(arguments: impl Iterator<Item = OsString>) -> Vec<OsStr
 /// round, since scripts have been written for either.
 fn spelt_as_known(command: &Command, arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let commands = command.get_subcommands().chain([command]);
-    let known: Vec<&str> = commands.flat_map(Command::get_arguments).filter_map(clap::Arg::get_long).collect();
+    let known: Vec<&str> = commands.flat_map(Command::get_arguments).filter_map(Arg::get_long).collect();
     let same = |a: &str, b: &str| a.len() == b.len() && a.replace('_', "-") == b.replace('_', "-");
     let mut options_ended = false;
     arguments
@@ -94,8 +148,6 @@ fn spelt_as_known(command: &Command, arguments: impl Iterator<Item = OsString>) 
 
 #[cfg(test)]
 mod tests {
-    use clap::Arg;
-
     use super::*;
 
     #[test]

@@ -30,6 +30,9 @@ impl Exemption {
     }
 }
 
+/// The drains of a cluster, or its pauses, by daemon name.
+pub type ExemptionMap = BTreeMap<Name, Exemption>;
+
 /// In place of a name: all daemons of the cluster.
 pub const EVERY_DAEMON: &str = "*";
 
@@ -37,21 +40,12 @@ pub const EVERY_DAEMON: &str = "*";
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Exemptions {
     /// Aggregators that are to have no work, and samplers that nobody misses.
-    pub drained: BTreeMap<Name, Exemption>,
+    pub drained: ExemptionMap,
     /// Daemons that nothing is sent to.
-    pub paused: BTreeMap<Name, Exemption>,
+    pub paused: ExemptionMap,
 }
 
 impl Exemptions {
-    /// Those that are not over.
-    pub fn at(&self, now_ms: u64) -> Exemptions {
-        let mut holding = self.clone();
-        for all in [&mut holding.drained, &mut holding.paused] {
-            all.retain(|_, exemption| !exemption.is_over(now_ms));
-        }
-        holding
-    }
-
     /// When the next one ends by itself.
     pub fn next_end_ms(&self) -> Option<u64> {
         self.drained.values().chain(self.paused.values()).filter_map(|exemption| exemption.until_ms).min()

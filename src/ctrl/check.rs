@@ -1,6 +1,6 @@
 //! `--check`: checks the YAML of a cluster.
 
-use super::Meant;
+use super::Selection;
 use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::cluster::Cluster;
@@ -12,8 +12,8 @@ use crate::notation::words::many;
 ///
 /// # Errors
 /// The file cannot be read, or has errors. The text lists all of them, each with its place.
-pub fn check(meant: &Meant) -> anyhow::Result<()> {
-    let ldms_config = meant.yaml()?;
+pub fn check(selection: &Selection) -> anyhow::Result<()> {
+    let ldms_config = selection.yaml()?;
     let cluster = cli::read_cluster(ldms_config)?;
     for (error, daemons) in wrong_options(&cluster) {
         errln!("{}: warning: {} would not start from a file: {error}", ldms_config.display(), hostlist::fold(&daemons));

@@ -7,10 +7,11 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 
-use super::Meant;
+use super::Selection;
 use super::check::size;
 use super::history::told;
 use super::printing::print;
+use super::target::{self, EtcdTarget};
 use crate::cli::output::outln;
 use crate::notation::{NameSet, printable};
 use crate::store::{EtcdStore, StoreError, layout};
@@ -18,15 +19,15 @@ use crate::store::{EtcdStore, StoreError, layout};
 /// The arguments of `maestro_ctrl delete`.
 #[derive(Debug, Clone, Args)]
 pub struct DeleteArguments {
-    /// The name of the cluster in etcd [default: that of --prefix, or the only one in the etcd of --cluster]
+    /// The name of the cluster in etcd [default: the value of --prefix, or the only cluster in the etcd of --cluster]
     #[arg(value_name = "CLUSTER")]
     name: Option<String>,
 
-    /// Delete it without asking
+    /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
 
-    /// Delete it even if a maestro runs it
+    /// Delete the cluster even if maestro is running it
     #[arg(long)]
     force: bool,
 }
@@ -36,15 +37,20 @@ pub struct DeleteArguments {
 ///
 /// # Errors
 /// There is no such cluster, a maestro runs it, or nobody is there to be asked.
-pub async fn delete(meant: &Meant, arguments: &DeleteArguments) -> anyhow::Result<ExitCode> {
-    let store = meant.store()?;
-    // The cluster of the environment is that of the other commands: here it is neither a second answer nor enough.
-    let typed = meant.prefix.clone().filter(|prefix| std::env::var("MAESTRO_PREFIX").as_ref() != Ok(prefix));
-    let named = match (&arguments.name, typed) {
-        (Some(name), Some(prefix)) if *name != prefix => bail!("{name} or {prefix}? Name one cluster"),
-        (name, prefix) => name.clone().or(prefix),
-    };
-    let prefix = Meant { prefix: named, ..meant.clone() }.name_said(&store).await?;
+pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyhow::Result<ExitCode> {
+    let mut selection = selection.clone();
+    match (&arguments.name, &selection.prefix) {
+        (Some(name), Some(prefix)) if name != prefix && !selection.prefix_is_from_environment => {
+            bail!("{name} or {prefix}? Name one cluster")
+        }
+        (Some(name), _) => selection.prefix = Some(name.clone()),
+        // A forgotten variable alone must not select a cluster for deletion.
+        (None, Some(_)) if selection.prefix_is_from_environment && selection.etcd_file.is_none() => {
+            selection.prefix = None
+        }
+        (None, _) => {}
+    }
+    let EtcdTarget { store, prefix, .. } = target::for_discarding(&selection).await?;
     outln!("{prefix}: {}", what_is_there(&store, &prefix).await?);
     if let Some(newest) = store.editions(&prefix).await?.first() {
         outln!("loaded {}", told(&newest.origin));

@@ -1,16 +1,13 @@
 //! `--diff`: shows what a load would do to the running daemons, and which keys it would change in etcd.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use anstyle::{AnsiColor, Style};
-use anyhow::Context;
 
-use super::Meant;
-use super::cluster::name_for;
+use super::Selection;
 use super::load::{LOAD_ALL, objection};
 use super::printing::{Bar, print};
-use super::running::Answer;
+use super::target::{self, EtcdTarget, FileTarget, Target};
 use crate::cli;
 use crate::cli::output::errln;
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED};
@@ -18,8 +15,7 @@ use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::secrets::{HIDDEN, hide, is_secret, is_secret_of_auth};
 use crate::notation::{Name, printable};
 use crate::placement::Situation;
-use crate::status::Status;
-use crate::store::{Difference, EtcdStore, Tree, layout, read_copy};
+use crate::store::{Difference, Tree, layout};
 
 /// How detailed the output is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,16 +43,13 @@ struct InForce {
 /// # Errors
 /// The YAML cannot be read or has errors; it is not clear which cluster in etcd it is for; etcd cannot be read, or
 /// holds half a configuration; a maestro without etcd runs, and the configuration that it keeps cannot be read.
-pub async fn diff(meant: &Meant, detail: Detail) -> anyhow::Result<bool> {
-    let ldms_config = meant.yaml()?;
-    let cluster = cli::read_cluster(ldms_config)?;
-    let in_force = match without_etcd(meant).await? {
-        Some(in_force) => in_force,
-        None => {
-            let store = meant.store()?;
-            let named = name_for(&store, ldms_config, &cluster, meant.prefix.as_deref());
-            let prefix = Bar::new().shown_if_it_lasts(named).await?;
-            in_etcd(meant, &store, prefix).await?
+pub async fn diff(selection: &Selection, detail: Detail) -> anyhow::Result<bool> {
+    let cluster = cli::read_cluster(selection.yaml()?)?;
+    let in_force = match Bar::new().shown_if_it_lasts(target::for_comparing(selection, &cluster)).await? {
+        Target::Etcd(target) => in_etcd(&target).await?,
+        Target::File(FileTarget { name, tree, maestro, .. }) => {
+            let running = Some(maestro.ask("/placement").await.unwrap_or_default());
+            InForce { cluster: name, tree, running, cure: Some("send SIGHUP to maestro once it has read it") }
         }
     };
     tell(in_force, &cluster, detail)
@@ -66,13 +59,8 @@ pub async fn diff(meant: &Meant, detail: Detail) -> anyhow::Result<bool> {
 ///
 /// # Errors
 /// etcd cannot be read, or holds half a configuration.
-pub(super) async fn diff_in_etcd(
-    meant: &Meant,
-    store: &EtcdStore,
-    prefix: String,
-    cluster: &Cluster,
-) -> anyhow::Result<bool> {
-    let in_force = InForce { cure: None, ..in_etcd(meant, store, prefix).await? };
+pub(super) async fn diff_in_etcd(target: &EtcdTarget, cluster: &Cluster) -> anyhow::Result<bool> {
+    let in_force = InForce { cure: None, ..in_etcd(target).await? };
     tell(in_force, cluster, Detail::Consequences)
 }
 
@@ -95,33 +83,15 @@ fn tell(in_force: InForce, cluster: &Cluster, detail: Detail) -> anyhow::Result<
     Ok(!difference.is_empty())
 }
 
-/// What a maestro at hand has in force that works without etcd, unless etcd is meant.
-async fn without_etcd(meant: &Meant) -> anyhow::Result<Option<InForce>> {
-    if meant.cluster.is_some() || meant.prefix.is_some() {
-        return Ok(None);
-    }
-    let Some(Answer { said: Status { cluster, configuration, .. }, address, .. }) = meant.at_hand("/status").await
-    else {
-        return Ok(None);
-    };
-    let Some(copy) = configuration.copy else { return Ok(None) };
-    let tree = read_copy(Path::new(&copy)).with_context(|| {
-        format!("cannot read {copy}, where the maestro at {address} keeps its configuration: run this on its host, as its user")
-    })?;
-    let running = Some(meant.at(address).ask("/placement").await.unwrap_or_default());
-    Ok(Some(InForce { cluster, tree, running, cure: Some("send SIGHUP to maestro once it has read it") }))
-}
-
-async fn in_etcd(meant: &Meant, store: &EtcdStore, prefix: String) -> anyhow::Result<InForce> {
-    let snapshot = Bar::new().shown_if_it_lasts(store.load(&prefix)).await?;
+async fn in_etcd(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<InForce> {
+    let snapshot = Bar::new().shown_if_it_lasts(store.load(prefix)).await?;
     if snapshot.is_none() {
         errln!("etcd holds no cluster `{prefix}`: all of it would be added");
     }
     let tree = snapshot.map(|snapshot| Tree::clone(&snapshot.tree)).unwrap_or_default();
-    let is_running = store.instances(&prefix).await.is_ok_and(|instances| !instances.is_empty());
-    let meant = Meant { prefix: Some(prefix.clone()), ..meant.clone() };
-    let running = if is_running { Some(meant.ask("/placement").await.unwrap_or_default()) } else { None };
-    Ok(InForce { cluster: prefix, tree, running, cure: Some(LOAD_ALL) })
+    let is_running = store.instances(prefix).await.is_ok_and(|instances| !instances.is_empty());
+    let running = if is_running { Some(maestro.ask("/placement").await.unwrap_or_default()) } else { None };
+    Ok(InForce { cluster: prefix.clone(), tree, running, cure: Some(LOAD_ALL) })
 }
 
 /// The lines that tell what happens to the daemons.

@@ -8,16 +8,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use clap::Args;
 use serde::Serialize;
 use tokio::time::sleep;
 
-use super::Meant;
+use super::Selection;
+use super::exempting::pasted;
 use super::printing::{json, print};
-use super::word::{Terms, Word, pasted};
+use super::target::ExemptionTarget;
+use super::terms::{Terms, combine};
 use crate::cli::output::{errln, outln};
-use crate::cluster::{Cluster, Exemption};
+use crate::cluster::{Cluster, Exemption, Exemptions};
+use crate::facts::utc;
 use crate::notation::{Name, NameSet, counted, hostlist};
 use crate::placement::Situation;
 use crate::status::{Aggregator, DaemonState, Drained, Group, Status};
@@ -26,22 +29,22 @@ use crate::store::StateKind;
 /// The arguments of `maestro_ctrl drain`.
 #[derive(Debug, Clone, Args)]
 pub struct DrainArguments {
-    /// The daemons, producers or hosts, such as agg-1 or n[06-12]
+    /// Names of daemons, producers or hosts, such as agg-1 or n[06-12]
     #[arg(value_name = "NAME", required = true)]
     daemons: Vec<String>,
 
     #[command(flatten)]
     terms: Terms,
 
-    /// Of samplers: end it when they have been started again
+    /// End the drain of each sampler when its ldmsd has restarted. Not for aggregators
     #[arg(long)]
     until_up: bool,
 
-    /// Wait until aggregators have handed over all producers, and may be taken out of service
+    /// Wait until the aggregators have handed over all their producers and can be stopped
     #[arg(long)]
     wait: bool,
 
-    /// Drain aggregators even if no other one of their group could take over
+    /// Drain an aggregator even if no other member of its group can take over
     #[arg(long)]
     force: bool,
 
@@ -53,11 +56,11 @@ pub struct DrainArguments {
 /// The arguments of `maestro_ctrl undrain`.
 #[derive(Debug, Clone, Args)]
 pub struct UndrainArguments {
-    /// The daemons, producers or hosts, such as agg-1 or n[06-12]
+    /// Names of daemons, producers or hosts, such as agg-1 or n[06-12]
     #[arg(value_name = "NAME", required = true)]
     daemons: Vec<String>,
 
-    /// Wait until aggregators have their producers back
+    /// Wait until the aggregators have their producers back
     #[arg(long)]
     wait: bool,
 
@@ -90,39 +93,40 @@ impl Done {
 /// undrained. Nobody misses a sampler, which is configured and collected whenever it is up.
 ///
 /// # Errors
-/// A name is of no daemon, a group would have nobody left, or the word cannot be written.
-pub async fn drain(meant: &Meant, arguments: &DrainArguments) -> anyhow::Result<ExitCode> {
-    let word = Word::begin(meant).await.map_err(|error| {
-        let asked = arguments.daemons.join(",");
-        anyhow!("{error:#}, or write `drained: \"{asked}\"` at the `daemons` entry of aggregators")
-    })?;
-    let names = word.daemons(&arguments.daemons).await?;
-    let aggregators = aggregators_of(&word.cluster, &names);
+/// A name is of no daemon, a group would have nobody left, or the drain cannot be stored.
+pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow::Result<ExitCode> {
+    let target = ExemptionTarget::open(selection).await?;
+    let names = target.daemons(&arguments.daemons).await?;
+    let aggregators = aggregators_of(&target.cluster, &names);
     if arguments.until_up && !aggregators.is_empty() {
         bail!("--until-up is for samplers, and {} collects: say --for TIME", hostlist::fold(&aggregators));
     }
-    if let Some(silent) = names.iter().find(|name| arguments.until_up && !word.cluster.is_managed(name)) {
+    if let Some(silent) = names.iter().find(|name| arguments.until_up && !target.cluster.is_managed(name)) {
         bail!("maestro does not talk to {silent}, and would not see that it is up: say --for TIME");
     }
-    if let Some(paused) = aggregators.iter().find(|name| arguments.wait && word.exemptions.pause_of(name).is_some()) {
-        bail!("{paused} is paused, and would not hand over anything: `maestro_ctrl resume` ends that");
-    }
-    let drained = &word.exemptions.drained;
-    if !arguments.force {
-        // Without an answer, all are taken to be up.
-        let down = word.meant.ask("/status").await.map(|status| down(&status)).unwrap_or_default();
-        if let Some(reason) = objection(&aggregators, &word.cluster, drained, &down) {
-            bail!("{reason}");
+    if arguments.wait && !aggregators.is_empty() {
+        let pauses = Exemptions { paused: target.entries(StateKind::Paused).await?, ..Exemptions::default() };
+        if let Some(paused) = aggregators.iter().find(|name| pauses.pause_of(name).is_some()) {
+            bail!("{paused} is paused, and would not hand over anything: `maestro_ctrl resume` ends that");
         }
     }
-    let done = Done::of(&names, true, drained);
-    let said = Exemption { until_up: arguments.until_up, ..arguments.terms.exemption() };
-    // Of those that are drained already, something else may be said now.
-    let says_more = said.until_ms.is_some() || said.until_up || !said.reason.is_empty();
-    let anew = if says_more { names.iter().cloned().collect() } else { done.changed.clone() };
-    word.say(StateKind::Drained, &anew, Some(&said)).await?;
+    let is_guarded = !arguments.force && !aggregators.is_empty();
+    // Without an answer, all aggregators count as up.
+    let status = if is_guarded { target.maestro.ask("/status").await.ok() } else { None };
+    let down = status.as_ref().map(down).unwrap_or_default();
+    let requested = Exemption { until_up: arguments.until_up, ..arguments.terms.requested() };
+    // The guard runs inside the update, so that two commands cannot each leave the other's aggregator as the last one.
+    let changed = target.change(StateKind::Drained, |drained| {
+        if is_guarded && let Some(reason) = objection(&aggregators, &target.cluster, drained, &down) {
+            bail!("{reason}");
+        }
+        Ok(combine(&names, drained, &requested).into_iter().map(|(name, drain)| (name, Some(drain))).collect())
+    });
+    let changed = changed.await?;
+    let done = Done::of(&names, true, &changed.before);
     if arguments.json {
         print(&json(&done)?)?;
+        changed.replacements().iter().for_each(|line| errln!("{line}"));
     } else {
         if !done.unchanged.is_empty() {
             outln!("drained already: {}", hostlist::fold(&done.unchanged));
@@ -130,12 +134,16 @@ pub async fn drain(meant: &Meant, arguments: &DrainArguments) -> anyhow::Result<
         if !done.changed.is_empty() {
             let (names, pasted) = (hostlist::fold(&done.changed), pasted(&done.changed));
             outln!("drained: {names}; `maestro_ctrl undrain {pasted}` ends it");
+            if let Some(until_ms) = requested.until_ms {
+                outln!("the drain ends at {}", utc(until_ms));
+            }
         }
+        changed.replacements().iter().for_each(|line| outln!("{line}"));
     }
     if arguments.wait && !aggregators.is_empty() {
         errln!("waiting until nothing is left there; the drain stays in force if you end this command");
         let mut noticed = BTreeSet::new();
-        until_nothing(async || Ok(left_on(&word.meant.ask("/status").await?, &aggregators, &mut noticed))).await?;
+        until_nothing(async || Ok(left_on(&target.maestro.ask("/status").await?, &aggregators, &mut noticed))).await?;
         if !arguments.json {
             let have = if aggregators.len() == 1 { "has" } else { "have" };
             outln!("{} {have} {}", hostlist::fold(&aggregators), Drained::DONE);
@@ -147,13 +155,14 @@ pub async fn drain(meant: &Meant, arguments: &DrainArguments) -> anyhow::Result<
 /// Ends drains: the producers of aggregators come back, and samplers are missed again.
 ///
 /// # Errors
-/// A name is of no daemon, the configuration drains it, it cannot collect what it should get back, or the word cannot be
-/// written.
-pub async fn undrain(meant: &Meant, arguments: &UndrainArguments) -> anyhow::Result<ExitCode> {
-    let word = Word::begin(meant).await?;
-    let names = word.daemons(&arguments.daemons).await?;
-    let done = Done::of(&names, false, &word.exemptions.drained);
-    word.say(StateKind::Drained, &done.changed, None).await?;
+/// A name is of no daemon, the configuration drains it, it cannot collect what it should get back, or the change cannot be
+/// stored.
+pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> anyhow::Result<ExitCode> {
+    let target = ExemptionTarget::open(selection).await?;
+    let names = target.daemons_or_departed(&arguments.daemons, StateKind::Drained).await?;
+    let changed =
+        target.change(StateKind::Drained, |_| Ok(names.iter().map(|name| (name.clone(), None)).collect())).await?;
+    let done = Done::of(&names, false, &changed.before);
     if arguments.json {
         print(&json(&done)?)?;
     } else {
@@ -164,18 +173,18 @@ pub async fn undrain(meant: &Meant, arguments: &UndrainArguments) -> anyhow::Res
             outln!("no longer drained by command: {}", hostlist::fold(&done.changed));
         }
     }
-    let configured: BTreeSet<&Name> = names.iter().filter(|name| word.cluster.is_drained(name)).collect();
+    let configured: BTreeSet<&Name> = names.iter().filter(|name| target.cluster.is_drained(name)).collect();
     if !configured.is_empty() {
         bail!(
             "the configuration drains {}: remove `drained` from the daemons entry, and load the file again",
             hostlist::fold(configured)
         );
     }
-    let names = aggregators_of(&word.cluster, &names);
+    let names = aggregators_of(&target.cluster, &names);
     if arguments.wait && !names.is_empty() {
         until_nothing(async || {
-            let placement = word.meant.ask("/placement").await?;
-            missing_on(&word.meant.ask("/status").await?, &placement, &names)
+            let placement = target.maestro.ask("/placement").await?;
+            missing_on(&target.maestro.ask("/status").await?, &placement, &names)
         })
         .await?;
         if !arguments.json {

@@ -1,7 +1,7 @@
 //! `dump`: prints the cluster that etcd holds as YAML.
 
-use super::Meant;
 use super::printing::{print, warn_of_secrets};
+use super::{Selection, target};
 
 use crate::spec;
 
@@ -9,8 +9,8 @@ use crate::spec;
 ///
 /// # Errors
 /// The cluster cannot be read, or standard output takes nothing.
-pub async fn dump(meant: &Meant) -> anyhow::Result<()> {
-    let yaml = spec::write(&meant.read_from_etcd(&meant.store()?).await?.1);
+pub async fn dump(selection: &Selection) -> anyhow::Result<()> {
+    let yaml = spec::write(&target::for_reading(selection).await?.read().await?);
     warn_of_secrets(&yaml);
     print(&yaml)?;
     Ok(())

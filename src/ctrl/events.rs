@@ -1,13 +1,15 @@
 //! Shows what has happened in a cluster, and why.
 
+use std::collections::HashSet;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context;
 use clap::Args;
-use form_urlencoded::Serializer;
 
-use super::Meant;
+use super::Selection;
+use super::finder::Finder;
+use super::name_query::ask_about;
 use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
 use crate::cli::time::parse_time_ago;
@@ -24,23 +26,24 @@ const LOOKED_BACK: Duration = Duration::from_mins(1);
 /// The arguments of `maestro_ctrl events`.
 #[derive(Debug, Clone, Args)]
 pub struct EventsArguments {
-    /// Only what concerns these daemons, producers or hosts, such as orion-[1-8]
+    /// Show only events about these daemons, producers or hosts, such as orion-[1-8]
     #[arg(value_name = "NAME")]
     names: Vec<String>,
 
-    /// How far to look back, such as 10m or 2days, or since when, such as yesterday or 08:30 (UTC)
+    /// Show events since this time: a duration such as 10m or 2d, or a time such as yesterday or 08:30. A time without
+    /// a zone is in UTC
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_time_ago)]
     since: Duration,
 
-    /// Only what happened before then
+    /// Show only events before this time, in the format of --since
     #[arg(long, value_name = "TIME", value_parser = parse_time_ago, conflicts_with = "follow")]
     until: Option<Duration>,
 
-    /// Only what is marked with `!`, and what it has cost
+    /// Show only warnings (marked with `!`) and events that report lost samples
     #[arg(long)]
     warnings: bool,
 
-    /// Go on, and show what happens
+    /// Keep running, and print new events as they occur
     #[arg(long, conflicts_with = "json")]
     follow: bool,
 
@@ -53,13 +56,18 @@ pub struct EventsArguments {
 ///
 /// # Errors
 /// Neither a maestro nor etcd tells, or the cluster has nothing of a name.
-pub async fn events(meant: &Meant, arguments: &EventsArguments) -> anyhow::Result<ExitCode> {
+pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyhow::Result<ExitCode> {
+    let maestro = &selection.finder();
     // Of what has happened already, only what was asked for is shown.
-    let mut seen =
-        if arguments.follow { ask(meant, LOOKED_BACK, &arguments.names).await.unwrap_or_default() } else { Vec::new() };
-    let mut events = match ask(meant, arguments.since, &arguments.names).await {
+    let mut seen = if arguments.follow {
+        ask(maestro, LOOKED_BACK, &arguments.names).await.unwrap_or_default()
+    } else {
+        Vec::new()
+    };
+    let mut events = match ask(maestro, arguments.since, &arguments.names).await {
         Err(error) if !matches!(error.downcast_ref(), Some(AskError::Refused(_))) => {
-            let events = read(meant, arguments).await.with_context(|| format!("{error:#}\nand etcd does not tell"))?;
+            let events =
+                read(maestro, arguments).await.with_context(|| format!("{error:#}\nand etcd does not tell"))?;
             errln!("{error:#}\nThis is what all instances of maestro have noted in etcd:");
             events
         }
@@ -86,7 +94,7 @@ pub async fn events(meant: &Meant, arguments: &EventsArguments) -> anyhow::Resul
     let mut silence = String::new();
     while arguments.follow && is_read {
         tokio::time::sleep(LOOKED_EVERY).await;
-        match ask(meant, LOOKED_BACK, &arguments.names).await {
+        match ask(maestro, LOOKED_BACK, &arguments.names).await {
             Ok(recent) => {
                 let is_new = |event: &&LoggedEvent| is_shown(event) && !seen.contains(event);
                 let new: Vec<LoggedEvent> = recent.iter().filter(is_new).cloned().collect();
@@ -105,19 +113,19 @@ pub async fn events(meant: &Meant, arguments: &EventsArguments) -> anyhow::Resul
 }
 
 /// Asks the running maestro what has happened within `since`; with `names`, only what concerns these.
-pub(super) async fn ask(meant: &Meant, since: Duration, names: &[String]) -> anyhow::Result<Vec<LoggedEvent>> {
-    let mut query = Serializer::new("/events?".to_owned());
-    query.append_pair("since_s", &since.as_secs().to_string());
-    if !names.is_empty() {
-        query.append_pair("name", &names.join(","));
-    }
-    meant.ask(&query.finish()).await
+pub(super) async fn ask(maestro: &Finder, since: Duration, names: &[String]) -> anyhow::Result<Vec<LoggedEvent>> {
+    let mut events: Vec<LoggedEvent> =
+        ask_about(maestro, &format!("/events?since_s={}", since.as_secs()), names).await?;
+    events.sort_by_key(|event| event.at_ms);
+    let mut seen = HashSet::new();
+    events.retain(|event| seen.insert((event.at_ms, event.text.clone())));
+    Ok(events)
 }
 
 /// Reads what the instances of maestro have noted in etcd.
-async fn read(meant: &Meant, arguments: &EventsArguments) -> anyhow::Result<Vec<LoggedEvent>> {
-    let store = meant.store()?;
-    let prefix = meant.prefix.clone();
+async fn read(maestro: &Finder, arguments: &EventsArguments) -> anyhow::Result<Vec<LoggedEvent>> {
+    let store = maestro.store()?;
+    let prefix = maestro.prefix.clone();
     let asked = match arguments.names.as_slice() {
         [] => None,
         names => Some(Asked::of(&read_from_etcd(&store, prefix.clone()).await?.1, names)?),

@@ -11,7 +11,8 @@ use std::{panic, thread};
 
 use anyhow::{Context, bail};
 
-use super::{Meant, printing};
+use super::target::read_cluster;
+use super::{Selection, printing};
 use crate::cli::output::{errln, outln};
 use crate::cluster::Cluster;
 use crate::desired::startup::{MARK, StartupError, StartupFiles, enough_memory};
@@ -26,8 +27,8 @@ const NAMED_IN_WARNING: usize = 5;
 ///
 /// # Errors
 /// The cluster cannot be read or has no such daemon, or a configuration file cannot hold what the daemon should be.
-pub async fn print(meant: &Meant, daemon: &str) -> anyhow::Result<()> {
-    let cluster = Arc::new(with_enough_memory(meant.read().await?));
+pub async fn print(selection: &Selection, daemon: &str) -> anyhow::Result<()> {
+    let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
     let name = find(&cluster, daemon)?;
     printing::print(&StartupFiles::of(&cluster)?.file(name)?)?;
     Ok(())
@@ -41,8 +42,8 @@ pub async fn print(meant: &Meant, daemon: &str) -> anyhow::Result<()> {
 /// # Errors
 /// The cluster cannot be read, or a configuration file cannot hold what a daemon should be; then nothing is written. Or
 /// a file cannot be written; the text names it.
-pub async fn generate(meant: &Meant, directory: &Path, daemon: Option<&str>) -> anyhow::Result<()> {
-    let cluster = Arc::new(with_enough_memory(meant.read().await?));
+pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&str>) -> anyhow::Result<()> {
+    let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
     let names: Vec<&Name> = match daemon {
         Some(daemon) => vec![find(&cluster, daemon)?],
         None => cluster.daemons.keys().collect(),

@@ -6,18 +6,19 @@ use anyhow::{Context, bail};
 use clap::Args;
 use serde::Serialize;
 
-use super::Meant;
+use super::Selection;
 use super::diff::diff_in_etcd;
 use super::load::{origin, save};
 use super::printing::{json, print};
+use super::target::{self, EtcdTarget};
 use crate::cli::output::outln;
 use crate::cluster::{Cluster, changes};
 use crate::facts::utc;
 use crate::notation::printable;
 use crate::notation::words::many;
-use crate::runtime::{Typed, cluster_name, read_from_etcd, typed};
+use crate::runtime::{Typed, typed};
 use crate::spec;
-use crate::store::{Draft, Edition, EtcdStore, Origin, SaveTerms, layout};
+use crate::store::{Draft, Edition, Origin, SaveTerms, layout};
 
 /// The arguments of `maestro_ctrl history`.
 #[derive(Debug, Clone, Args)]
@@ -42,9 +43,10 @@ struct Shown<'e> {
 ///
 /// # Errors
 /// etcd does not answer, or holds no such cluster.
-pub async fn history(meant: &Meant, arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
-    let Editions { store, prefix, all: editions } = Editions::of(meant).await?;
-    let typed = typed(&store, &prefix).await?;
+pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
+    let target = target::for_reading(selection).await?;
+    let editions = editions(&target).await?;
+    let typed = typed(&target.store, &target.prefix).await?;
     let mut next_ms = u64::MAX;
     let all = editions.iter().map(|edition| {
         let while_present = edition.origin.at_ms..std::mem::replace(&mut next_ms, edition.origin.at_ms);
@@ -77,31 +79,17 @@ fn shown(edition: &Edition, width: usize) -> String {
     text
 }
 
-/// The cluster that an operator means.
-pub(super) struct Editions {
-    pub(super) store: EtcdStore,
-    /// Its name in etcd.
-    pub(super) prefix: String,
-    /// Its editions, the newest first.
-    pub(super) all: Vec<Edition>,
-}
-
-impl Editions {
-    /// # Errors
-    /// etcd does not answer, or holds no such cluster, or several where none is named.
-    pub(super) async fn of(meant: &Meant) -> anyhow::Result<Editions> {
-        let store = meant.store()?;
-        let prefix = cluster_name(&store, meant.prefix.clone()).await?;
-        let all = store.editions(&prefix).await?;
-        if all.is_empty() {
-            // This tells what is there instead.
-            read_from_etcd(&store, Some(prefix.clone())).await?;
-        }
-        Ok(Editions { store, prefix, all })
+/// The stored configurations of a cluster, the newest first.
+async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>> {
+    let editions = target.store.editions(&target.prefix).await?;
+    if editions.is_empty() {
+        // If the cluster does not exist, this error lists the clusters that do.
+        target.read().await?;
     }
+    Ok(editions)
 }
 
-/// `2026-12-21T02:40:12Z by anna@mgmt-1 from /etc/ldms/orion.yaml`
+/// `2026-12-21T02:40:12Z by ops@mgmt-1 from /etc/ldms/orion.yaml`
 pub(super) fn told(Origin { at_ms, by, file, back_to }: &Origin) -> String {
     let from = match (back_to, file) {
         (Some(number), _) => format!(", back to {number}"),
@@ -115,11 +103,11 @@ pub(super) fn told(Origin { at_ms, by, file, back_to }: &Origin) -> String {
 /// The arguments of `maestro_ctrl rollback`.
 #[derive(Debug, Clone, Args)]
 pub struct RollbackArguments {
-    /// The number of the configuration, as `maestro_ctrl history` shows it [default: the one before the present one]
+    /// The number of the configuration in `maestro_ctrl history` [default: the previous configuration]
     #[arg(value_name = "N")]
     number: Option<u32>,
 
-    /// Only show what it would do to the running daemons; nothing is written
+    /// Show how the rollback would affect the running daemons. Nothing is changed
     #[arg(long)]
     diff: bool,
 }
@@ -128,28 +116,29 @@ pub struct RollbackArguments {
 ///
 /// # Errors
 /// There is no such configuration, or its YAML is not known or of no use any more; and those of a load.
-pub async fn rollback(meant: &Meant, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
-    let prefix = meant.name_said(&meant.store()?).await?;
-    let Editions { store, prefix, all } = Editions::of(&Meant { prefix: Some(prefix), ..meant.clone() }).await?;
+pub async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
+    let target = target::for_discarding(selection).await?;
+    let EtcdTarget { store, prefix, .. } = &target;
+    let all = editions(&target).await?;
     let edition = wanted(&all, arguments.number)?;
     let yaml = store
-        .yaml(&prefix, edition.number)
+        .yaml(prefix, edition.number)
         .await?
         .with_context(|| format!("the YAML of configuration {} is not known: load its file instead", edition.number))?;
     let cluster = read(edition, &yaml)?;
     if arguments.diff {
-        diff_in_etcd(meant, &store, prefix, &cluster).await?;
+        diff_in_etcd(&target, &cluster).await?;
         return Ok(ExitCode::SUCCESS);
     }
     outln!("{prefix}: back to configuration {}, {}", edition.number, told(&edition.origin));
-    if let Some(Ok(present)) = store.load(&prefix).await?.map(|present| layout::read(&present.tree)) {
+    if let Some(Ok(present)) = store.load(prefix).await?.map(|present| layout::read(&present.tree)) {
         outln!("{}", changes(&present, &cluster));
     }
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
     let draft = Draft { origin, yaml: &yaml, cluster: &cluster };
     // A running maestro does not object either.
     let terms = SaveTerms { objection: None, max_removed: Some(100), draft: Some(&draft) };
-    save(&store, &prefix, &layout::write(&cluster), terms).await?;
+    save(store, prefix, &layout::write(&cluster), terms).await?;
     Ok(ExitCode::SUCCESS)
 }
 

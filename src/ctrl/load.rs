@@ -2,8 +2,9 @@
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::cluster::{Meant, name_for};
+use super::Selection;
 use super::printing::Bar;
+use super::target::{self, EtcdTarget};
 use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED, Removal};
@@ -20,17 +21,16 @@ use crate::store::{Draft, EtcdStore, Origin, SaveTerms, Tree, layout};
 /// The YAML cannot be read or has errors, it removes too much, it would make a copy of a cluster that etcd has under
 /// another name, etcd does not take it, or a signal interrupts. Readers of etcd then still see the former
 /// configuration.
-pub async fn load(meant: &Meant, max_removed: Option<u8>) -> anyhow::Result<()> {
-    let ldms_config = meant.yaml()?;
+pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Result<()> {
+    let ldms_config = selection.yaml()?;
     let (cluster, yaml) = cli::read_cluster_and_yaml(ldms_config)?;
-    let store = meant.store()?;
     let tree = layout::write(&cluster);
     let objection =
         |before: &Cluster| objection(before, &cluster, max_removed.unwrap_or(DEFAULT_MAX_REMOVED), LOAD_ALL);
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
     let origin = Origin { file: Some(path.display().to_string()), ..origin() };
     let draft = Draft { origin, yaml: &yaml, cluster: &cluster };
-    let prefix = name_for(&store, ldms_config, &cluster, meant.prefix.as_deref()).await?;
+    let EtcdTarget { store, prefix, .. } = target::for_loading(selection, &cluster).await?;
     save(&store, &prefix, &tree, SaveTerms { objection: Some(&objection), max_removed, draft: Some(&draft) }).await
 }
 

@@ -11,7 +11,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::Meant;
+use super::Selection;
+use super::target::read_cluster;
 use crate::cli;
 use crate::cluster::Cluster;
 use crate::desired::startup::StartupFiles;
@@ -32,9 +33,9 @@ const HOSTS_SHOWN: usize = 5;
 /// # Errors
 /// There is no ldmsd, the cluster cannot be read, no daemon lives on this machine, a configuration file cannot hold
 /// what a daemon should be, or the files cannot be written. Nothing has been started then.
-pub async fn local(meant: &Meant, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
+pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
     let program = &find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?;
-    let cluster = &meant.read().await?;
+    let cluster = &read_cluster(selection).await?;
     let machine = ThisHost::ask()?;
     let residents = local::residents(cluster.daemons.values().collect(), &machine).await;
     if residents.is_empty() {

@@ -1,25 +1,31 @@
-//! The actions of `maestro_ctrl`, one file for each; the program itself only reads its arguments. `cluster`, `running` and
-//! `printing` are what several of them use.
+//! The commands of `maestro_ctrl`, one file for each, and what they share: `selection` and `target` resolve the cluster,
+//! `finder` reaches its maestro, and `exempting` changes drains and pauses.
 
 mod check;
-mod cluster;
 mod delete;
 mod diff;
 mod drain;
 mod dump;
 mod events;
+mod exempting;
+mod finder;
 mod generate;
 mod history;
 mod import;
+mod known_instances;
 mod load;
 mod local;
+mod name_query;
+mod new_prefix;
 mod nodes;
 mod pause;
 mod plan;
 mod printing;
 mod running;
+mod selection;
 mod status;
-mod word;
+mod target;
+mod terms;
 
 pub use check::check;
 pub use delete::{DeleteArguments, delete};
@@ -34,7 +40,8 @@ pub use local::local;
 pub use nodes::{NodesArguments, names, nodes};
 pub use pause::{PauseArguments, ResumeArguments, pause, resume};
 pub use plan::{PlanArguments, plan};
-pub use status::{StatusArguments, status, stories_told};
+pub use status::{EXIT_UNKNOWN, StatusArguments, for_monitoring, status, stories_told};
 
-pub use cluster::Meant;
 pub use history::{HistoryArguments, RollbackArguments, history, rollback};
+pub use selection::{LocalCluster, LocalSource, Selection};
+pub use target::explain_missing_etcd;

@@ -3,9 +3,10 @@
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
-use form_urlencoded::Serializer;
 
-use super::Meant;
+use super::Selection;
+use super::finder::Finder;
+use super::name_query::ask_about;
 use super::printing::{json, print};
 use crate::cli::output::errln;
 use crate::facts::{now_ms, utc};
@@ -18,19 +19,20 @@ use crate::status::{DaemonState, Node, Only, Status};
 /// The arguments of `maestro_ctrl nodes`.
 #[derive(Debug, Clone, Args)]
 pub struct NodesArguments {
-    /// Only these daemons, producers or hosts, such as orion-[1-8]
+    /// Show only these daemons, producers or hosts, such as orion-[1-8]
     #[arg(value_name = "NAME")]
     names: Vec<String>,
 
-    /// Only those that are down, but for those that are out of service
+    /// Show only samplers that are down, excluding drained ones
     #[arg(long)]
     down: bool,
 
-    /// Only those that are up, and whose data are late or missing
+    /// Show only samplers that are up but whose data is late or missing. With --down, show both kinds
     #[arg(long)]
     late: bool,
 
-    /// Only the names, one in each line; or JSON; or a table with hosts and times
+    /// The output format: `name` prints one name per line, `json` prints JSON, and `wide` adds hosts and times to the
+    /// table
     #[arg(short, long, value_name = "FORM")]
     output: Option<Output>,
 }
@@ -46,9 +48,9 @@ enum Output {
 ///
 /// # Errors
 /// No maestro answers, or the cluster has nothing of a name.
-pub async fn nodes(meant: &Meant, arguments: &NodesArguments) -> anyhow::Result<ExitCode> {
+pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow::Result<ExitCode> {
     let NodesArguments { names, down, late, output } = arguments;
-    let nodes = ask(meant, names, Only { down: *down, late: *late }).await?;
+    let nodes = ask(&selection.finder(), names, Only { down: *down, late: *late }).await?;
     if nodes.is_empty() && output.is_none() {
         errln!("there are none");
     }
@@ -61,22 +63,21 @@ pub async fn nodes(meant: &Meant, arguments: &NodesArguments) -> anyhow::Result<
     Ok(ExitCode::SUCCESS)
 }
 
-async fn ask(meant: &Meant, names: &[String], Only { down, late }: Only) -> anyhow::Result<Vec<Node>> {
-    let mut query = Serializer::new("/nodes?".to_owned());
-    query.append_pair("down", &down.to_string()).append_pair("late", &late.to_string());
-    if !names.is_empty() {
-        query.append_pair("name", &names.join(","));
-    }
-    meant.ask(&query.finish()).await
+async fn ask(maestro: &Finder, names: &[String], Only { down, late }: Only) -> anyhow::Result<Vec<Node>> {
+    let mut nodes: Vec<Node> = ask_about(maestro, &format!("/nodes?down={down}&late={late}"), names).await?;
+    nodes.sort_by(|one, other| one.name.cmp(&other.name));
+    nodes.dedup_by(|one, other| one.name == other.name);
+    Ok(nodes)
 }
 
 /// Prints the names of all daemons.
 ///
 /// # Errors
 /// No maestro answers.
-pub async fn names(meant: &Meant) -> anyhow::Result<()> {
-    let status: Status = meant.ask("/status").await?;
-    let samplers = ask(meant, &[], Only::default()).await?.into_iter().map(|node| node.name);
+pub async fn names(selection: &Selection) -> anyhow::Result<()> {
+    let maestro = selection.finder();
+    let status: Status = maestro.ask("/status").await?;
+    let samplers = ask(&maestro, &[], Only::default()).await?.into_iter().map(|node| node.name);
     let all = status.aggregators().map(|one| one.name.clone()).chain(samplers);
     print(&all.map(|name| format!("{}\n", printable(&name))).collect::<String>())?;
     Ok(())
@@ -103,7 +104,7 @@ fn rows(nodes: &[Node], is_wide: bool) -> String {
         let mut cells = vec![
             node.name.to_string(),
             format!("{state}{}", lasts.unwrap_or_default()),
-            node.newest_age_s.map_or_else(none, |age_s| lasting(age_s * 1_000)),
+            node.newest_age_s.map_or_else(none, |age_s| lasting(age_s.saturating_mul(1_000))),
             node.aggregator.as_ref().map_or_else(none, ToString::to_string),
         ];
         cells.extend(is_wide.then(|| [node.host.clone(), node.since_ms.map_or_else(none, utc)]).into_iter().flatten());

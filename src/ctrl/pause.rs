@@ -3,25 +3,27 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::bail;
 use clap::Args;
 
-use super::Meant;
-use super::word::{Terms, Word, pasted};
+use super::Selection;
+use super::exempting::{Changed, grouped, pasted};
+use super::target::ExemptionTarget;
+use super::terms::{Terms, combine};
 use crate::cli::output::outln;
-use crate::cluster::EVERY_DAEMON;
-use crate::facts::now_ms;
+use crate::cluster::{EVERY_DAEMON, ExemptionMap};
+use crate::facts::{in_ms, now_ms};
 use crate::notation::{Name, NameSet};
 use crate::status::exempted::terms;
 use crate::store::StateKind;
 
-/// The time of a pause of which nothing is said. It is forgotten easily.
-const USUAL: Duration = Duration::from_hours(1);
+/// How long a pause lasts without `--for`. A pause is easily forgotten, so it always has an end.
+const DEFAULT_LENGTH: Duration = Duration::from_hours(1);
 
 /// The arguments of `maestro_ctrl pause`.
 #[derive(Debug, Clone, Args)]
 pub struct PauseArguments {
-    /// The daemons, producers or hosts, such as agg-1 or n[06-12] [default: all, and then nobody replaces an aggregator
-    /// that fails]
+    /// Names of daemons, producers or hosts, such as agg-1 or n[06-12] [default: all daemons, which disables failover]
     #[arg(value_name = "NAME")]
     daemons: Vec<String>,
 
@@ -32,7 +34,7 @@ pub struct PauseArguments {
 /// The arguments of `maestro_ctrl resume`.
 #[derive(Debug, Clone, Args)]
 pub struct ResumeArguments {
-    /// The daemons, producers or hosts, such as agg-1 or n[06-12] [default: all that are paused]
+    /// Names of daemons, producers or hosts, such as agg-1 or n[06-12] [default: all paused daemons]
     #[arg(value_name = "NAME")]
     daemons: Vec<String>,
 }
@@ -40,37 +42,57 @@ pub struct ResumeArguments {
 /// Pauses daemons: nothing is sent to them, and others take over from an aggregator that fails.
 ///
 /// # Errors
-/// A name is of no daemon, or the word cannot be written.
-pub async fn pause(meant: &Meant, arguments: &PauseArguments) -> anyhow::Result<ExitCode> {
-    let word = Word::begin(meant).await?;
-    let daemons: NameSet = match arguments.daemons.as_slice() {
-        [] => [Name::from(EVERY_DAEMON)].into_iter().collect(),
-        names => word.daemons(names).await?.into_iter().collect(),
-    };
-    let lasts = Some(arguments.terms.lasts.unwrap_or(USUAL));
-    let said = Terms { lasts, ..arguments.terms.clone() }.exemption();
-    word.say(StateKind::Paused, &daemons, Some(&said)).await?;
-    let (names, terms) = (daemons.folded(), terms(&said, now_ms()));
-    match arguments.daemons.is_empty() {
-        true => outln!(
-            "paused: all daemons, {terms}; nobody replaces an aggregator that fails. `maestro_ctrl resume` ends it"
-        ),
-        false => outln!("paused: {names}, {terms}; `maestro_ctrl resume {}` ends it", pasted(&daemons)),
+/// A name is of no daemon, or the change cannot be stored.
+pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow::Result<ExitCode> {
+    let target = ExemptionTarget::open(selection).await?;
+    let all = Name::from(EVERY_DAEMON);
+    let mut daemons = target.daemons(&arguments.daemons).await?;
+    if daemons.contains(&all) {
+        bail!("the daemon named `{all}` cannot be paused alone, because that name stands for all daemons. Rename it");
     }
+    if arguments.daemons.is_empty() {
+        daemons.insert(all);
+    }
+    let requested = arguments.terms.requested();
+    let default_end_ms = now_ms() + in_ms(DEFAULT_LENGTH);
+    let mut pauses = ExemptionMap::new();
+    let changed = target.change(StateKind::Paused, |paused| {
+        pauses = combine(&daemons, paused, &requested);
+        if requested.until_ms.is_none() {
+            for pause in pauses.values_mut() {
+                pause.until_ms = pause.until_ms.max(Some(default_end_ms));
+            }
+        }
+        Ok(pauses.iter().map(|(name, pause)| (name.clone(), Some(pause.clone()))).collect())
+    });
+    let changed = changed.await?;
+    for (pause, daemons) in grouped(pauses.iter().map(|(name, pause)| (pause, name))) {
+        let terms = terms(pause, now_ms());
+        if arguments.daemons.is_empty() {
+            outln!(
+                "paused: all daemons, {terms}; nobody replaces an aggregator that fails. `maestro_ctrl resume` ends it"
+            );
+        } else {
+            outln!("paused: {}, {terms}; `maestro_ctrl resume {}` ends it", daemons.folded(), pasted(&daemons));
+        }
+    }
+    changed.replacements().iter().for_each(|line| outln!("{line}"));
     Ok(ExitCode::SUCCESS)
 }
 
 /// Ends pauses. What somebody has changed meanwhile is put right.
 ///
 /// # Errors
-/// A name is of no daemon, or the word cannot be written.
-pub async fn resume(meant: &Meant, arguments: &ResumeArguments) -> anyhow::Result<ExitCode> {
-    let word = Word::begin(meant).await?;
-    let paused = &word.exemptions.paused;
-    let asked = word.daemons(&arguments.daemons).await?;
-    let is_meant = |name: &&Name| arguments.daemons.is_empty() || asked.contains(*name);
-    let ended: NameSet = paused.keys().filter(is_meant).cloned().collect();
-    word.say(StateKind::Paused, &ended, None).await?;
+/// A name is of no daemon, or the change cannot be stored.
+pub async fn resume(selection: &Selection, arguments: &ResumeArguments) -> anyhow::Result<ExitCode> {
+    let target = ExemptionTarget::open(selection).await?;
+    let asked = target.daemons_or_departed(&arguments.daemons, StateKind::Paused).await?;
+    let is_asked = |name: &&Name| arguments.daemons.is_empty() || asked.contains(*name);
+    let changed = target.change(StateKind::Paused, |paused| {
+        Ok(paused.keys().filter(is_asked).map(|name| (name.clone(), None)).collect())
+    });
+    let Changed { before: paused, changes } = changed.await?;
+    let ended: NameSet = changes.into_keys().collect();
     let names = |names: &NameSet| names.folded().replace(EVERY_DAEMON, "all daemons").replace(',', ", ");
     let untouched: NameSet = asked.into_iter().filter(|name| !ended.contains(name)).collect();
     if !untouched.is_empty() || ended.is_empty() {

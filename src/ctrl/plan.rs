@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use super::Meant;
+use super::Selection;
 use super::printing::{json, print};
 use crate::cli;
 use crate::cli::output::errln;
@@ -25,11 +25,11 @@ const WOULD_MOVE: u8 = 2;
 /// The arguments of `maestro_ctrl plan`.
 #[derive(Debug, Clone, Args)]
 pub struct PlanArguments {
-    /// Assume that an aggregator is drained: the others take over its producers before it stops. May be a hostlist
+    /// Assume that these aggregators are drained (a name or a hostlist)
     #[arg(long, value_name = "AGGREGATOR")]
     drain: Vec<String>,
 
-    /// Assume that an aggregator is lost. May be a hostlist
+    /// Assume that these aggregators have failed (a name or a hostlist)
     #[arg(long, alias = "lost", value_name = "AGGREGATOR")]
     down: Vec<String>,
 
@@ -47,9 +47,9 @@ pub struct PlanArguments {
 ///
 /// # Errors
 /// No maestro answers, or no group has a plan yet; the YAML has errors; or there is no such aggregator.
-pub async fn plan(meant: &Meant, arguments: &PlanArguments) -> anyhow::Result<ExitCode> {
+pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::Result<ExitCode> {
     let cluster = arguments.ldms_config.as_deref().map(cli::read_cluster).transpose()?;
-    let now: BTreeMap<Name, Situation> = meant.ask("/placement").await?;
+    let now: BTreeMap<Name, Situation> = selection.finder().ask("/placement").await?;
     if now.is_empty() {
         bail!("maestro has no group of aggregators to plan: `maestro_ctrl status` may say why");
     }

@@ -1,18 +1,22 @@
 //! `status`: shows the state of a cluster, or of single daemons, as its maestro tells it.
 
+use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use anstyle::{AnsiColor, Style};
+use anyhow::anyhow;
 use clap::Args;
-use form_urlencoded::Serializer;
+use tokio::time::{Instant, timeout_at};
 
+use super::finder::{Answer, BadEtcdFile, Finder};
+use super::name_query::ask_about;
 use super::printing::{json, print};
-use super::running::Answer;
-use super::{Meant, events};
+use super::{Selection, events};
 use crate::cli::output::errln;
 use crate::facts::LoggedEvent;
 use crate::http::AskError;
+use crate::notation::printable::printable_lines;
 use crate::notation::words::lasting;
 use crate::notation::{hostlist, printable};
 use crate::status::nodes::concerning;
@@ -21,7 +25,9 @@ use crate::status::text::overview;
 use crate::status::{DaemonState, Status, Story, Verdict, Way};
 
 /// The exit status of a check that has not found out anything.
-const UNKNOWN: u8 = 3;
+pub const EXIT_UNKNOWN: u8 = 3;
+/// How long after its start the command gives up. `check_nrpe` waits 10 s by default.
+const TIMEOUT: Duration = Duration::from_secs(7);
 /// How often the picture is drawn anew with `--watch`.
 const REDRAWN_EVERY: Duration = Duration::from_secs(2);
 /// Clears the terminal, and goes to its first line.
@@ -33,17 +39,17 @@ const EVENTS_SHOWN: usize = 10;
 /// The arguments of `maestro_ctrl status`.
 #[derive(Debug, Clone, Args)]
 pub struct StatusArguments {
-    /// Only these daemons, producers or hosts, such as orion-[1-8], with the ways of their samples
+    /// Show only these daemons, producers or hosts, such as orion-[1-8], with the path of their samples to the stores
     #[arg(value_name = "NAME")]
     names: Vec<String>,
 
-    /// Let so many percent of the producers of each group be missing because their samplers are down or out of reach:
-    /// if nothing else is missing, the exit status is 0
+    /// Report OK while at most this percentage of the producers of each group is missing because their samplers are
+    /// down or unreachable
     #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100))]
     #[arg(conflicts_with = "names")]
     tolerate: u8,
 
-    /// Go on, and show it anew every two seconds
+    /// Keep running, and refresh the output every 2 seconds
     #[arg(long, conflicts_with = "json")]
     watch: bool,
 
@@ -57,30 +63,46 @@ pub struct StatusArguments {
 ///
 /// # Errors
 /// The answer cannot be shown.
-pub async fn status(meant: &Meant, arguments: &StatusArguments) -> anyhow::Result<ExitCode> {
+pub async fn status(selection: &Selection, arguments: &StatusArguments, started: Instant) -> anyhow::Result<ExitCode> {
+    let maestro = selection.finder();
+    let mut deadline = started + TIMEOUT;
     loop {
         let width = terminal_size::terminal_size().map(|(width, _)| usize::from(width.0));
-        let (text, verdict) = match picture(meant, arguments, width).await {
-            Ok((json, verdict)) if arguments.json => (json, verdict),
-            Ok((text, verdict)) => (coloured(&text, verdict), verdict),
-            Err(error) if arguments.json => return Err(error),
-            // Names that the cluster does not have tell nothing of its state.
-            Err(error) if !arguments.names.is_empty() && matches!(error.downcast_ref(), Some(AskError::Refused(_))) => {
-                print(&format!("UNKNOWN: {error:#}\n"))?;
-                return Ok(ExitCode::from(UNKNOWN));
-            }
+        let outcome = timeout_at(deadline, picture(&maestro, arguments, width, deadline)).await;
+        let outcome =
+            outcome.unwrap_or_else(|_| Err(anyhow!("maestro did not respond within {} s", TIMEOUT.as_secs())));
+        let (text, exit_status) = match outcome {
+            Ok((json, verdict)) if arguments.json => (json, verdict as u8),
+            Ok((text, verdict)) => (for_monitoring(coloured(&text, verdict)), verdict as u8),
             Err(error) => {
+                let is_usage_error = error.is::<BadEtcdFile>()
+                    || (!arguments.names.is_empty() && matches!(error.downcast_ref(), Some(AskError::Refused(_))));
+                let exit_status = if is_usage_error { EXIT_UNKNOWN } else { Verdict::Critical as u8 };
+                if arguments.json {
+                    errln!("{error:#}");
+                    return Ok(ExitCode::from(exit_status));
+                }
+                if is_usage_error {
+                    print(&for_monitoring(printable_lines(&format!("UNKNOWN: {error:#}\n"))))?;
+                    return Ok(ExitCode::from(exit_status));
+                }
                 let verdict = Verdict::Critical;
-                (coloured(&format!("{verdict}: {error:#}\n"), verdict), verdict)
+                (for_monitoring(coloured(&format!("{verdict}: {error:#}\n"), verdict)), exit_status)
             }
         };
         let before = if arguments.watch { CLEAR } else { "" };
         let is_read = print(&format!("{before}{text}"))?;
         if !arguments.watch || !is_read {
-            return Ok(ExitCode::from(verdict as u8));
+            return Ok(ExitCode::from(exit_status));
         }
         tokio::time::sleep(REDRAWN_EVERY).await;
+        deadline = Instant::now() + TIMEOUT;
     }
+}
+
+/// Nagios and Icinga read everything after a `|` as performance data, so a broken bar replaces it, except on a terminal.
+pub fn for_monitoring(text: String) -> String {
+    if io::stdout().is_terminal() { text } else { text.replace('|', "¦") }
 }
 
 /// A text for the terminal. Its first line says how things are, and some others begin with such a word. Daemons may have
@@ -107,11 +129,12 @@ fn coloured(text: &str, verdict: Verdict) -> String {
 
 /// The text to show, and what it says.
 async fn picture(
-    meant: &Meant,
+    maestro: &Finder,
     arguments: &StatusArguments,
     width: Option<usize>,
+    deadline: Instant,
 ) -> anyhow::Result<(String, Verdict)> {
-    let Answer { said: status, address, etcd_away } = meant.find::<Status>("/status").await?;
+    let Answer { said: status, address, etcd_away } = maestro.find::<Status>("/status").await?;
     let etcd_away = etcd_away.map(|why| format!("{why}; the maestro at {address} answers without it\n"));
     if let Some(warning) = etcd_away.as_ref().filter(|_| arguments.json) {
         errln!("warning: {}", warning.trim_end());
@@ -123,15 +146,16 @@ async fn picture(
         return Ok((text, verdict));
     }
     // It need not be found again.
-    let meant = &meant.at(address);
-    let name = arguments.names.join(",");
-    let stories: Vec<Story> =
-        meant.ask(&Serializer::new("/story?".to_owned()).append_pair("name", &name).finish()).await?;
+    let maestro = &maestro.at(address);
+    let mut stories: Vec<Story> = ask_about(maestro, "/story?", &arguments.names).await?;
+    stories.sort_by(|one, other| one.daemon.cmp(&other.daemon));
+    stories.dedup_by(|one, other| one.daemon == other.daemon);
     let verdict = verdict(&stories, &status);
     if arguments.json {
         return Ok((json(&stories)?, verdict));
     }
-    let events = last_events(meant, &arguments.names, status.at_ms).await;
+    // The events are optional, and must not cost the answer.
+    let events = timeout_at(deadline, last_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
     Ok((stories_told(&stories, &status) + &events + &etcd_away, verdict))
 }
 
@@ -142,8 +166,8 @@ pub fn stories_told(stories: &[Story], status: &Status) -> String {
 }
 
 /// The last events that concern these names; nothing if maestro does not tell them.
-async fn last_events(meant: &Meant, names: &[String], now_ms: u64) -> String {
-    let events = events::ask(meant, EVENTS_SINCE, names).await.unwrap_or_default();
+async fn last_events(maestro: &Finder, names: &[String], now_ms: u64) -> String {
+    let events = events::ask(maestro, EVENTS_SINCE, names).await.unwrap_or_default();
     let last = events.iter().skip(events.len().saturating_sub(EVENTS_SHOWN));
     let ago = |event: &LoggedEvent| format!("  {} ago", lasting(now_ms.saturating_sub(event.at_ms)));
     let line = |event: &LoggedEvent| events::shown(event, &ago(event));

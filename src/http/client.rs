@@ -10,7 +10,7 @@ use hyper::{Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::{CLUSTER, WAITING};
 use crate::notation::excerpt;
@@ -21,12 +21,22 @@ const ANSWER_SIZE_BYTES: usize = 256 << 20;
 /// How long a connection may take. A firewall may drop all packets to an instance, and then others are to be asked.
 const CONNECTING: Duration = Duration::from_secs(2);
 
+/// The pauses before a request is repeated after its connection broke. A busy maestro closes the connection of a client
+/// that stalls, and on a busy host any client can stall.
+const RETRY_PAUSES: [Duration; 3] = [Duration::from_millis(50), Duration::from_millis(200), Duration::from_millis(500)];
+
 /// Why a maestro gave no answer.
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
     /// Nothing listens at its address, or the connection broke.
     #[error("no maestro answers at {address}: {reason}")]
     Unreachable { address: String, reason: String },
+    /// It accepts the connection, but does not respond in time.
+    #[error("no maestro answers at {address}: no answer within {} s", timeout.as_secs())]
+    TimedOut { address: String, timeout: Duration },
+    /// It responds, but cannot answer now.
+    #[error("{0}")]
+    Unavailable(String),
     /// It refuses the question.
     #[error("{0}")]
     Refused(String),
@@ -65,8 +75,8 @@ pub async fn ask<T: DeserializeOwned>(
     cluster: Option<&str>,
     patience: Duration,
 ) -> Result<T, AskError> {
-    let answer = timeout(patience, get(address, path)).await;
-    let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {} s", patience.as_secs()).into()));
+    let answer = timeout(patience, get_with_retries(address, path)).await;
+    let answer = answer.map_err(|_| AskError::TimedOut { address: address.to_owned(), timeout: patience })?;
     let unreachable = |error: Failure| AskError::Unreachable { address: address.to_owned(), reason: error.to_string() };
     let (head, body) = answer.map_err(unreachable)?;
     let found = head.headers.get(CLUSTER).map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
@@ -76,8 +86,11 @@ pub async fn ask<T: DeserializeOwned>(
     if head.headers.contains_key(WAITING) {
         return Err(AskError::Waiting { address: address.to_owned() });
     }
-    if head.status != StatusCode::OK {
-        return Err(AskError::Refused(excerpt(String::from_utf8_lossy(&body).trim())));
+    let reason = || excerpt(String::from_utf8_lossy(&body).trim());
+    match head.status {
+        StatusCode::OK => {}
+        StatusCode::SERVICE_UNAVAILABLE => return Err(AskError::Unavailable(reason())),
+        _ => return Err(AskError::Refused(reason())),
     }
     let strange =
         |error: serde_json::Error| AskError::Strange { address: address.to_owned(), reason: error.to_string() };
@@ -86,9 +99,19 @@ pub async fn ask<T: DeserializeOwned>(
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-async fn get(address: &str, path: &str) -> Result<(Parts, Bytes), Failure> {
-    let connecting = timeout(CONNECTING, TcpStream::connect(address)).await;
-    let stream = connecting.map_err(|_| format!("no connection within {} s", CONNECTING.as_secs()))??;
+async fn get_with_retries(address: &str, path: &str) -> Result<(Parts, Bytes), Failure> {
+    let mut pauses = RETRY_PAUSES.into_iter();
+    loop {
+        let connecting = timeout(CONNECTING, TcpStream::connect(address)).await;
+        let stream = connecting.map_err(|_| format!("no connection within {} s", CONNECTING.as_secs()))??;
+        match (get(stream, address, path).await, pauses.next()) {
+            (Err(_), Some(pause)) => sleep(pause).await,
+            (answer, _) => return answer,
+        }
+    }
+}
+
+async fn get(stream: TcpStream, address: &str, path: &str) -> Result<(Parts, Bytes), Failure> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
     let request = Request::get(path).header(header::HOST, address).body(Empty::<Bytes>::new())?;
     let answering = async {

@@ -8,6 +8,7 @@ mod connections;
 mod fresh;
 mod host;
 mod host_names;
+mod identity;
 mod metrics;
 mod notify_command;
 mod other_instances;
@@ -19,6 +20,7 @@ mod systemd;
 
 pub use client::{AskError, ask};
 pub use host_names::with_names;
+pub use identity::{ConfigSource, Identity, directory_id};
 pub use metrics::Metrics;
 pub use question::{Overview, Question};
 pub use server::Port;

@@ -21,7 +21,7 @@ use super::fresh::Fresh;
 use super::host::Hosts;
 use super::other_instances::{OWN, all_groups, joined};
 use super::question::{ControlLoop, Overview, Question, Unanswered};
-use super::{CLUSTER, Metrics, WAITING, host, page, with_names};
+use super::{CLUSTER, ConfigSource, Identity, Metrics, WAITING, host, page, with_names};
 use crate::cluster::{Cluster, Relations, UnknownNames};
 use crate::facts::{Asked, Facts};
 use crate::status::text::overview;
@@ -29,9 +29,10 @@ use crate::status::{Only, Status, alike, stories};
 
 /// The answer to any other question.
 const PATHS: &str = "there is only / /livez /readyz /metrics /status /nodes?name=NAME /story?name=NAME /events?since_s=3600&name=NAME \
-                     /placement, to be asked with GET\n";
+                     /placement /identity, to be asked with GET\n";
 
 struct Sources {
+    config: ConfigSource,
     control_loop: ControlLoop,
     metrics: Metrics,
     facts: Facts,
@@ -49,8 +50,15 @@ struct Sources {
 type Shared = State<Arc<Sources>>;
 
 /// The answers of the maestro that is asked at these addresses, and whose control loop takes the `questions`.
-pub(super) fn router(addresses: &[&str], questions: mpsc::Sender<Question>, metrics: Metrics, facts: Facts) -> Router {
+pub(super) fn router(
+    addresses: &[&str],
+    config: ConfigSource,
+    questions: mpsc::Sender<Question>,
+    metrics: Metrics,
+    facts: Facts,
+) -> Router {
     let sources = Sources {
+        config,
         control_loop: ControlLoop::new(questions),
         metrics,
         facts,
@@ -70,6 +78,7 @@ pub(super) fn router(addresses: &[&str], questions: mpsc::Sender<Question>, metr
         .route("/story", get(story))
         .route("/events", get(events))
         .route("/placement", get(placement))
+        .route("/identity", get(identity))
         .merge(page::files())
         .fallback(|| async { (StatusCode::NOT_FOUND, PATHS) })
         .method_not_allowed_fallback(|| async { (StatusCode::METHOD_NOT_ALLOWED, PATHS) })
@@ -228,6 +237,14 @@ async fn placement(State(sources): Shared, RawQuery(query): RawQuery) -> Result<
     let own = sources.control_loop.placement().await?;
     let groups = if query.as_deref() == Some(OWN) { Ok(own) } else { all_groups(&overview, own).await };
     found(&overview, groups, StatusCode::SERVICE_UNAVAILABLE).await
+}
+
+/// Answered also by an instance that is waiting to take over, because it reads the same store as the active one.
+async fn identity(State(sources): Shared) -> Result<Response, Unanswered> {
+    let overview = sources.control_loop.overview().await?;
+    let own = move || Identity::own(overview.status.cluster.clone(), overview.me.to_string(), &sources.config);
+    let identity = spawn_blocking(own).await.map_err(|_| Unanswered)?;
+    Ok(([(header::CONTENT_TYPE, "application/json")], json(identity, |identity| identity).await?).into_response())
 }
 
 /// JSON, written by a thread that may take its time: the names of 30 000 daemons are to be folded.

@@ -11,7 +11,7 @@ use tracing::info;
 
 use super::connections::serve;
 use super::question::{ControlLoop, Overview, Question};
-use super::{Metrics, Notify, notify_command, paths, systemd};
+use super::{ConfigSource, Metrics, Notify, notify_command, paths, systemd};
 use crate::facts::{Fact, Facts};
 use crate::notation::Name;
 use crate::notation::address::is_loopback;
@@ -38,7 +38,13 @@ impl Port {
     /// Listens at `address`, `HOST:PORT`, as soon as it is free; nowhere without one. Member `me` of several can also be
     /// asked under the host of its name. What has happened is told from the table of `facts`. systemd and who is to be
     /// notified are told in any case. Needs a running tokio runtime.
-    pub fn open(address: Option<String>, me: Option<&Name>, facts: Facts, notified: Option<Notify>) -> Port {
+    pub fn open(
+        address: Option<String>,
+        me: Option<&Name>,
+        source: ConfigSource,
+        facts: Facts,
+        notified: Option<Notify>,
+    ) -> Port {
         let (sender, questions) = mpsc::channel(QUESTIONS);
         let (metrics, me) = (Metrics::default(), me.map(Name::to_string).unwrap_or_default());
         let mut tasks = JoinSet::new();
@@ -51,7 +57,7 @@ impl Port {
         if let Some(address) = address {
             let (counted, told) = (metrics.clone(), facts.clone());
             tasks.spawn(async move {
-                let router = paths::router(&[&address, &me], sender, counted, facts);
+                let router = paths::router(&[&address, &me], source, sender, counted, facts);
                 let listener = listen(&address, &told).await;
                 told.forget(CLOSED);
                 info!("tells status and metrics at http://{address}/");
@@ -128,7 +134,16 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let number = listener.local_addr().unwrap().port();
         let (sender, questions) = mpsc::channel(1);
-        tokio::spawn(serve(listener, paths::router(&["127.0.0.1:0"], sender, Metrics::default(), Facts::default())));
+        tokio::spawn(serve(
+            listener,
+            paths::router(
+                &["127.0.0.1:0"],
+                ConfigSource::File { copy: None },
+                sender,
+                Metrics::default(),
+                Facts::default(),
+            ),
+        ));
         let times = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&times);
         tokio::spawn(async move {

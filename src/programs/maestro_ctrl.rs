@@ -3,20 +3,23 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use super::here;
-use crate::cli::output::errln;
+use super::discovery::local_clusters;
+use crate::cli::output::{errln, outln};
 use crate::cli::{self, LogFormat, LogLevel, Logging};
-use crate::ctrl::{self, Detail, Meant};
+use crate::ctrl::{self, Detail, Selection};
+use crate::notation::address::host_and_port;
 use anyhow::{Context, bail};
-use clap::{Parser, Subcommand};
+use clap::parser::ValueSource;
+use clap::{CommandFactory, Parser, Subcommand};
+use tokio::time::Instant;
 
 const EXAMPLES: &str = "\
 Examples:
-  maestro_ctrl --ldms_config site.yaml --check  # only checks the file
-  maestro_ctrl --ldms_config site.yaml --diff   # shows what a load would change
-  maestro_ctrl --ldms_config site.yaml          # loads it into etcd, from where maestro takes it
-  maestro_ctrl status                           # is everything collected?
-  maestro_ctrl drain agg-1 --wait               # before you service an aggregator";
+  maestro_ctrl --ldms_config site.yaml --check  # validate the file
+  maestro_ctrl --ldms_config site.yaml --diff   # preview the effect of loading it
+  maestro_ctrl --ldms_config site.yaml          # load it into etcd, where maestro reads it
+  maestro_ctrl status                           # check that all data is being collected
+  maestro_ctrl drain agg-1 --wait               # prepare an aggregator for maintenance";
 
 const WHAT_TO_TYPE: &str = "\
 nothing was done: there is no such command. Instead:
@@ -27,7 +30,7 @@ nothing was done: there is no such command. Instead:
   maestro_ctrl drain NAME                   takes a node or an aggregator out of service
   maestro_ctrl pause NAME                   leaves a daemon alone";
 
-/// Loads, checks, watches and steers an LDMS cluster.
+/// Validate and load the configuration of an LDMS cluster, show its status, and drain or pause its daemons.
 #[derive(Debug, Parser)]
 #[command(name = "maestro_ctrl", version = cli::VERSION, after_help = EXAMPLES)]
 #[command(subcommand_negates_reqs = true, arg_required_else_help = true)]
@@ -35,68 +38,72 @@ struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
 
-    /// The YAML file that names the members of the etcd cluster [default: etcd at 127.0.0.1:2379]
+    /// The etcd.yaml file that lists the etcd members [default: the file of the maestro on this host, or etcd at
+    /// 127.0.0.1:2379]
     #[arg(long, value_name = "FILE", global = true, env = "MAESTRO_CLUSTER", hide_env_values = true)]
     cluster: Option<PathBuf>,
 
-    /// The YAML file of the LDMS cluster; generating and --local can do without one, and take the cluster from etcd
+    /// The YAML file with the cluster configuration. If it is omitted, --generate-config-path, --daemon_name and
+    /// --local read the configuration from etcd
     #[arg(long = "ldms_config", value_name = "FILE", required_unless_present_any = ["generate_config_path", "daemon_name", "local"])]
     ldms_config: Option<PathBuf>,
 
-    /// The name of the LDMS cluster in etcd [default: the file's name without its extension; to take it from etcd,
-    /// the only one there]
+    /// The name of the LDMS cluster in etcd [default: for a load, the name of the YAML file without its extension;
+    /// otherwise the cluster of the running maestro, or the only cluster in etcd]
     #[arg(long, value_name = "NAME", global = true, env = "MAESTRO_PREFIX", hide_env_values = true)]
     prefix: Option<String>,
 
-    /// With a command: where maestro listens [default: the one of this machine, or as etcd says]
+    /// The HTTP address of the running maestro [default: the maestro on this host, or an instance that is registered in
+    /// etcd]
     #[arg(long, value_name = "HOST:PORT", global = true, env = "MAESTRO_ADDRESS", hide_env_values = true)]
+    #[arg(value_parser = parse_address)]
     address: Option<String>,
 
-    /// Log everything
+    /// Print debug messages
     #[arg(long, global = true)]
     debug: bool,
 
-    /// Refuse to load a file that removes more than this part of the producers, daemons, plugins or storage policies
-    /// in etcd [default: 25]. With a number, every running maestro takes this file, too
+    /// Refuse a load that removes more than this percentage of the producers, daemons, plugins or storage policies. A
+    /// value that you give also overrides the limit of the running maestro for this load [default: 25]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
     #[arg(conflicts_with_all = ["check", "diff", "generate_config_path", "daemon_name", "local"])]
     max_removed: Option<u8>,
 
-    /// Only check the YAML: all of its mistakes are shown, each with its place
+    /// Validate the YAML file, and show each error and warning with its line and column. Nothing is loaded
     #[arg(long, conflicts_with_all = ["generate_config_path", "daemon_name"])]
     check: bool,
 
-    /// Only show what a load would do to the running daemons; nothing is written
+    /// Show how loading the YAML file would affect the running daemons. Nothing is loaded
     #[arg(long, alias = "dry-run", conflicts_with_all = ["check", "generate_config_path", "daemon_name", "local"])]
     diff: bool,
 
-    /// With --diff: show every key that would change in etcd, too
+    /// With --diff, also list every etcd key that would change
     #[arg(long, requires = "diff")]
     verbose: bool,
 
-    /// With --diff: end with the exit status 2 if something would change
+    /// With --diff, exit with status 2 if anything would change
     #[arg(long, requires = "diff")]
     exit_code: bool,
 
-    /// Write a v4 configuration file for each daemon, DIR/DAEMON.conf, with which ldmsd starts without maestro
+    /// Write an ldmsd v4 configuration file for each daemon to DIR/DAEMON.conf. With these files, ldmsd runs without
+    /// maestro
     #[arg(long, value_name = "DIR")]
     generate_config_path: Option<PathBuf>,
 
-    /// Print the v4 configuration file of one daemon; with --generate-config-path, write only this one
+    /// Print the v4 configuration file of this daemon. With --generate-config-path, write only the file of this daemon
     #[arg(long = "daemon_name", value_name = "NAME")]
     daemon_name: Option<String>,
 
-    /// Start the daemons whose host is this machine, each with its v4 configuration file, and keep them running until
-    /// SIGTERM or Ctrl-C
+    /// Start the daemons that are configured for this host, and restart them if they exit. SIGTERM or Ctrl-C stops them
     #[arg(long, conflicts_with_all = ["check", "generate_config_path", "daemon_name"])]
     local: bool,
 
-    /// With --local: where the configuration, log and pid files are, DIR/DAEMON.conf and so on [default: the home
+    /// With --local, the directory for the configuration, log and PID files of the daemons [default: the home
     /// directory]
     #[arg(long = "local_path", value_name = "DIR", requires = "local")]
     local_path: Option<PathBuf>,
 
-    /// With --local: the ldmsd to start [default: the first in PATH]
+    /// With --local, the ldmsd program to run [default: the first ldmsd in PATH]
     #[arg(long, value_name = "FILE", requires = "local")]
     ldmsd: Option<PathBuf>,
 }
@@ -104,38 +111,41 @@ struct Arguments {
 /// The commands on what etcd holds, or with the running maestro.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show who collects what, what is down, and what is not collected
+    /// Show the health of the cluster, its problems, and the producers of each aggregator
     ///
-    /// The first line and the exit status are those of a monitoring check: OK (0), WARNING (1), CRITICAL (2).
+    /// The command works as a Nagios or Icinga check. The first line and the exit status give the result: OK (0),
+    /// WARNING (1), CRITICAL (2) or UNKNOWN (3).
     Status(ctrl::StatusArguments),
-    /// Show what would move if aggregators were drained or lost, or if another YAML file were loaded; nothing is changed
+    /// Preview which producers would move after a drain, a failure or a configuration change
     ///
-    /// The exit status is 0 if nothing would move, and 2 if something would.
+    /// The command changes nothing. The exit status is 0 if no producer would move, and 2 if any would.
     Plan(ctrl::PlanArguments),
-    /// Show what has happened, why, and what maestro did about it
+    /// Show recent events, their causes, and the actions of maestro
     Events(ctrl::EventsArguments),
-    /// List the samplers: how each is, who collects it, how old its data are, and what is not stored
+    /// List the samplers with their state, their aggregator and the age of their newest sample
     Nodes(ctrl::NodesArguments),
-    /// Take nodes, racks or aggregators out of service
+    /// Take samplers or aggregators out of service
     ///
-    /// The others of its group take over from an aggregator. Nobody is told of a sampler, which is collected whenever it is
-    /// up.
+    /// A drained aggregator hands its producers over to the rest of its group. A drained sampler raises no alerts, but
+    /// is still collected while it is up.
     Drain(ctrl::DrainArguments),
-    /// Take them into service again
+    /// Return drained daemons to service
     Undrain(ctrl::UndrainArguments),
-    /// Leave daemons alone while you work on them by hand, for an hour unless --for says more
+    /// Stop maestro from configuring daemons while you change them manually
+    ///
+    /// A pause lasts one hour unless you give --for.
     Pause(ctrl::PauseArguments),
-    /// End a pause before its time; what was changed by hand is put right
+    /// End a pause. maestro then reverts any manual changes
     Resume(ctrl::ResumeArguments),
-    /// Show the last configurations: when each was loaded, by whom, from which file, and what it changed
+    /// List recent configurations, drains and pauses, with their time and author (requires etcd)
     History(ctrl::HistoryArguments),
-    /// Load the configuration before the present one again, or another one of the history
+    /// Restore an earlier configuration from the history (requires etcd)
     Rollback(ctrl::RollbackArguments),
-    /// Print the cluster that etcd holds as YAML, with the secrets in it
+    /// Print the configuration in etcd as YAML, including its passwords
     Dump,
-    /// Delete a cluster from etcd, after showing what it is; its daemons are left as they are
+    /// Delete a cluster and its history from etcd. The daemons keep running
     Delete(ctrl::DeleteArguments),
-    /// Make a YAML of configuration files of ldmsds, written by hand or generated
+    /// Convert existing ldmsd configuration files into a cluster YAML file
     Import(ctrl::ImportArguments),
     /// Print the names of all daemons, for the completions of the shells
     #[command(hide = true)]
@@ -148,24 +158,37 @@ enum Command {
     },
 }
 
+/// The commands and options of `maestro_ctrl`.
+pub fn maestro_ctrl_definition() -> clap::Command {
+    Arguments::command()
+}
+
 /// The program `maestro_ctrl`.
 pub fn maestro_ctrl() -> ExitCode {
-    let arguments: Arguments = cli::arguments();
-    let meant = Meant {
+    let started = Instant::now();
+    let (arguments, matches): (Arguments, _) = match cli::try_arguments() {
+        Ok(parsed) => parsed,
+        Err(error) if error.use_stderr() && cli::subcommand_given::<Arguments>().as_deref() == Some("status") => {
+            return unknown(&error);
+        }
+        Err(error) => cli::exit_with(&error),
+    };
+    let selection = Selection {
         ldms_config: arguments.ldms_config.clone(),
-        cluster: arguments.cluster.clone(),
+        etcd_file: arguments.cluster.clone(),
         prefix: arguments.prefix.clone(),
+        prefix_is_from_environment: matches.value_source("prefix") == Some(ValueSource::EnvVariable),
         address: arguments.address.clone(),
-        here: None,
+        local: Vec::new(),
     };
     let level = |usual| if arguments.debug { LogLevel::Debug } else { usual };
     if arguments.local {
         let logging = Logging { level: level(LogLevel::Info), format: LogFormat::for_reader() };
         let (directory, ldmsd) = (arguments.local_path.as_deref(), arguments.ldmsd.as_deref());
-        return cli::run_daemon(logging, None, || wait_for(ctrl::local(&meant, directory, ldmsd)));
+        return cli::run_daemon(logging, None, || wait_for(ctrl::local(&selection, directory, ldmsd)));
     }
     cli::log_to_stderr(level(LogLevel::Warning));
-    match wait_for(run(&arguments, meant)) {
+    match wait_for(discover_and_run(&arguments, selection, started)) {
         Ok(code) => match cli::output::stdout_failure() {
             None => code,
             Some(error) => {
@@ -188,45 +211,65 @@ fn wait_for<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<
     outcome
 }
 
-/// Whether the command is one for the running maestro, so that the one of this machine may be meant.
-fn asks(arguments: &Arguments) -> bool {
-    use Command::{Delete, Import, OfOthers, Rollback};
-    arguments
-        .command
-        .as_ref()
-        .is_some_and(|command| !matches!(command, Delete(_) | Import(_) | OfOthers { .. } | Rollback(_)))
+fn parse_address(text: &str) -> Result<String, &'static str> {
+    host_and_port(text).map(|_| text.to_owned()).ok_or("write HOST:PORT, such as mgmt-1:4411")
 }
 
-async fn run(arguments: &Arguments, meant: Meant) -> anyhow::Result<ExitCode> {
-    let here = here::or_said(meant.clone()).await;
-    let meant = if asks(arguments) { &here } else { &meant };
+/// Reports a usage error of `status` as monitoring systems expect: the usual exit status 2 would mean CRITICAL.
+fn unknown(error: &clap::Error) -> ExitCode {
+    let message = cli::usage_message(error);
+    let first_line = message.lines().next().unwrap_or_default().trim_start_matches("error: ");
+    outln!("{}", ctrl::for_monitoring(format!("UNKNOWN: {first_line}")));
+    errln!("{message}");
+    ExitCode::from(ctrl::EXIT_UNKNOWN)
+}
+
+async fn discover_and_run(
+    arguments: &Arguments,
+    mut selection: Selection,
+    started: Instant,
+) -> anyhow::Result<ExitCode> {
+    let is_offline = match &arguments.command {
+        Some(command) => matches!(command, Command::Import(_) | Command::OfOthers { .. }),
+        None => arguments.check || arguments.generate_config_path.is_some() || arguments.daemon_name.is_some(),
+    };
+    if !is_offline && selection.etcd_file.is_none() {
+        selection.local = local_clusters().await;
+    }
+    match run(arguments, &selection, started).await {
+        Err(error) if !is_offline => Err(ctrl::explain_missing_etcd(&selection, error).await),
+        outcome => outcome,
+    }
+}
+
+async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> anyhow::Result<ExitCode> {
     match &arguments.command {
-        Some(Command::Status(arguments)) => return ctrl::status(meant, arguments).await,
-        Some(Command::Plan(arguments)) => return ctrl::plan(meant, arguments).await,
-        Some(Command::Events(arguments)) => return ctrl::events(meant, arguments).await,
-        Some(Command::Nodes(arguments)) => return ctrl::nodes(meant, arguments).await,
-        Some(Command::Pause(arguments)) => return ctrl::pause(meant, arguments).await,
-        Some(Command::Resume(arguments)) => return ctrl::resume(meant, arguments).await,
-        Some(Command::Drain(arguments)) => return ctrl::drain(meant, arguments).await,
-        Some(Command::Undrain(arguments)) => return ctrl::undrain(meant, arguments).await,
-        Some(Command::History(arguments)) => return here.with_etcd(ctrl::history(meant, arguments)).await,
-        Some(Command::Rollback(arguments)) => return here.with_etcd(ctrl::rollback(meant, arguments)).await,
-        Some(Command::Delete(arguments)) => return here.with_etcd(ctrl::delete(meant, arguments)).await,
+        Some(Command::Status(arguments)) => return ctrl::status(selection, arguments, started).await,
+        Some(Command::Plan(arguments)) => return ctrl::plan(selection, arguments).await,
+        Some(Command::Events(arguments)) => return ctrl::events(selection, arguments).await,
+        Some(Command::Nodes(arguments)) => return ctrl::nodes(selection, arguments).await,
+        Some(Command::Pause(arguments)) => return ctrl::pause(selection, arguments).await,
+        Some(Command::Resume(arguments)) => return ctrl::resume(selection, arguments).await,
+        Some(Command::Drain(arguments)) => return ctrl::drain(selection, arguments).await,
+        Some(Command::Undrain(arguments)) => return ctrl::undrain(selection, arguments).await,
+        Some(Command::History(arguments)) => return ctrl::history(selection, arguments).await,
+        Some(Command::Rollback(arguments)) => return ctrl::rollback(selection, arguments).await,
+        Some(Command::Delete(arguments)) => return ctrl::delete(selection, arguments).await,
         Some(Command::OfOthers { .. }) => bail!("{WHAT_TO_TYPE}"),
-        Some(Command::Names) => ctrl::names(meant).await?,
-        Some(Command::Dump) => here.with_etcd(ctrl::dump(meant)).await?,
+        Some(Command::Names) => ctrl::names(selection).await?,
+        Some(Command::Dump) => ctrl::dump(selection).await?,
         Some(Command::Import(arguments)) => ctrl::import(arguments).await?,
         None => match (&arguments.generate_config_path, arguments.daemon_name.as_deref()) {
-            (Some(directory), daemon) => ctrl::generate(meant, directory, daemon).await?,
-            (None, Some(daemon)) => ctrl::print(meant, daemon).await?,
-            (None, None) if arguments.check => ctrl::check(meant)?,
+            (Some(directory), daemon) => ctrl::generate(selection, directory, daemon).await?,
+            (None, Some(daemon)) => ctrl::print(selection, daemon).await?,
+            (None, None) if arguments.check => ctrl::check(selection)?,
             (None, None) if arguments.diff => {
                 let detail = if arguments.verbose { Detail::EveryKey } else { Detail::Consequences };
-                if here.with_etcd(ctrl::diff(meant, detail)).await? && arguments.exit_code {
+                if ctrl::diff(selection, detail).await? && arguments.exit_code {
                     return Ok(ExitCode::from(2));
                 }
             }
-            (None, None) => here.with_etcd(ctrl::load(meant, arguments.max_removed)).await?,
+            (None, None) => ctrl::load(selection, arguments.max_removed).await?,
         },
     }
     Ok(ExitCode::SUCCESS)

@@ -1,20 +1,20 @@
 //! Keeps the checkpoint of a cluster without etcd in the state directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::CheckpointWriter;
 use super::checkpoint_writer::{COLLECTING, Pages, tell, understood};
 use super::event_log_writer::told;
-use super::exemptions::change;
+use super::{CheckpointWriter, ExemptionStore, Update};
+use crate::cluster::ExemptionMap;
 use crate::controller::CheckpointEntries;
-use crate::facts::Facts;
+use crate::facts::{Fact, Facts};
 use crate::notation::Name;
-use crate::store::{ExemptionChanges, LocalCopies, StateKey, StateKind};
+use crate::store::{LocalCopies, StateKey, StateKind};
 
 /// How much longer changes are collected for each entry of the file. A write replaces all of it, some 400 bytes for a
 /// daemon: so that is never more than 2 MB a second.
@@ -27,9 +27,33 @@ pub(super) fn open(
     facts: Facts,
 ) -> (CheckpointEntries, CheckpointWriter) {
     let Some(copies) = copies else { return (CheckpointEntries::default(), CheckpointWriter::none()) };
+    report_damage(&copies, &cluster, &facts);
     let mut written = copies.read_checkpoint(&cluster);
     let entries = understood(&mut written);
     (entries, CheckpointWriter::by(|pages| write_behind(copies, cluster, written, pages, facts)))
+}
+
+fn report_damage(copies: &LocalCopies, cluster: &str, facts: &Facts) {
+    let kept = match copies.preserve_damaged_checkpoint(cluster) {
+        Ok(None) => return,
+        Ok(Some(path)) => format!("The damaged file is kept as {}", path.display()),
+        Err(error) => format!("The damaged file could not be kept: {error}"),
+    };
+    let what = format!("the checkpoint in {} is damaged", copies.directory().display());
+    let advice = format!(
+        "changes that were made to the YAML file while maestro was stopped may not reach a daemon until the daemon \
+         restarts. {kept}"
+    );
+    facts.happened(Fact::warning(what).because(advice));
+}
+
+/// Ends the `--until-up` drains of samplers that are up again. Returns whether that is stored.
+async fn end_drains(store: &ExemptionStore, samplers: &BTreeSet<Name>) -> bool {
+    let decide = |stored: &ExemptionMap| {
+        let ended = samplers.iter().filter(|name| stored.get(*name).is_some_and(|drain| drain.until_up));
+        Ok(Update { changes: ended.map(|name| (name.clone(), None)).collect(), ..Update::default() })
+    };
+    samplers.is_empty() || store.update(StateKind::Drained, decide).await.is_ok()
 }
 
 async fn write_behind(
@@ -41,7 +65,8 @@ async fn write_behind(
 ) {
     let mut entries = Arc::new(written);
     let (mut is_closing, mut is_written) = (false, true);
-    let mut ended = ExemptionChanges::new();
+    let exemptions = ExemptionStore::Files { copies: copies.clone(), cluster: cluster.clone() };
+    let mut ended = BTreeSet::new();
     while !is_closing {
         let collecting = COLLECTING + FOR_EACH * u32::try_from(entries.len()).unwrap_or(u32::MAX);
         tokio::select! {
@@ -53,12 +78,12 @@ async fn write_behind(
         }
         let current = Arc::make_mut(&mut entries);
         let told = told(&facts);
-        if is_written && told.is_none() && pages.is_empty() && !is_closing {
+        if is_written && ended.is_empty() && told.is_none() && pages.is_empty() && !is_closing {
             continue;
         }
         let mut taken = pages.take();
         let drains = taken.extract_if(.., |key, _| key.kind == StateKind::Drained);
-        ended.extend(drains.map(|(key, _)| (Name::from(key.name), None)));
+        ended.extend(drains.map(|(key, _)| Name::from(key.name)));
         for (key, text) in taken.into_iter().chain(told) {
             match text {
                 Some(text) => drop(current.insert(key, text)),
@@ -66,18 +91,13 @@ async fn write_behind(
             }
         }
         let (to, name, entries) = (copies.clone(), cluster.clone(), Arc::clone(&entries));
-        let drains = ended.clone();
-        let writing = spawn_blocking(move || {
-            if !drains.is_empty() {
-                to.change_exemptions(&name, |exemptions| change(exemptions, StateKind::Drained, &drains))?;
-            }
-            to.write_checkpoint(&name, &entries)
-        });
+        if end_drains(&exemptions, &ended).await {
+            ended.clear();
+        }
+        let writing = spawn_blocking(move || to.write_checkpoint(&name, &entries));
         let Ok(outcome) = writing.await else { return };
         is_written = outcome.is_ok();
-        if is_written {
-            ended.clear();
-        } else {
+        if !is_written || !ended.is_empty() {
             // It is tried again, also if nothing more is added.
             pages.added.notify_one();
         }

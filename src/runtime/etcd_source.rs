@@ -8,16 +8,19 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
+use super::config_copy::ConfigCopy;
+use super::exemption_watcher::ExemptionWatcher;
 use super::large_removals::Gate;
 use super::source::{NoCluster, SourceFacts, load};
 use super::space::tell_of_space;
 use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, in_force};
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
-use crate::facts::now_ms;
 use crate::notation::Name;
 use crate::store::layout::LayoutError;
-use crate::store::{EtcdStore, LocalCopies, Lost, Snapshot, StoreError, WatchEvent, layout};
+use crate::store::{
+    EtcdStore, LocalCopies, Lost, Snapshot, StateKind, StoreError, WatchEvent, layout, read_exemptions,
+};
 
 /// The pause between two attempts to reach etcd.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -67,8 +70,8 @@ impl EtcdSource {
             }
         };
         let exemption_store = ExemptionStore::Etcd { store: self.store.clone(), prefix: prefix.clone() };
-        let exemptions = match exemption_store.read().await {
-            Ok(exemptions) => exemptions.at(now_ms()),
+        let exemptions = match read_all_exemptions(&self.store, &prefix).await {
+            Ok(exemptions) => exemptions,
             Err(error @ StoreError::Unreachable { .. }) => return Err(error.into()),
             Err(error) => {
                 warn!(
@@ -84,15 +87,19 @@ impl EtcdSource {
             at_work.clone()
         });
 
+        let previous = at_work.clone().or_else(|| former.clone());
         let gate = Gate::new(source, self.max_removed, former.unwrap_or_else(|| Arc::clone(&present)));
         let (note, facts) = (checkpoint_writer.configuration_note(), &self.event_log.facts);
-        let keeper = in_force::keep(prefix.clone(), self.copies.clone(), note, facts.clone(), self.host.clone());
+        let effect = "a maestro that starts while etcd is down will not have it";
+        let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), facts.clone(), effect);
+        let keeper = in_force::keep(copy, note);
         let mut follower =
             Follower { store: self.store.clone(), prefix: prefix.clone(), gate, reader, is_troubled: false, keeper };
         let mut watch = self.store.watch(&prefix, Some(snapshot.clone()))?;
         tokio::spawn(tell_of_space(self.store.clone(), facts.clone()));
         let (events, configurations) = mpsc::channel(1);
-        let copies = self.copies.clone();
+        let exemptions = ExemptionWatcher::of_etcd(exemption_store, exemptions, self.copies.clone(), facts.clone());
+        let configurations = exemptions.attach(previous, configurations);
         tokio::spawn(async move {
             let revision = snapshot.revision;
             let held_back =
@@ -105,13 +112,12 @@ impl EtcdSource {
             let configurations =
                 at_work.into_iter().map(|cluster| (cluster, None)).chain([(in_force.clone(), revision)]);
             let configurations = configurations.map(|(cluster, revision)| ConfigEvent::Changed { cluster, revision });
-            let first = [ConfigEvent::CheckpointRead(entries), ConfigEvent::Exempted(exemptions.clone())];
+            let first = [ConfigEvent::CheckpointRead(entries)];
             for event in first.into_iter().chain(configurations).chain(held_back) {
                 if events.send(event).await.is_err() {
                     return;
                 }
             }
-            tokio::spawn(exemption_store.follow(exemptions, copies, events.clone()));
             while let Some(news) = watch.recv().await {
                 if let Some(event) = follower.hear(news).await
                     && events.send(event).await.is_err()
@@ -130,15 +136,14 @@ impl EtcdSource {
         let prefix = self.prefix.clone().or_else(|| copies.only_cluster())?;
         let cluster = Arc::new(layout::read(&copies.read(&prefix)?).ok()?);
         (self.prefix, self.at_work) = (Some(prefix.clone()), Some(Arc::clone(&cluster)));
-        let exemptions = copies.read_exemptions(&prefix).at(now_ms());
         let first = [
-            ConfigEvent::Exempted(exemptions.clone()),
             ConfigEvent::Changed { cluster, revision: None },
             ConfigEvent::Trouble(with_copy(&prefix, &format!("{error:#}"))),
         ];
         let (sender, configurations) = mpsc::channel(first.len());
         first.into_iter().try_for_each(|event| sender.try_send(event).ok())?;
-        tokio::spawn(ExemptionStore::Files { copies, cluster: prefix.clone() }.follow(exemptions, None, sender));
+        let exemptions = ExemptionWatcher::of_files(copies, prefix.clone(), self.event_log.facts.clone());
+        let configurations = exemptions.attach(None, configurations);
         Some(Source { cluster: prefix, configurations, checkpoint_writer: CheckpointWriter::none() })
     }
 
@@ -165,6 +170,13 @@ impl EtcdSource {
             }
         }
     }
+}
+
+async fn read_all_exemptions(store: &EtcdStore, prefix: &str) -> Result<Exemptions, StoreError> {
+    let mut state = store.state(prefix)?;
+    let drained = read_exemptions(&state.read(StateKind::Drained).await?);
+    let paused = read_exemptions(&state.read(StateKind::Paused).await?);
+    Ok(Exemptions { drained, paused })
 }
 
 fn with_copy(prefix: &str, error: &str) -> String {

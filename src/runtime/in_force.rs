@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
 
 use super::checkpoint_writer::ConfigurationNote;
+use super::config_copy::ConfigCopy;
 use crate::cluster::Cluster;
-use crate::facts::{Fact, Facts};
-use crate::notation::Name;
 use crate::store::{EtcdStore, LocalCopies, Snapshot, StateKind, StoreError, Tree, digest, layout};
 
 /// The configuration that was in force last, as it is noted in etcd.
@@ -44,38 +44,22 @@ pub(super) async fn former(
     Ok(tree.and_then(|tree| layout::read(&tree).ok()).map(Arc::new))
 }
 
-const NO_COPY: &str = "no copy of the configuration";
-
 /// Keeps each configuration that is sent here, in the background.
-pub(super) fn keep(
-    cluster: String,
-    copies: Option<LocalCopies>,
-    note: Option<ConfigurationNote>,
-    facts: Facts,
-    host: Name,
-) -> mpsc::UnboundedSender<Snapshot> {
-    let (sender, mut news) = mpsc::unbounded_channel::<Snapshot>();
-    tokio::task::spawn_blocking(move || {
-        while let Some(Snapshot { tree, revision }) = news.blocking_recv() {
-            if let Some(copies) = &copies {
-                let directory = copies.directory().display();
-                match copies.write(&cluster, &tree) {
-                    Ok(()) => {
-                        let how = format!("a copy of the configuration is kept in {directory} on {host} again");
-                        facts.end(NO_COPY, how);
-                    }
-                    Err(error) => {
-                        let what = format!("cannot keep a copy of the configuration in {directory} on {host}");
-                        let doing = format!(
-                            "{error}; a maestro that starts while etcd is away will not know it. Name another directory \
-                             with --state-dir"
-                        );
-                        facts.begin(NO_COPY, Fact::warning(what).because(doing));
+pub(super) fn keep(mut copy: ConfigCopy, note: Option<ConfigurationNote>) -> mpsc::UnboundedSender<Snapshot> {
+    let (sender, mut snapshots) = mpsc::unbounded_channel::<Snapshot>();
+    tokio::spawn(async move {
+        loop {
+            tokio::select! {
+                snapshot = snapshots.recv() => {
+                    let Some(Snapshot { tree, revision }) = snapshot else { return };
+                    copy.write(Arc::clone(&tree)).await;
+                    if let Some(note) = &note
+                        && let Ok(digest) = spawn_blocking(move || digest(&tree)).await
+                    {
+                        note.write(&InForce { revision, digest });
                     }
                 }
-            }
-            if let Some(note) = &note {
-                note.write(&InForce { revision, digest: digest(&tree) });
+                tree = copy.retry_due() => copy.write(tree).await,
             }
         }
     });

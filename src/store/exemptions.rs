@@ -26,7 +26,7 @@ pub fn write_exemptions(kind: StateKind, changes: &ExemptionChanges) -> StateCha
 }
 
 /// An earlier release, or somebody by hand, has written only the time of the beginning, or nothing.
-fn understood(text: &str) -> Exemption {
+pub(super) fn understood(text: &str) -> Exemption {
     bounded(serde_json::from_str(text).unwrap_or_else(|_| {
         let since = humantime::parse_rfc3339(text).ok().and_then(|since| since.duration_since(UNIX_EPOCH).ok());
         let since_ms = since.and_then(|since| u64::try_from(since.as_millis()).ok());

@@ -9,6 +9,7 @@ mod edition;
 mod error;
 mod etcd;
 mod etcd_keys;
+mod exemption_file;
 mod exemptions;
 mod file;
 mod folded;
@@ -23,8 +24,9 @@ pub use error::StoreError;
 pub use etcd::{
     Absence, EtcdOptions, EtcdStore, FencingToken, Instance, LiveKey, LiveMember, Login, Lost, Membership, Moment,
     Objection, Presence, Progress, Publication, SaveReport, SaveTerms, Space, State, StateChanges, StateStore,
-    TlsFiles, Topic, WatchEvent,
+    TlsFiles, Topic, WatchEvent, machine_id, process_id,
 };
+pub use exemption_file::{ExemptionFile, ExemptionLock, UnreadableFile};
 pub use exemptions::{ExemptionChanges, read_exemptions, write_exemptions};
 pub use file::{FileEvent, read_file, watch_file};
 pub use local_copies::{LocalCopies, digest, read_copy};

@@ -6,7 +6,7 @@
 
 use std::time::Instant;
 
-use maestro::ctrl::{self, Meant};
+use maestro::ctrl::{self, Selection};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
@@ -16,10 +16,10 @@ async fn main() {
     let yaml = directory.path().join("large.yaml");
     std::fs::write(&yaml, cluster(samplers, aggregators)).unwrap();
     let files = directory.path().join("files");
-    let meant = Meant { ldms_config: Some(yaml), ..Meant::default() };
+    let selection = Selection { ldms_config: Some(yaml), ..Selection::default() };
     for what in ["written", "unchanged"] {
         let start = Instant::now();
-        ctrl::generate(&meant, &files, None).await.unwrap();
+        ctrl::generate(&selection, &files, None).await.unwrap();
         println!("{samplers} samplers, {aggregators} + 1 aggregators, {what}: {:.2} s", start.elapsed().as_secs_f64());
     }
     println!("at most {} kB of memory", peak_memory_kb());

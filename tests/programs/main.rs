@@ -2,7 +2,12 @@
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
 
+mod any_arguments;
+mod closed_pipes;
+mod cluster_selection;
+mod concurrent_commands;
 mod configuring;
+mod drain_retention;
 mod draining;
 mod etcd_access;
 mod etcd_away;
@@ -24,6 +29,7 @@ mod page;
 mod restarting;
 mod secrets;
 mod site;
+mod status_check;
 mod systemd;
 mod two_clusters;
 mod two_maestros;

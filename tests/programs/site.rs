@@ -163,12 +163,53 @@ impl Site {
         command.current_dir(self.directory.path());
         // The notes for the next run stay in the site.
         command.env_remove("STATE_DIRECTORY").env("XDG_STATE_HOME", self.path("state"));
+        command.env_remove("MAESTRO_ADDRESS").env_remove("MAESTRO_CLUSTER").env_remove("MAESTRO_PREFIX");
         command
     }
 
     /// Runs `maestro_ctrl` to its end.
     pub(crate) fn maestro_ctrl(&self, arguments: &[&str]) -> Finished {
         self.command(env!("CARGO_BIN_EXE_maestro_ctrl")).args(arguments).output().unwrap().into()
+    }
+
+    /// `maestro_ctrl` with the words of a line. As in a shell, leading `MAESTRO_NAME=value` words set variables.
+    pub(crate) fn ctrl_command(&self, line: &str) -> Command {
+        let mut command = self.command(env!("CARGO_BIN_EXE_maestro_ctrl"));
+        for word in line.split_whitespace() {
+            match word.split_once('=') {
+                Some((variable, value)) if variable.starts_with("MAESTRO_") => command.env(variable, value),
+                _ => command.arg(word),
+            };
+        }
+        command
+    }
+
+    /// Runs [`Site::ctrl_command`] to its end.
+    pub(crate) fn ctrl(&self, line: &str) -> Finished {
+        self.ctrl_command(line).output().unwrap().into()
+    }
+
+    /// Runs [`Site::ctrl_command`], which must succeed, and returns its standard output.
+    #[track_caller]
+    pub(crate) fn ctrl_ok(&self, line: &str) -> String {
+        let finished = self.ctrl(line);
+        assert_eq!(finished.code, Some(0), "{line}: {finished:?}");
+        finished.stdout
+    }
+
+    /// The only file with this extension that a maestro without etcd keeps in its state directory.
+    pub(crate) fn state_file(&self, extension: &str) -> PathBuf {
+        let files = std::fs::read_dir(self.path("state/maestro/files")).unwrap().map(|entry| entry.unwrap().path());
+        let found: Vec<PathBuf> = files.filter(|path| path.extension().is_some_and(|own| own == extension)).collect();
+        assert_eq!(found.len(), 1, "{found:?}");
+        found[0].clone()
+    }
+
+    /// Starts `maestro`, and waits until it has its configuration.
+    pub(crate) async fn configured_maestro(&self, arguments: &[&str]) -> Maestro {
+        let mut maestro = self.maestro(arguments);
+        maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
+        maestro
     }
 
     /// Loads `cluster.yaml` into etcd.
@@ -318,6 +359,21 @@ impl Site {
         })
         .await;
     }
+}
+
+/// Runs the calling test again in a network namespace of its own, where the default addresses are free and discovery
+/// finds only the test's own processes. Returns whether that has happened; inside the namespace, returns `false`.
+pub(crate) fn ran_in_own_network() -> bool {
+    const INSIDE: &str = "MAESTRO_TEST_OWN_NETWORK";
+    if std::env::var_os(INSIDE).is_some() {
+        return false;
+    }
+    let mut command = Command::new("unshare");
+    command.args(["--map-root-user", "--net", "sh", "-c", "ip link set lo up && exec \"$0\" --exact \"$1\""]);
+    command.arg(std::env::current_exe().unwrap()).arg(std::thread::current().name().unwrap()).env(INSIDE, "yes");
+    let Finished { stdout, stderr, .. } = command.output().unwrap().into();
+    assert!(stdout.contains("test result: ok. 1 passed"), "{stdout}{stderr}");
+    true
 }
 
 /// These addresses, `HOST:PORT`, as the members in an etcd.yaml.

@@ -7,6 +7,7 @@ use nix::errno::Errno;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use crate::notation::address::{host_and_port, ip};
 
@@ -25,7 +26,25 @@ pub(super) struct Holder {
     pub(super) address: Option<String>,
 }
 
+/// An opaque value that is equal for all processes of this machine until it reboots, also across containers.
+pub fn machine_id() -> String {
+    short_digest(&Holder::this().boot)
+}
+
+/// An opaque value that identifies this process on any machine, and matches its [`Instance`](super::Instance).
+pub fn process_id() -> String {
+    Holder::this().id()
+}
+
+fn short_digest(text: &str) -> String {
+    Sha256::digest(text).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
 impl Holder {
+    pub(super) fn id(&self) -> String {
+        short_digest(&format!("{} {} {} {}", self.boot, self.process_namespace, self.process, self.started_ticks))
+    }
+
     pub(super) fn this() -> Holder {
         let read = |path| fs::read_to_string(path).map(|text| text.trim().to_owned()).unwrap_or_default();
         let process = std::process::id().cast_signed();

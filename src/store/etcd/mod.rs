@@ -28,6 +28,7 @@ mod writer;
 use std::sync::Arc;
 
 use etcd_client::{Client, StatusResponse};
+pub use holder::{machine_id, process_id};
 pub use lock::Progress;
 pub use membership::{Absence, Instance, LiveKey, LiveMember, Membership, Presence, Publication, Topic};
 pub use mirror::Lost;
@@ -44,12 +45,14 @@ use errors::{Meaning, meaning};
 use members::{Etcd, Members};
 use session::{Patience, Session};
 
-/// The configurations of clusters in etcd. Cheap to clone; every operation has a connection of its own.
+/// The configurations of clusters in etcd. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct EtcdStore {
     etcd: Arc<Etcd>,
     /// Where the process that uses this store listens, if it is a maestro that does.
     address: Option<String>,
+    /// The connections that all operations share. Without them, each operation connects on its own.
+    shared: Option<Session>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,13 +75,28 @@ impl EtcdStore {
     pub fn new(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
         let etcd =
             Etcd { members: tokio::sync::watch::Sender::new(Members::new(options)?), out_of_space: Notify::new() };
-        Ok(EtcdStore { etcd: Arc::new(etcd), address: None })
+        Ok(EtcdStore { etcd: Arc::new(etcd), address: None, shared: None })
+    }
+
+    /// Like [`EtcdStore::new`], for a short-lived command: all operations share one connection.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`EtcdStore::new`].
+    pub fn for_command(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
+        let store = EtcdStore::new(options)?;
+        Ok(EtcdStore { shared: Some(Session::new(&store.etcd, Patience::OF_COMMANDS)), ..store })
     }
 
     /// The same store for a maestro that can be asked at `address`, `HOST:PORT`. It tells others so when it takes a place
     /// with [`EtcdStore::join`] or [`EtcdStore::claim`].
     pub fn listening_at(&self, address: Option<String>) -> EtcdStore {
         EtcdStore { address, ..self.clone() }
+    }
+
+    /// `HOST:PORT` of each member.
+    pub fn endpoints(&self) -> Vec<String> {
+        self.etcd.members().endpoints.clone()
     }
 
     /// Reaches etcd with other options from now on. They hold for every later request of this store and its clones;
@@ -156,6 +174,6 @@ impl EtcdStore {
     }
 
     fn session(&self) -> Session {
-        Session::new(&self.etcd, Patience::USUAL)
+        self.shared.clone().unwrap_or_else(|| Session::new(&self.etcd, Patience::USUAL))
     }
 }

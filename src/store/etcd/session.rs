@@ -3,6 +3,7 @@
 //!
 //! The client library can spread its requests over all members, but then every request that meets a dead one fails.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -44,27 +45,39 @@ impl Patience {
         recovery: Duration::from_secs(10),
     };
 
+    /// For a command of `maestro_ctrl`. Hundreds of commands that start together make etcd slow to accept connections.
+    pub(super) const OF_COMMANDS: Patience =
+        Patience { connect: Duration::from_secs(5), late: CONNECT_DEADLINE, ..Patience::USUAL };
+
     /// For an instance among others, which has to be heard through a slow etcd as long as its lease holds.
     pub(super) const OF_INSTANCES: Patience =
         Patience { connect: Patience::USUAL.request, late: Duration::from_secs(1), ..Patience::USUAL };
 }
 
 /// A conversation with etcd, over connections of its own. Several requests may be on their way at the same time.
+/// Clones share the connections.
+#[derive(Clone)]
 pub(super) struct Session {
     etcd: Arc<Etcd>,
     patience: Patience,
-    links: Mutex<Option<Arc<Links>>>,
+    links: Arc<Mutex<Option<Arc<Links>>>>,
     /// Whether any member has answered yet, even if only that it cannot at the moment. An etcd that never has is down
     /// or does not exist, which is reported at once. An etcd that has answered gets time to recover.
-    has_answered: AtomicBool,
+    has_answered: Arc<AtomicBool>,
 }
 
 /// The members, and the connection to each as far as there is one.
 type Links = (Arc<Members>, Vec<Mutex<Option<Arc<Connection>>>>);
 
+impl fmt::Debug for Session {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Session").field("etcd", &self.etcd).finish_non_exhaustive()
+    }
+}
+
 impl Session {
     pub(super) fn new(etcd: &Arc<Etcd>, patience: Patience) -> Session {
-        Session { etcd: Arc::clone(etcd), patience, links: Mutex::default(), has_answered: AtomicBool::default() }
+        Session { etcd: Arc::clone(etcd), patience, links: Arc::default(), has_answered: Arc::default() }
     }
 
     /// Sends a request, and returns the first answer.

@@ -132,4 +132,37 @@ impl StateStore {
         }
         Ok(())
     }
+
+    /// Like [`StateStore::write`], but only while no other client has written any of the changed keys after `revision`.
+    /// With `whole_kind`, the condition covers all entries of that kind instead. Returns whether all changes were
+    /// written. Deletions by other clients are not detected.
+    ///
+    /// # Errors
+    ///
+    /// Those of a connection.
+    pub async fn write_if_unchanged(
+        &mut self,
+        changes: &StateChanges,
+        mut revision: i64,
+        whole_kind: Option<StateKind>,
+    ) -> Result<bool, StoreError> {
+        let changes: Vec<_> = changes.iter().map(|(key, text)| (self.keys.state_entry(key), text.as_deref())).collect();
+        let mut keys = changes.iter().map(|(key, _)| key.as_str());
+        for batch in batches(changes.clone(), None) {
+            let unchanged = |key: &str| Compare::mod_revision(key, CompareOp::Less, revision + 1);
+            let conditions: Vec<Compare> = match whole_kind {
+                Some(kind) => vec![unchanged(&self.keys.state_root(kind)).with_prefix()],
+                None => keys.by_ref().take(batch.len()).map(unchanged).collect(),
+            };
+            let answer = self.session.transact(&Txn::new().when(conditions).and_then(batch)).await?;
+            if !answer.succeeded() {
+                return Ok(false);
+            }
+            if whole_kind.is_some() {
+                // The next transaction must not take this one for the write of another client.
+                revision = answer.header().map_or(revision, etcd_client::ResponseHeader::revision);
+            }
+        }
+        Ok(true)
+    }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use browser::Browser;
 use maestro::facts::Facts;
-use maestro::http::{Overview, Port};
+use maestro::http::{ConfigSource, Overview, Port};
 use maestro::simulation::site::{FreePort, eventually};
 use maestro::status::{DaemonState, Drained, Status, Uncollected, Why};
 
@@ -20,7 +20,7 @@ const WALL: (u32, u32) = (1920, 1080);
 /// The port of a maestro, and a browser that shows its page.
 async fn open() -> (Port, FreePort, Browser) {
     let free = FreePort::reserve();
-    let port = Port::open(Some(free.endpoint()), None, Facts::default(), None);
+    let port = Port::open(Some(free.endpoint()), None, ConfigSource::File { copy: None }, Facts::default(), None);
     eventually("maestro listens", Duration::from_secs(40), async || {
         tokio::net::TcpStream::connect(free.endpoint()).await.ok()
     })

@@ -14,6 +14,8 @@ pub struct Instance {
     pub is_here: bool,
     /// Where it can be asked, `HOST:PORT`; `None` if it does not listen.
     pub address: Option<String>,
+    /// The [`process_id`](crate::store::process_id) of the instance.
+    pub process_id: String,
 }
 
 impl EtcdStore {
@@ -30,6 +32,7 @@ impl EtcdStore {
             host: holder.host.as_str().into(),
             is_here: holder.is_here(),
             address: holder.address(&holder.host),
+            process_id: holder.id(),
         });
         Ok(told.collect())
     }

@@ -1,0 +1,32 @@
+//! Recognizes daemons and clusters by their addresses, which survive a change of name.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use super::{Cluster, Daemon};
+use crate::notation::Name;
+
+impl Cluster {
+    /// Whether more than half of the daemons of the smaller cluster are also in the other cluster.
+    pub fn is_mostly_the_same_as(&self, other: &Cluster) -> bool {
+        let known: HashSet<(&str, u16)> = other.daemons.values().flat_map(addresses).collect();
+        let is_shared = |daemon: &&Daemon| addresses(daemon).any(|address| known.contains(&address));
+        2 * self.daemons.values().filter(is_shared).count() > self.daemons.len().min(other.daemons.len())
+    }
+
+    /// The daemons of `previous` that have another name in this cluster: the new name by the previous name.
+    pub fn renames_since(&self, previous: &Cluster) -> BTreeMap<Name, Name> {
+        let added = self.daemons.values().filter(|daemon| !previous.daemons.contains_key(&daemon.name));
+        let added: HashMap<(&str, u16), &Name> =
+            added.flat_map(|daemon| addresses(daemon).map(|address| (address, &daemon.name))).collect();
+        let removed = previous.daemons.values().filter(|daemon| !self.daemons.contains_key(&daemon.name));
+        let renamed = |daemon: &Daemon| {
+            let new_name = addresses(daemon).find_map(|address| added.get(&address).copied())?;
+            Some((daemon.name.clone(), new_name.clone()))
+        };
+        removed.filter_map(renamed).collect()
+    }
+}
+
+fn addresses(daemon: &Daemon) -> impl Iterator<Item = (&str, u16)> {
+    daemon.endpoints.iter().map(|endpoint| (daemon.host_of(endpoint), endpoint.port))
+}

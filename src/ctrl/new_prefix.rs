@@ -1,0 +1,84 @@
+//! Keeps a load from storing a YAML file under the wrong name in etcd.
+
+use std::path::Path;
+
+use anyhow::{anyhow, bail};
+
+use crate::cli::output::errln;
+use crate::cluster::Cluster;
+use crate::notation::printable::shell_quoted;
+use crate::runtime::WITHOUT_ETCD;
+use crate::store::{EtcdStore, StoreError, layout};
+
+/// Refuses to create the cluster `name` if etcd has mostly the same daemons under another name: a copy of a file would
+/// become a second cluster. If the name comes from `--prefix`, this is only a warning.
+pub(super) async fn check_for_twin(
+    store: &EtcdStore,
+    name: &str,
+    cluster: &Cluster,
+    yaml: &Path,
+    is_name_given: bool,
+) -> anyhow::Result<()> {
+    let twin =
+        twin(store, name, cluster).await.map_err(|error| anyhow!("{error}; nothing was written; {WITHOUT_ETCD}"));
+    let Some(twin) = twin? else { return Ok(()) };
+    let found = format!("etcd has no cluster `{name}`, but `{twin}` with mostly the same daemons");
+    if !is_name_given {
+        bail!(
+            "nothing was written: {found}; say --prefix {} if {} is for that cluster, or --prefix {} if it is for \
+             another one",
+            shell_quoted(&twin),
+            yaml.display(),
+            shell_quoted(name)
+        );
+    }
+    errln!("warning: {found}: if you need only one of them, `maestro_ctrl delete NAME` deletes the other");
+    Ok(())
+}
+
+/// Refuses to replace the cluster `prefix` with a file that has the name and the daemons of another cluster in etcd.
+pub(super) async fn check_yaml_is_not_for_another(
+    store: &EtcdStore,
+    prefix: &str,
+    name_of_yaml: &str,
+    cluster: &Cluster,
+    yaml: &Path,
+) -> anyhow::Result<()> {
+    if name_of_yaml != prefix
+        && has_same_daemons(store, name_of_yaml, cluster).await == Some(true)
+        && has_same_daemons(store, prefix, cluster).await == Some(false)
+    {
+        bail!(
+            "{} describes the cluster `{name_of_yaml}`, but --prefix or MAESTRO_PREFIX selects `{prefix}`. If the file \
+             is to replace `{prefix}`, load a copy with another name",
+            yaml.display()
+        );
+    }
+    Ok(())
+}
+
+/// The cluster in etcd that has mostly the same daemons, if there is none of this name.
+///
+/// # Errors
+/// [`StoreError::Unreachable`]
+async fn twin(store: &EtcdStore, name: &str, cluster: &Cluster) -> Result<Option<String>, StoreError> {
+    let others = match store.clusters().await {
+        Ok(clusters) if clusters.iter().any(|known| known == name) => return Ok(None),
+        Ok(clusters) => clusters,
+        Err(error @ StoreError::Unreachable { .. }) => return Err(error),
+        // An etcd user may be allowed to see one cluster only.
+        Err(_) => return Ok(None),
+    };
+    for other in others {
+        if has_same_daemons(store, &other, cluster).await == Some(true) {
+            return Ok(Some(other));
+        }
+    }
+    Ok(None)
+}
+
+/// `None` if etcd has no readable cluster under the prefix.
+async fn has_same_daemons(store: &EtcdStore, prefix: &str, cluster: &Cluster) -> Option<bool> {
+    let snapshot = store.load(prefix).await.ok()??;
+    Some(layout::read(&snapshot.tree).ok()?.is_mostly_the_same_as(cluster))
+}

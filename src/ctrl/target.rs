@@ -1,0 +1,329 @@
+//! Resolves the [`Selection`] of a command to the one cluster that the command reads or changes.
+//!
+//! An address, an etcd file, a prefix and a YAML file can each name a cluster. A command that writes gets its target
+//! only if all of them agree, so that a forgotten environment variable cannot redirect it.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, anyhow, bail};
+
+use super::finder::{Finder, NOT_LISTENING, Route};
+use super::new_prefix::{check_for_twin, check_yaml_is_not_for_another};
+use super::running::Running;
+use super::selection::{LocalCluster, LocalSource, Selection};
+use crate::cli;
+use crate::cluster::Cluster;
+use crate::http::AskError;
+use crate::notation::printable::shell_quoted;
+use crate::runtime::{ExemptionStore, cluster_name, name_of_copy, read_from_etcd};
+use crate::store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
+
+const NOTHING_WRITTEN: &str = "nothing was written";
+
+pub(super) enum Target {
+    Etcd(EtcdTarget),
+    File(FileTarget),
+}
+
+/// A cluster in etcd.
+pub(super) struct EtcdTarget {
+    pub(super) store: EtcdStore,
+    pub(super) prefix: String,
+    /// Finds the maestro of this cluster, and of no other.
+    pub(super) maestro: Finder,
+}
+
+/// The cluster of a running maestro that reads a YAML file, and whose state directory this process can see.
+pub(super) struct FileTarget {
+    /// The path of the YAML file, as maestro was given it.
+    pub(super) name: String,
+    /// The copy of the active configuration in the state directory.
+    copy: PathBuf,
+    pub(super) tree: Tree,
+    pub(super) maestro: Finder,
+}
+
+/// The cluster that `drain`, `undrain`, `pause` and `resume` change.
+pub(super) struct ExemptionTarget {
+    pub(super) name: String,
+    pub(super) cluster: Cluster,
+    pub(super) store: ExemptionStore,
+    pub(super) maestro: Finder,
+}
+
+/// The cluster in etcd that a command only reads.
+pub(super) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+    let finder = selection.finder();
+    let store = finder.store()?;
+    let prefix = cluster_name(&store, finder.prefix.clone()).await?;
+    Ok(EtcdTarget::new(store, prefix, finder))
+}
+
+/// The cluster of `--ldms_config` or, without that option, the cluster in etcd.
+pub(super) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluster> {
+    match &selection.ldms_config {
+        Some(path) => cli::read_cluster(path),
+        None => for_reading(selection).await?.read().await,
+    }
+}
+
+/// The cluster in etcd into which `cluster`, the content of `--ldms_config`, is loaded.
+pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> anyhow::Result<EtcdTarget> {
+    let yaml = selection.yaml()?;
+    let prefix = selection.prefix.as_deref().or(selection.name_of_yaml());
+    let prefix = prefix.context("the file's name cannot name a cluster: give one with --prefix NAME")?;
+    let local = local_cluster_for_loading(selection, prefix).await.context(NOTHING_WRITTEN)?;
+    let finder = selection.finder_with(local.as_ref());
+    let target = EtcdTarget::new(finder.store()?, prefix.to_owned(), finder);
+    check_for_twin(&target.store, prefix, cluster, yaml, selection.prefix.is_some()).await?;
+    let checks = async {
+        if let Some(name) = selection.name_of_yaml() {
+            check_yaml_is_not_for_another(&target.store, prefix, name, cluster, yaml).await?;
+        }
+        if selection.address.is_none() && local.is_some() {
+            target.check_default_etcd_has_no_namesake().await?;
+        }
+        target.check_maestro().await
+    };
+    checks.await.context(NOTHING_WRITTEN)?;
+    Ok(target)
+}
+
+/// The cluster that `--diff` compares `cluster` with: that of a maestro without etcd, or the target of a load.
+pub(super) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> anyhow::Result<Target> {
+    let finder = selection.finder();
+    if !selection.names_etcd()
+        && let Ok(running) = Running::find(&finder).await
+        && running.reads_file()
+    {
+        return Ok(Target::File(FileTarget::of(running, &finder)?));
+    }
+    Ok(Target::Etcd(for_loading(selection, cluster).await?))
+}
+
+/// The cluster in etcd that `rollback` or `delete` changes. These commands never rely on discovery.
+pub(super) async fn for_discarding(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+    let finder = selection.finder_with(None);
+    let store = finder.store()?;
+    if !selection.names_etcd() {
+        let there = store.clusters().await?;
+        let names = if there.is_empty() { "none".to_owned() } else { there.join(", ") };
+        bail!("nothing was done: say which cluster with --prefix NAME; the etcd of this machine holds {names}");
+    }
+    let prefix = cluster_name(&store, selection.prefix.clone()).await?;
+    let target = EtcdTarget::new(store, prefix, finder);
+    target.check_maestro().await.context(NOTHING_WRITTEN)?;
+    Ok(target)
+}
+
+/// The cluster whose drains or pauses a command changes.
+pub(super) async fn for_exempting(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
+    let resolve = async {
+        let (target, is_yaml_of_maestro) = match running_cluster(selection).await? {
+            Target::File(file) => {
+                let stem = file.copy.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+                let is_yaml_of_maestro =
+                    selection.ldms_config.as_deref().is_some_and(|yaml| name_of_copy(yaml) == stem);
+                let copies = LocalCopies::in_directory(file.copy.parent().unwrap_or(&file.copy).to_owned());
+                let store = ExemptionStore::Files { copies, cluster: stem };
+                let cluster = layout::read(&file.tree)?;
+                (ExemptionTarget { name: file.name, cluster, store, maestro: file.maestro }, is_yaml_of_maestro)
+            }
+            Target::Etcd(etcd) => {
+                let cluster = etcd.read().await?;
+                let store = ExemptionStore::Etcd { store: etcd.store, prefix: etcd.prefix.clone() };
+                (ExemptionTarget { name: etcd.prefix, cluster, store, maestro: etcd.maestro }, false)
+            }
+        };
+        if let Some(yaml) = &selection.ldms_config
+            && !is_yaml_of_maestro
+            && !cli::read_cluster(yaml)?.is_mostly_the_same_as(&target.cluster)
+        {
+            bail!(
+                "{} describes other daemons than the cluster `{}`. Select its cluster with --address, --cluster or \
+                 --prefix",
+                yaml.display(),
+                target.name
+            );
+        }
+        Ok(target)
+    };
+    resolve.await.context(NOTHING_WRITTEN)
+}
+
+/// The store that the selected maestro reads or, if no maestro is running, will read.
+async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
+    let finder = selection.finder_with(selection.discovered()?);
+    let is_search = matches!(finder.route, Route::Search);
+    let running = if is_search && selection.names_etcd() {
+        None
+    } else {
+        match Running::find(&finder).await {
+            Ok(running) => Some(running),
+            Err(_) if selection.names_etcd() || matches!(finder.route, Route::LocalEtcd(_)) => None,
+            Err(Some(AskError::Unreachable { .. })) if is_search => None,
+            // Only this maestro knows which cluster the address stands for.
+            Err(error) => return Err(error.map_or_else(|| anyhow!(NOT_LISTENING), anyhow::Error::from)),
+        }
+    };
+    let running = match running {
+        Some(running) if running.reads_file() && !selection.names_etcd() => {
+            return Ok(Target::File(FileTarget::of(running, &finder)?));
+        }
+        running => running,
+    };
+    let store = finder.store()?;
+    let prefix = match finder.prefix.clone().or_else(|| running.as_ref().and_then(Running::cluster)) {
+        Some(prefix) => prefix,
+        None => match prefix_in_etcd(selection, &store).await {
+            Err(error) if is_search && !selection.names_etcd() && is_unreachable(&error) => bail!(
+                "no maestro is running on this host, and {error}. With etcd, give --cluster FILE. Without etcd, run \
+                 this command on the host of maestro while maestro is running"
+            ),
+            prefix => prefix?,
+        },
+    };
+    let target = EtcdTarget::new(store, prefix, finder);
+    target.check_against(running.as_ref()).await?;
+    Ok(Target::Etcd(target))
+}
+
+/// The cluster that is named after the YAML file if etcd has it, and otherwise the only cluster in etcd.
+async fn prefix_in_etcd(selection: &Selection, store: &EtcdStore) -> anyhow::Result<String> {
+    if let Some(name) = selection.name_of_yaml()
+        && store.clusters().await.is_ok_and(|clusters| clusters.iter().any(|cluster| cluster == name))
+    {
+        return Ok(name.to_owned());
+    }
+    cluster_name(store, None).await
+}
+
+/// The local maestro whose etcd a load uses: the one at the given address, or the one that runs `prefix`.
+async fn local_cluster_for_loading(selection: &Selection, prefix: &str) -> anyhow::Result<Option<LocalCluster>> {
+    if selection.address.is_some() || selection.names_etcd() {
+        return Ok(selection.discovered()?.cloned());
+    }
+    let mut matching = Vec::new();
+    for local in &selection.local {
+        let runs_prefix = match &local.source {
+            LocalSource::Etcd { prefix: None, .. } => {
+                let running = Running::find(&selection.finder_with(Some(local))).await;
+                running.is_ok_and(|running| running.cluster().as_deref() == Some(prefix))
+            }
+            _ => selection.yaml_names(local),
+        };
+        if runs_prefix {
+            matching.push(local.clone());
+        }
+    }
+    let narrowed = Selection { local: matching, ..Selection::default() };
+    match narrowed.discovered()? {
+        Some(LocalCluster { source: LocalSource::File(path), .. }) => bail!(
+            "maestro reads {} directly and does not use etcd, so it needs no load. To load the file into etcd anyway, \
+             add --prefix {}",
+            path.display(),
+            shell_quoted(prefix)
+        ),
+        local => Ok(local.cloned()),
+    }
+}
+
+/// Adds advice to the error of a command that needs etcd, if etcd is unreachable and the local maestro explains why.
+pub async fn explain_missing_etcd(selection: &Selection, error: anyhow::Error) -> anyhow::Error {
+    if !is_unreachable(&error) || selection.etcd_file.is_some() {
+        return error;
+    }
+    match (Running::find(&selection.finder()).await, selection.discovered()) {
+        (Ok(running), _) if running.reads_file() => anyhow!(
+            "this needs etcd, and maestro works with {} here: the file is its configuration, and what keeps former \
+             versions of it, such as git, has its history",
+            running.cluster().unwrap_or_default()
+        ),
+        (_, Ok(Some(local @ LocalCluster { source: LocalSource::Etcd { etcd_file: Some(_), .. }, .. }))) => {
+            anyhow!("{error:#}; the maestro of this machine uses {local}")
+        }
+        _ => error,
+    }
+}
+
+fn is_unreachable(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(StoreError::Unreachable { .. }))
+}
+
+impl EtcdTarget {
+    fn new(store: EtcdStore, prefix: String, mut maestro: Finder) -> EtcdTarget {
+        if matches!(maestro.route, Route::LocalFile(_)) {
+            maestro.route = Route::Search;
+        }
+        maestro.prefix = Some(prefix.clone());
+        EtcdTarget { store, prefix, maestro }
+    }
+
+    pub(super) async fn read(&self) -> anyhow::Result<Cluster> {
+        Ok(read_from_etcd(&self.store, Some(self.prefix.clone())).await?.1)
+    }
+
+    /// Checks that the maestro at a given or discovered address runs this cluster.
+    async fn check_maestro(&self) -> anyhow::Result<()> {
+        if matches!(self.maestro.route, Route::Search) {
+            return Ok(());
+        }
+        self.check_against(Running::find(&self.maestro).await.ok().as_ref()).await
+    }
+
+    async fn check_against(&self, running: Option<&Running>) -> anyhow::Result<()> {
+        match (running, &self.maestro.route) {
+            (Some(running), _) => running.check_runs(&self.store, &self.prefix).await,
+            (None, Route::Given(address)) => self.check_silent_address(address).await,
+            (None, _) => Ok(()),
+        }
+    }
+
+    /// An address that does not respond may be that of another cluster's maestro during a restart. The address is
+    /// accepted if it is known to belong to this cluster, or if no maestro runs this cluster anywhere.
+    async fn check_silent_address(&self, address: &str) -> anyhow::Result<()> {
+        let instances = self.store.instances(&self.prefix).await?;
+        let (_, members) = cli::etcd_file(self.maestro.etcd_file.as_deref())?;
+        let is_known = instances.iter().any(|instance| instance.address.as_deref() == Some(address))
+            || members.iter().any(|member| member.to_string() == address);
+        match instances.first() {
+            Some(instance) if !is_known => bail!(
+                "no maestro responds at {address}, and `{}` is run by another maestro, on {}. Correct or omit \
+                 --address and MAESTRO_ADDRESS",
+                self.prefix,
+                instance.host
+            ),
+            _ => Ok(()),
+        }
+    }
+
+    /// A load without options could mean the etcd of the local maestro or the default etcd.
+    async fn check_default_etcd_has_no_namesake(&self) -> anyhow::Result<()> {
+        let default = EtcdStore::new(&cli::etcd_file(None)?.0)?;
+        if default.endpoints() == self.store.endpoints()
+            || !default.clusters().await.is_ok_and(|clusters| clusters.contains(&self.prefix))
+        {
+            return Ok(());
+        }
+        // The default address often leads to a member of the same etcd cluster.
+        if default.editions(&self.prefix).await? == self.store.editions(&self.prefix).await? {
+            return Ok(());
+        }
+        bail!(
+            "`{}` exists in the etcd of the local maestro ({}) and in the default etcd ({}). Choose one with --cluster",
+            self.prefix,
+            self.store.endpoints().join(", "),
+            default.endpoints().join(", ")
+        )
+    }
+}
+
+impl FileTarget {
+    fn of(running: Running, finder: &Finder) -> anyhow::Result<FileTarget> {
+        let (copy, tree) = running.read_copy()?;
+        let name = running.cluster().unwrap_or_default();
+        // The address that has answered may be that of an instance that is only waiting to take over.
+        let maestro = if matches!(finder.route, Route::Search) { finder.at(running.address) } else { finder.clone() };
+        Ok(FileTarget { name, copy, tree, maestro })
+    }
+}

@@ -1,0 +1,300 @@
+//! Adds the stored drains and pauses to the configuration events of a source.
+//!
+//! One task handles both, because their order matters: a drain must follow a renamed daemon before the controller sees
+//! the new name. The task also removes expired entries from the store.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::debug;
+
+use super::task::{Task, result_of};
+use super::{ConfigEvent, ExemptionStore, Update};
+use crate::cluster::{Cluster, EVERY_DAEMON, ExemptionMap, Exemptions};
+use crate::facts::{Fact, Facts, now_ms};
+use crate::notation::{Name, NameSet};
+use crate::store::{ExemptionChanges, ExemptionFile, LocalCopies, StateKind, UnreadableFile, read_exemptions};
+
+const KINDS: [StateKind; 2] = [StateKind::Drained, StateKind::Paused];
+
+/// How often the files of the state directory are read.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The least time between two attempts to write expiries and renames to the store.
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A distant expiry is awaited in steps of this length, which timers can always represent.
+const LONGEST_SLEEP: Duration = Duration::from_hours(24);
+
+/// The new names of renamed daemons, by their previous names.
+type Renames = BTreeMap<Name, Name>;
+
+type Reading = (StateKind, Result<ExemptionMap, UnreadableFile>);
+
+pub(super) struct ExemptionWatcher {
+    store: ExemptionStore,
+    facts: Facts,
+    /// With etcd, where a copy is kept for a start while etcd is down.
+    mirror: Option<LocalCopies>,
+    /// The latest entries of the store. While a file is unreadable, its earlier entries stay.
+    stored: Exemptions,
+    cluster: Option<Arc<Cluster>>,
+    /// The renames that the store does not reflect yet.
+    renames: Renames,
+    /// What the controller has received.
+    sent: Option<Exemptions>,
+}
+
+impl ExemptionWatcher {
+    /// Starts from entries that were just read from etcd.
+    pub(super) fn of_etcd(
+        store: ExemptionStore,
+        stored: Exemptions,
+        mirror: Option<LocalCopies>,
+        facts: Facts,
+    ) -> ExemptionWatcher {
+        ExemptionWatcher { store, facts, mirror, stored, cluster: None, renames: Renames::new(), sent: None }
+    }
+
+    /// Reads the files of the state directory.
+    pub(super) fn of_files(copies: LocalCopies, cluster: String, facts: Facts) -> ExemptionWatcher {
+        let readings = read_files(&copies, &cluster);
+        let store = ExemptionStore::Files { copies, cluster };
+        let mut watcher = ExemptionWatcher::of_etcd(store, Exemptions::default(), None, facts);
+        for reading in readings {
+            watcher.record(reading);
+        }
+        watcher
+    }
+
+    /// Whether any entry names a daemon that `cluster` does not have.
+    pub(super) fn has_entries_outside(&self, cluster: &Cluster) -> bool {
+        !names_outside(&self.stored, cluster).is_empty()
+    }
+
+    /// Forwards the events of a source, with [`ConfigEvent::Exempted`] before the first configuration and after each
+    /// change. `previous` is the configuration of the previous run, in which daemons may have had other names.
+    pub(super) fn attach(
+        mut self,
+        previous: Option<Arc<Cluster>>,
+        source: mpsc::Receiver<ConfigEvent>,
+    ) -> mpsc::Receiver<ConfigEvent> {
+        self.cluster = previous;
+        let (events, receiver) = mpsc::channel(1);
+        tokio::spawn(async move {
+            tokio::select! {
+                () = events.closed() => {}
+                _ = self.run(source, &events) => {}
+            }
+            for kind in KINDS {
+                self.facts.forget(&unreadable_key(kind));
+            }
+        });
+        receiver
+    }
+
+    async fn run(
+        &mut self,
+        mut source: mpsc::Receiver<ConfigEvent>,
+        events: &mpsc::Sender<ConfigEvent>,
+    ) -> Result<(), mpsc::error::SendError<ConfigEvent>> {
+        let mut readings = readings(&self.store);
+        let mut cleanup = Task::default();
+        loop {
+            let next_end_ms = self.sent.as_ref().and_then(Exemptions::next_end_ms);
+            let next_end = next_end_ms.map(|end_ms| Duration::from_millis(end_ms.saturating_sub(now_ms())));
+            tokio::select! {
+                Some(event) = source.recv() => {
+                    if let ConfigEvent::Changed { cluster, .. } = &event {
+                        self.configure(cluster);
+                        // The previous names stay until the controller has replaced the configuration that has them.
+                        let mut both = self.sent.clone().unwrap_or_default();
+                        let Exemptions { drained, paused } = self.current();
+                        both.drained.extend(drained);
+                        both.paused.extend(paused);
+                        self.send(both, events).await?;
+                    }
+                    events.send(event).await?;
+                }
+                Some(reading) = readings.recv() => self.record(reading),
+                () = result_of(next_end.map(|left| sleep(left.min(LONGEST_SLEEP)))) => {}
+                () = cleanup.result() => {}
+            }
+            if self.sent.is_none() {
+                continue;
+            }
+            let current = self.current();
+            if current != self.stored && !cleanup.is_running() {
+                cleanup = Task::start(clean_up(self.store.clone(), self.renames.clone()));
+            }
+            self.send(current, events).await?;
+        }
+    }
+
+    /// The entries that are in effect now, under the current names of their daemons.
+    fn current(&self) -> Exemptions {
+        let now_ms = now_ms();
+        let Exemptions { drained, paused } = &self.stored;
+        Exemptions { drained: tidied(drained, &self.renames, now_ms), paused: tidied(paused, &self.renames, now_ms) }
+    }
+
+    async fn send(
+        &mut self,
+        exemptions: Exemptions,
+        events: &mpsc::Sender<ConfigEvent>,
+    ) -> Result<(), mpsc::error::SendError<ConfigEvent>> {
+        if self.sent.as_ref() == Some(&exemptions) {
+            return Ok(());
+        }
+        if let (ExemptionStore::Etcd { prefix, .. }, Some(copies)) = (&self.store, &self.mirror) {
+            write_mirror(copies, prefix, &exemptions);
+        }
+        self.sent = Some(exemptions.clone());
+        events.send(ConfigEvent::Exempted(exemptions)).await
+    }
+
+    fn record(&mut self, (kind, reading): Reading) {
+        let entries = if kind == StateKind::Paused { &mut self.stored.paused } else { &mut self.stored.drained };
+        let (noun, commands) =
+            if kind == StateKind::Paused { ("pauses", "pause and resume") } else { ("drains", "drain and undrain") };
+        match reading {
+            Ok(read) => {
+                *entries = read;
+                self.facts.end(&unreadable_key(kind), format!("the file of {noun} can be read again"));
+            }
+            Err(UnreadableFile { path, cause, salvaged }) => {
+                entries.extend(salvaged);
+                let what = format!("the file of {noun} {} cannot be read", path.display());
+                let advice = format!(
+                    "{cause}. The {noun} that maestro has read stay in effect, others may be missing, and {commands} \
+                     are refused. Repair the file, or move it away to end all {noun}"
+                );
+                self.facts.begin(&unreadable_key(kind), Fact::warning(what).because(advice));
+            }
+        }
+        self.forget_stored_renames();
+    }
+
+    fn configure(&mut self, cluster: &Arc<Cluster>) {
+        let previous = self.cluster.replace(Arc::clone(cluster));
+        let already_absent = match (&self.sent, &previous) {
+            (Some(sent), Some(previous)) => names_outside(sent, previous),
+            _ => NameSet::default(),
+        };
+        // A rollback may bring a previous name back.
+        self.renames.retain(|previous_name, _| !cluster.daemons.contains_key(previous_name));
+        if let Some(previous) = previous
+            && !names_outside(&self.current(), cluster).is_empty()
+        {
+            let renames = cluster.renames_since(&previous);
+            for name in self.renames.values_mut() {
+                *name = renames.get(name).unwrap_or(name).clone();
+            }
+            self.renames.extend(renames);
+            self.forget_stored_renames();
+        }
+        let mut absent = names_outside(&self.current(), cluster);
+        absent.retain(|name| !already_absent.contains(name));
+        if !absent.is_empty() {
+            let what = format!("the configuration does not have {}", absent.excerpt());
+            let advice = "a drain or pause is kept under each of these names, and applies if the name returns. End it \
+                          with `maestro_ctrl undrain` or `maestro_ctrl resume`";
+            self.facts.happened(Fact::news(what).because(advice).of(&absent));
+        }
+    }
+
+    fn forget_stored_renames(&mut self) {
+        let Exemptions { drained, paused } = &self.stored;
+        self.renames
+            .retain(|previous_name, _| drained.contains_key(previous_name) || paused.contains_key(previous_name));
+    }
+}
+
+fn unreadable_key(kind: StateKind) -> String {
+    format!("unreadable file of {} daemons", kind.word())
+}
+
+fn names_outside(exemptions: &Exemptions, cluster: &Cluster) -> NameSet {
+    let names = exemptions.drained.keys().chain(exemptions.paused.keys());
+    names.filter(|name| **name != *EVERY_DAEMON && !cluster.daemons.contains_key(*name)).cloned().collect()
+}
+
+/// The entries without those that have expired, under the new names of renamed daemons.
+fn tidied(entries: &ExemptionMap, renames: &Renames, now_ms: u64) -> ExemptionMap {
+    let lasting = entries.iter().filter(|(_, exemption)| !exemption.is_over(now_ms));
+    lasting.map(|(name, exemption)| (renames.get(name).unwrap_or(name).clone(), exemption.clone())).collect()
+}
+
+/// Writes expiries and renames to the store, and then waits, so that a failure is not retried at once.
+async fn clean_up(store: ExemptionStore, renames: Renames) {
+    for kind in KINDS {
+        let decide = |stored: &ExemptionMap| {
+            let wanted = tidied(stored, &renames, now_ms());
+            let removed = stored.keys().filter(|name| !wanted.contains_key(*name)).map(|name| (name.clone(), None));
+            let mut changes: ExemptionChanges = removed.collect();
+            let moved = wanted.into_iter().filter(|(name, exemption)| stored.get(name) != Some(exemption));
+            changes.extend(moved.map(|(name, exemption)| (name, Some(exemption))));
+            Ok(Update { changes, ..Update::default() })
+        };
+        if let Err(error) = store.update(kind, decide).await {
+            debug!("expired or renamed entries stay in the store for now: {error:#}");
+        }
+    }
+    sleep(CLEANUP_INTERVAL).await;
+}
+
+/// Sends the entries of each kind whenever they may have changed, until the receiver is dropped.
+fn readings(store: &ExemptionStore) -> mpsc::Receiver<Reading> {
+    let (sender, receiver) = mpsc::channel(1);
+    match store {
+        ExemptionStore::Etcd { store, prefix } => {
+            for kind in KINDS {
+                // The only error is an invalid prefix, and the configuration has been read under this prefix.
+                let Ok(mut states) = store.follow_state(prefix, kind) else { continue };
+                let sender = sender.clone();
+                tokio::spawn(async move {
+                    while let Some(state) = states.recv().await
+                        && sender.send((kind, Ok(read_exemptions(&state)))).await.is_ok()
+                    {}
+                });
+            }
+        }
+        ExemptionStore::Files { copies, cluster } => {
+            tokio::spawn(poll_files(copies.clone(), cluster.clone(), sender));
+        }
+    }
+    receiver
+}
+
+async fn poll_files(copies: LocalCopies, cluster: String, sender: mpsc::Sender<Reading>) {
+    loop {
+        sleep(POLL_INTERVAL).await;
+        let (copies, cluster) = (copies.clone(), cluster.clone());
+        let Ok(readings) = spawn_blocking(move || read_files(&copies, &cluster)).await else { return };
+        for reading in readings {
+            if sender.send(reading).await.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+fn read_files(copies: &LocalCopies, cluster: &str) -> [Reading; 2] {
+    KINDS.map(|kind| (kind, ExemptionFile::of(copies, cluster, kind).read()))
+}
+
+/// Copies the entries of etcd to the state directory. A damaged copy is replaced, because etcd has the original.
+fn write_mirror(copies: &LocalCopies, prefix: &str, exemptions: &Exemptions) {
+    for (kind, entries) in KINDS.into_iter().zip([&exemptions.drained, &exemptions.paused]) {
+        let file = ExemptionFile::of(copies, prefix, kind);
+        if !file.read().is_ok_and(|copy| copy == *entries)
+            && let Err(error) = file.write(entries)
+        {
+            debug!("cannot write {}: {error}", file.path().display());
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! A command writes only to the cluster that its flags, its variables and discovery agree on.
+
+use std::process::Command;
+
+use maestro::simulation::site::{Etcd, FreePort, eventually};
+
+use crate::site::{Maestro, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, ran_in_own_network, store};
+
+/// Changes of `cluster.yaml` that make it another cluster: the same names at other addresses.
+const OTHER_PORTS: [(&str, &str); 3] = [("10001", "11001"), ("10101", "11101"), ("10201", "11201")];
+
+#[track_caller]
+fn assert_refused(site: &Site, line: &str, reason: &str) {
+    let finished = site.ctrl(line);
+    assert_eq!(finished.code, Some(1), "{line}: {finished:?}");
+    assert!(finished.stderr.contains(reason), "{line}: {finished:?}");
+}
+
+async fn is_paused(maestro: &Maestro) -> bool {
+    !maestro.status().await.unwrap().paused.is_empty()
+}
+
+#[tokio::test]
+async fn an_address_and_an_etcd_of_different_clusters_stop_every_write_even_if_the_names_are_equal() {
+    let site = Site::without_daemons();
+    let production_etcd = site.start_etcd().await;
+    let test_etcd = Etcd::start().await;
+    site.write_etcd_yaml("test-etcd.yaml", &[test_etcd.endpoint()], "");
+    site.write("test.yaml", &OTHER_PORTS);
+    site.write("slower.yaml", &[SLOWER]);
+    site.ctrl_ok("--cluster etcd.yaml --prefix cluster --ldms_config slower.yaml");
+    site.load();
+    site.ctrl_ok("--cluster test-etcd.yaml --prefix cluster --ldms_config test.yaml");
+    let production = site.configured_maestro(&WITH_ETCD).await;
+    let test = site.configured_maestro(&["--cluster", "test-etcd.yaml"]).await;
+    eventually("maestro is registered", PATIENCE, async || {
+        store(&production_etcd).instances("cluster").await.unwrap().pop()
+    })
+    .await;
+
+    let mixed = format!("MAESTRO_CLUSTER=etcd.yaml --address {}", test.address);
+    let writes =
+        ["pause", "drain agg-1", "rollback", "delete --yes --force", "--prefix cluster --ldms_config slower.yaml"];
+    for command in writes {
+        assert_refused(&site, &format!("{mixed} {command}"), "does not use the etcd");
+    }
+    assert_eq!(test.end("TERM").await, Some(0));
+    assert_refused(&site, &format!("{mixed} pause"), "is run by another maestro");
+    assert!(!is_paused(&production).await);
+    assert_eq!(store(&production_etcd).editions("cluster").await.unwrap().len(), 2);
+
+    // Another spelling of the same etcd is no conflict, and a flag overrides its own variable.
+    let alias = production_etcd.endpoint().replace("127.0.0.1", "localhost");
+    assert_ne!(alias, production_etcd.endpoint());
+    site.write_etcd_yaml("alias.yaml", &[alias], "");
+    site.ctrl_ok(&format!(
+        "MAESTRO_CLUSTER=test-etcd.yaml --cluster alias.yaml --address {} pause",
+        production.address
+    ));
+    assert!(is_paused(&production).await);
+}
+
+#[tokio::test]
+async fn a_prefix_or_a_yaml_file_of_another_cluster_stops_a_write() {
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.load();
+    site.write("test.yaml", &OTHER_PORTS);
+    site.ctrl_ok("--cluster etcd.yaml --ldms_config test.yaml");
+    let maestro = site.configured_maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]).await;
+    let address = format!("MAESTRO_CLUSTER=etcd.yaml MAESTRO_ADDRESS={}", maestro.address);
+
+    assert_refused(&site, &format!("{address} --prefix test pause"), "runs the cluster `cluster`, not `test`");
+    assert_refused(&site, &format!("{address} --ldms_config test.yaml pause"), "describes other daemons");
+    let overwrite = "MAESTRO_PREFIX=cluster --cluster etcd.yaml --ldms_config test.yaml --max-removed 100";
+    assert_refused(&site, overwrite, "describes the cluster `test`");
+    assert!(!is_paused(&maestro).await);
+    assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 1);
+
+    // The address alone chooses between the two clusters in etcd.
+    site.ctrl_ok(&format!("{address} pause"));
+    assert!(is_paused(&maestro).await);
+}
+
+#[tokio::test]
+async fn delete_never_removes_another_cluster_than_the_one_that_is_named() {
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.load();
+    for command in ["delete --prefix test --yes", "delete --yes", "delete test --yes"] {
+        assert_refused(&site, &format!("MAESTRO_PREFIX=test --cluster etcd.yaml {command}"), "no cluster `test`");
+    }
+    assert_eq!(store(&etcd).clusters().await.unwrap(), ["cluster"]);
+    site.ctrl_ok("MAESTRO_PREFIX=test --cluster etcd.yaml delete cluster --yes");
+    assert!(store(&etcd).clusters().await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn discovery_does_not_choose_between_two_clusters() {
+    if ran_in_own_network() {
+        return;
+    }
+    let site = Site::without_daemons();
+    site.write("test.yaml", &OTHER_PORTS);
+    let production = site.configured_maestro(&["--ldms_config", "cluster.yaml", "--listen", "127.0.0.1:4411"]).await;
+    assert_refused(&site, "--ldms_config test.yaml pause", "describes other daemons");
+    let test = site.configured_maestro(&["--ldms_config", "test.yaml"]).await;
+    assert_refused(&site, "pause", &format!("--address {}", test.address));
+    site.ctrl_ok("--ldms_config test.yaml pause");
+    assert_eq!((is_paused(&production).await, is_paused(&test).await), (false, true));
+}
+
+#[tokio::test]
+async fn a_load_reaches_the_etcd_of_the_local_maestro_that_runs_the_cluster() {
+    if ran_in_own_network() {
+        return;
+    }
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.load();
+    let _maestro = site.configured_maestro(&WITH_ETCD).await;
+    site.write("cluster.yaml", &[SLOWER]);
+    site.ctrl_ok("--ldms_config cluster.yaml");
+    site.write("test.yaml", &OTHER_PORTS);
+    assert_refused(&site, "--ldms_config test.yaml", "etcd at 127.0.0.1:2379");
+    assert_eq!(store(&etcd).clusters().await.unwrap(), ["cluster"]);
+    assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn an_address_that_does_not_respond_does_not_lead_to_the_default_etcd() {
+    if ran_in_own_network() {
+        return;
+    }
+    let absent = FreePort::reserve();
+    let finished = Site::without_daemons().ctrl(&format!("--address {} drain agg-1", absent.endpoint()));
+    assert_eq!(finished.code, Some(1), "{finished:?}");
+    assert!(finished.stderr.contains("no maestro answers") && !finished.stderr.contains("etcd"), "{finished:?}");
+}
+
+#[tokio::test]
+async fn a_drain_is_not_written_beside_a_maestro_that_sees_another_state_directory() {
+    let site = Site::without_daemons();
+    for directory in ["state", "volume"] {
+        std::fs::create_dir(site.path(directory)).unwrap();
+    }
+    let mut container = site.command("unshare");
+    container.args(["--map-root-user", "--mount", "sh"]);
+    let mut maestro = site.maestro_behind(container, "mount --bind volume state", &WITH_FILE);
+    maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
+    let drain = format!("--address {} drain sampler-1", maestro.address);
+    assert_refused(&site, &drain, "in that container");
+
+    // maestro has run on the host before.
+    assert!(Command::new("cp").arg("-a").args([site.path("volume/."), site.path("state")]).status().unwrap().success());
+    assert_refused(&site, &drain, "in that container");
+    assert!(!site.state_file("json").with_extension("drained").exists());
+}
+
+#[tokio::test]
+async fn a_drain_that_the_running_maestro_does_not_apply_is_a_failure() {
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.load();
+    let mut maestro = site.configured_maestro(&WITH_ETCD).await;
+    let others = [("sampler-[1-8]", "sampler-[9]"), ("NETWORK.[1-8]", "NETWORK.[9]")];
+    site.save_unchecked(&etcd, &others).await;
+    maestro.until("the change is held back", |status| status.configuration.trouble.is_some()).await;
+    let finished = site.ctrl("--cluster etcd.yaml drain sampler-9");
+    assert_eq!((finished.code, finished.stdout.as_str()), (Some(1), ""), "{finished:?}");
+    assert!(finished.stderr.contains("has not applied it"), "{finished:?}");
+}

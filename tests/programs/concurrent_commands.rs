@@ -1,0 +1,72 @@
+//! Many commands at the same time, and commands with many names.
+
+use std::process::{Child, Stdio};
+
+use crate::site::{AGGREGATORS, Finished, Site, WITH_ETCD, WITH_FILE};
+
+fn run_together(site: &Site, lines: impl Iterator<Item = String>) -> Vec<Finished> {
+    let start = |line: String| site.ctrl_command(&line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let running: Vec<Child> = lines.map(start).collect();
+    running.into_iter().map(|child| child.wait_with_output().unwrap().into()).collect()
+}
+
+#[tokio::test]
+async fn concurrent_drains_leave_a_group_its_last_aggregator() {
+    for (source, place) in [(WITH_FILE, ""), (WITH_ETCD, "--cluster etcd.yaml")] {
+        let site = Site::start().await;
+        let _etcd = site.start_etcd().await;
+        site.load();
+        let mut maestro = site.maestro(&source);
+        maestro.until_well().await;
+        let place = format!("{place} --address {}", maestro.address);
+        for _ in 0..3 {
+            let finished = run_together(&site, AGGREGATORS.iter().map(|name| format!("{place} drain {name}")));
+            let refused: Vec<&Finished> = finished.iter().filter(|one| one.code != Some(0)).collect();
+            assert!(refused.len() == 1 && refused[0].stderr.contains("would drain all"), "{finished:?}");
+            site.ctrl_ok(&format!("{place} undrain agg-[1-3]"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn concurrent_drains_are_all_stored_and_all_in_the_history() {
+    const SAMPLERS: usize = 120;
+    let site = Site::without_daemons();
+    let _etcd = site.start_etcd().await;
+    site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-120]"), ("NETWORK.[1-8]", "NETWORK.[101-220]")]);
+    site.load();
+    // Ten at a time: more would starve the tests that run beside this one.
+    for first in (1..=SAMPLERS).step_by(10) {
+        let finished =
+            run_together(&site, (first..first + 10).map(|n| format!("--cluster etcd.yaml drain sampler-{n}")));
+        assert!(finished.iter().all(|one| one.code == Some(0)), "{finished:?}");
+    }
+    assert_eq!(site.ctrl_ok("--cluster etcd.yaml history").matches("drained sampler-").count(), SAMPLERS);
+    let undrained = site.ctrl_ok("--cluster etcd.yaml undrain sampler-[1-120]");
+    assert_eq!(undrained, "no longer drained by command: sampler-[1-120]\n");
+}
+
+#[tokio::test]
+async fn a_drain_of_more_daemons_than_one_transaction_holds_is_stored_whole() {
+    let site = Site::without_daemons();
+    let _etcd = site.start_etcd().await;
+    site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-150]"), ("NETWORK.[1-8]", "NETWORK.[101-250]")]);
+    site.load();
+    assert!(site.ctrl_ok("--cluster etcd.yaml drain sampler-[1-150]").starts_with("drained: sampler-[1-150];"));
+    assert_eq!(site.ctrl_ok("--cluster etcd.yaml drain sampler-[1-150]"), "drained already: sampler-[1-150]\n");
+}
+
+#[tokio::test]
+async fn more_words_than_a_url_holds_get_the_answer_of_their_hostlist() {
+    let (site, maestro) = Site::at_work().await;
+    let words = "sampler-1 sampler-2 sampler-3 ".repeat(4_000);
+    let ctrl = |line: &str| site.ctrl_ok(&format!("--address {} {line}", maestro.address));
+    assert!(ctrl(&format!("status {words}")).starts_with("OK: all 3 daemons"));
+    assert_eq!(ctrl(&format!("nodes --output name {words}")), "sampler-1\nsampler-2\nsampler-3\n");
+    assert!(ctrl(&format!("drain {words}")).starts_with("drained: sampler-[1-3];"));
+    assert!(ctrl(&format!("events {words}")).contains("sampler-[1-3] are out of service"));
+
+    let unknown: String = (1..=300).map(|number| format!("node-{number} ")).collect();
+    let refused = site.ctrl(&format!("--address {} drain {unknown}", maestro.address));
+    assert!(refused.stderr.contains("node-1, nor 299 more"), "{refused:?}");
+}

@@ -1,0 +1,190 @@
+//! Drains survive other drains, renames, damaged files and values that earlier releases stored.
+
+use std::fs;
+
+use maestro::cluster::Exemption;
+use maestro::simulation::site::eventually;
+use maestro::status::Status;
+use maestro::store::{StateKey, StateKind};
+
+use crate::site::{Maestro, PATIENCE, Site, WITH_ETCD, WITH_FILE, store};
+
+/// The drain of a sampler or an aggregator, as the status shows it.
+fn drain_of(status: &Status, name: &str) -> Option<Exemption> {
+    let sampler = status.out_of_service.iter().find(|drain| drain.daemons.iter().any(|daemon| **daemon == *name));
+    let aggregator = status.groups.iter().flat_map(|group| &group.aggregators).find(|one| *one.name == *name);
+    sampler.map(|drain| drain.terms.clone()).or_else(|| Some(aggregator?.drained.clone()?.terms))
+}
+
+fn ctrl(site: &Site, maestro: &Maestro, line: &str) -> String {
+    site.ctrl_ok(&format!("--address {} {line}", maestro.address))
+}
+
+fn reports(status: &Status, text: &str) -> bool {
+    status.findings.iter().any(|finding| finding.what.contains(text))
+}
+
+#[tokio::test]
+async fn a_second_drain_keeps_the_reason_and_the_end_that_it_does_not_replace() {
+    let site = Site::without_daemons();
+    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    assert!(ctrl(&site, &maestro, "drain sampler-2 --reason DIMM --for 7-00:00:00").contains("the drain ends at 2"));
+    let repair = drain_of(&maestro.status().await.unwrap(), "sampler-2").unwrap();
+    assert_eq!(repair.until_ms.unwrap() - repair.since_ms.unwrap(), 7 * 24 * 3_600_000);
+
+    ctrl(&site, &maestro, "drain sampler-[1-4] --until-up");
+    assert_eq!(drain_of(&maestro.status().await.unwrap(), "sampler-2"), Some(repair.clone()));
+
+    assert!(ctrl(&site, &maestro, "drain sampler-2 --reason CPU").contains("(before: DIMM"));
+    let edited = Exemption { reason: "CPU".into(), ..repair };
+    maestro
+        .until("only the reason has changed", |status| drain_of(status, "sampler-2").as_ref() == Some(&edited))
+        .await;
+
+    let long_pause = ctrl(&site, &maestro, "pause agg-1 --reason firmware --for 7d");
+    assert_eq!(ctrl(&site, &maestro, "pause agg-1"), long_pause);
+}
+
+#[tokio::test]
+async fn a_drain_follows_a_daemon_that_is_renamed_while_maestro_runs_or_is_stopped() {
+    for source in [WITH_FILE, WITH_ETCD] {
+        let site = Site::start().await;
+        let _etcd = site.start_etcd().await;
+        site.load();
+        let mut maestro = site.maestro(&source);
+        maestro.until_well().await;
+        ctrl(&site, &maestro, "drain agg-2 --reason NIC --wait");
+        let rename = |name: &str| {
+            site.write("cluster.yaml", &[("\"agg-[1-3]\"", &format!("\"agg-1,{name},agg-3\""))]);
+            site.load();
+        };
+        let is_drained =
+            |name| move |status: &Status| drain_of(status, name).is_some_and(|drain| drain.reason == "NIC");
+
+        rename("agg-2a");
+        maestro.until("the drain has the new name", is_drained("agg-2a")).await;
+        site.at_rest().await;
+        assert_eq!(site.reports()["agg-2"].collects, [""; 0]);
+
+        assert_eq!(maestro.end("TERM").await, Some(0));
+        rename("agg-2b");
+        let mut maestro = site.maestro(&source);
+        maestro.until("the drain has the newest name", is_drained("agg-2b")).await;
+        site.at_rest().await;
+        assert_eq!(ctrl(&site, &maestro, "undrain agg-2b"), "no longer drained by command: agg-2b\n");
+    }
+}
+
+#[tokio::test]
+async fn the_drains_of_daemons_that_left_are_reported_and_can_be_ended_by_a_hostlist() {
+    let site = Site::without_daemons();
+    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    ctrl(&site, &maestro, "drain sampler-[6-8]");
+    site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-6]"), ("NETWORK.[1-8]", "NETWORK.[1-6]")]);
+    maestro.until_event("the configuration does not have sampler-[7-8]").await;
+    assert_eq!(ctrl(&site, &maestro, "undrain sampler-[6-8]"), "no longer drained by command: sampler-[6-8]\n");
+}
+
+#[tokio::test]
+async fn drains_follow_a_yaml_file_to_another_path_but_not_to_another_cluster() {
+    let site = Site::without_daemons();
+    let maestro = site.configured_maestro(&WITH_FILE).await;
+    ctrl(&site, &maestro, "drain sampler-1");
+    assert_eq!(maestro.end("TERM").await, Some(0));
+    site.write("other.yaml", &[("10001", "11001")]);
+    site.write("moved.yaml", &[]);
+    for (file, is_drained) in [("other.yaml", false), ("moved.yaml", true), ("cluster.yaml", true)] {
+        let maestro = site.configured_maestro(&["--ldms_config", file]).await;
+        assert_eq!(drain_of(&maestro.status().await.unwrap(), "sampler-1").is_some(), is_drained, "{file}");
+        assert_eq!(maestro.end("TERM").await, Some(0));
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_drain_file_is_reported_and_kept_and_ends_no_drain() {
+    let site = Site::without_daemons();
+    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    ctrl(&site, &maestro, "drain sampler-1");
+    let file = site.state_file("drained");
+    let intact = fs::read(&file).unwrap();
+    let assert_damage_is_handled = async |maestro: &mut Maestro, content: &[u8]| {
+        let status = maestro.until("the damage is reported", |status| reports(status, "cannot be read")).await;
+        assert!(drain_of(&status, "sampler-1").is_some(), "{status:?}");
+        let refused = site.ctrl(&format!("--address {} drain sampler-2", maestro.address));
+        assert!(refused.code == Some(1) && refused.stderr.contains("Repair the file"), "{refused:?}");
+        assert_eq!(fs::read(&file).unwrap(), content);
+    };
+
+    fs::write(&file, "").unwrap();
+    assert_damage_is_handled(&mut maestro, b"").await;
+
+    assert_eq!(maestro.end("TERM").await, Some(0));
+    let cut = &intact[..intact.len() - 1];
+    fs::write(&file, cut).unwrap();
+    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    assert_damage_is_handled(&mut maestro, cut).await;
+
+    fs::write(&file, &intact).unwrap();
+    maestro.until("the report ends", |status| !reports(status, "cannot be read")).await;
+    ctrl(&site, &maestro, "drain sampler-2");
+}
+
+#[tokio::test]
+async fn a_damaged_checkpoint_is_reported_and_kept() {
+    let (site, maestro) = Site::at_work().await;
+    assert_eq!(maestro.end("TERM").await, Some(0));
+    let cut = fs::read(site.state_file("checkpoint")).unwrap()[..20].to_vec();
+    fs::write(site.state_file("checkpoint"), &cut).unwrap();
+    site.maestro(&WITH_FILE).until_event("is damaged").await;
+    assert_eq!(fs::read(site.state_file("damaged")).unwrap(), cut);
+}
+
+#[tokio::test]
+async fn a_copy_of_the_configuration_that_could_not_be_written_is_written_later() {
+    let site = Site::without_daemons();
+    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    // Not even root can replace a directory with a file.
+    let copy = site.state_file("json");
+    fs::remove_file(&copy).unwrap();
+    fs::create_dir(&copy).unwrap();
+    site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-9]"), ("NETWORK.[1-8]", "NETWORK.[1-9]")]);
+    maestro.until("the failure is reported", |status| reports(status, "cannot keep a copy")).await;
+    fs::remove_dir(&copy).unwrap();
+    maestro.until("the report ends", |status| !reports(status, "cannot keep a copy")).await;
+    ctrl(&site, &maestro, "drain sampler-9");
+}
+
+#[tokio::test]
+async fn stored_times_after_the_year_9999_crash_neither_program() {
+    let site = Site::start().await;
+    let etcd = site.start_etcd().await;
+    site.load();
+    let far = u64::MAX;
+    let entry = format!(r#"{{"since_ms":{far},"until_ms":{far}}}"#);
+    let key = |kind, name: &str| StateKey { kind, name: name.to_owned(), part: None };
+    let stored = [
+        (key(StateKind::Drained, "agg-1"), Some(entry.clone())),
+        (key(StateKind::Drained, "sampler-1"), Some(entry.clone())),
+        (key(StateKind::Paused, "sampler-2"), Some(entry.clone())),
+        (key(StateKind::Commands, "x"), Some(format!(r#"{{"at_ms":{},"by":"root","what":"drained"}}"#, far - 1))),
+    ];
+    store(&etcd).state("cluster").unwrap().write(&stored.into(), None).await.unwrap();
+    assert_eq!(site.configured_maestro(&WITH_FILE).await.end("TERM").await, Some(0));
+    let copy = site.state_file("json");
+    fs::write(copy.with_extension("drained"), format!(r#"{{"agg-1":{entry},"sampler-1":{entry}}}"#)).unwrap();
+    fs::write(copy.with_extension("paused"), format!(r#"{{"sampler-2":{entry}}}"#)).unwrap();
+
+    for source in [WITH_FILE, WITH_ETCD] {
+        let mut maestro = site.maestro(&source);
+        maestro.until_well().await;
+        let status = ctrl(&site, &maestro, "status");
+        assert!(status.contains("Until 9999-12-31"), "{status}");
+        for command in ["status sampler-1", "nodes --output wide", "events", "undrain agg-1 sampler-1", "resume"] {
+            ctrl(&site, &maestro, command);
+        }
+        let has_ended = async || maestro.status().await.unwrap().out_of_service.is_empty().then_some(());
+        eventually("the drain has ended", PATIENCE, has_ended).await;
+        assert_eq!(maestro.end("TERM").await, Some(0));
+    }
+    assert!(site.ctrl_ok("--cluster etcd.yaml history").contains("9999-12-31"));
+}
