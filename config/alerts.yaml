@@ -1,16 +1,17 @@
-# Alerting rules for Prometheus: what a maestro tells that somebody has to act on. Prometheus reads them with
+# Prometheus alerting rules for maestro. Add them to prometheus.yml:
 #
 #   rule_files: [ alerts.yaml ]
 #   scrape_configs:
-#     - job_name: maestro        # a name that begins with maestro; one job for each LDMS cluster
+#     - job_name: maestro                     # must start with "maestro"; use one job per LDMS cluster
 #       static_configs:
-#         - targets: [ "node-1:4411" ]        # all instances, if several share the work
+#         - targets: [ "mgmt-1:4411" ]        # list every maestro instance; see `maestro --listen`
 #
-# `severity: page` is for now, also at night. `severity: ticket` can wait until the morning.
+# `severity: page` needs immediate attention, even at night. `severity: ticket` can wait until working hours.
+# Each description has two paragraphs: what the alert means, and what to do.
 #
-# An instance that is cut off from etcd still reports its former groups, beside the instance that has them now. `max` takes
-# one of the two numbers. Nobody is called for samplers that operators have drained, which `missed_producers` leaves out;
-# releases before it have only `uncollected_producers`.
+# The rules aggregate with `max`, because two instances report the same group while one of them is cut off from etcd.
+# They prefer maestro_missed_producers, which excludes drained samplers. If an instance does not export that metric, they
+# fall back to maestro_uncollected_producers.
 
 groups:
   - name: maestro
@@ -20,31 +21,37 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "No maestro of {{ $labels.job }} answers"
+          summary: "All maestro instances of {{ $labels.job }} are down"
           description: >-
-            Every ldmsd goes on as it was, but nobody takes over for an aggregator that fails. Start maestro again
-            (systemctl start maestro). If it runs, its log says what keeps it, and `maestro_ctrl status` whether it can be
-            asked.
+            Prometheus cannot scrape any maestro instance. Collection continues, but there is no failover while maestro
+            is down.
+
+            Start maestro with `systemctl start maestro`. If maestro is already running, check its log and run
+            `maestro_ctrl status` to see whether it responds.
 
       - alert: MaestroNoLeader
         expr: sum by (job) (maestro_leader) == 0
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "No maestro of {{ $labels.job }} decides for the cluster"
+          summary: "No maestro instance of {{ $labels.job }} is the leader"
           description: >-
-            Every ldmsd goes on as it was, but nobody takes over for an aggregator that fails. `maestro_ctrl status` says
-            what each maestro waits for. Most often etcd cannot be reached, or too few of the maestro_members are alive.
+            Collection continues, but there is no failover without a leader. Usually, etcd is unreachable or too few of
+            the `maestro_members` are running.
+
+            Run `maestro_ctrl status` to see what each instance is waiting for.
 
       - alert: LdmsNoAggregator
         expr: max by (job, group) (maestro_uncollected_producers{reason="no_aggregator"}) > 0
         for: 10s
         labels: { severity: page }
         annotations:
-          summary: "No aggregator of {{ $labels.group }} is left: {{ $value }} producers are not collected"
+          summary: "All aggregators of {{ $labels.group }} are down, so {{ $value }} producers are not being collected"
           description: >-
-            Their samples are being lost. Start one of these aggregators again; maestro does the rest. `maestro_ctrl status`
-            says why each is down, and `maestro_ctrl events` when it went.
+            The group has no aggregator left. The samples of all its producers are being lost.
+
+            Start at least one aggregator of the group; maestro configures it automatically. `maestro_ctrl status` shows
+            why each aggregator is down, and `maestro_ctrl events` shows when it failed.
 
       - alert: LdmsNotCollected
         expr: >-
@@ -54,10 +61,13 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} producers of {{ $labels.group }} are not collected, more than a tenth: {{ $labels.reason }}"
+          summary: "{{ $value }} producers of {{ $labels.group }} (more than 10%) are not being collected: {{ $labels.reason }}"
           description: >-
-            Their samples are being lost. `maestro_ctrl status` names them and says why; `maestro_ctrl status NAME` tells all
-            about one of them.
+            More than 10% of the group's producers are losing samples for the same reason. Producers that are down,
+            unreachable or drained are not counted.
+
+            Run `maestro_ctrl status` to see which producers are affected and why. For details on one producer, run
+            `maestro_ctrl status NAME`.
 
       - alert: LdmsSomeNotCollected
         expr: >-
@@ -67,10 +77,13 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} producers of {{ $labels.group }} are not collected: {{ $labels.reason }}"
+          summary: "{{ $value }} producers of {{ $labels.group }} are not being collected: {{ $labels.reason }}"
           description: >-
-            Their samples are being lost; most often a plugin hangs or refuses its configuration. `maestro_ctrl status` names
-            them and says why; `maestro_ctrl status NAME` tells all about one of them.
+            Up to 10% of the group's producers are losing samples for the same reason. Usually, a sampler plugin is hung
+            or has rejected its configuration. Producers that are down, unreachable or drained are not counted.
+
+            Run `maestro_ctrl status` to see which producers are affected and why. For details on one producer, run
+            `maestro_ctrl status NAME`.
 
       - alert: LdmsSamplesLost
         expr: max by (job) (maestro_loss_causes) > 0
@@ -79,13 +92,14 @@ groups:
         annotations:
           summary: "Samples of {{ $labels.job }} are being lost"
           description: >-
-            Their producers are collected, but a part of the data does not arrive or is not stored: no memory is left for
-            metric sets, a plugin samples nothing, a store is refused, or a disk is full, for example. `maestro_ctrl status`
-            says which, and what to do.
+            The producers are being collected, but some of their data is not arriving or is not being stored. Typical
+            causes are an aggregator that is out of set memory, a plugin that has stopped sampling, a rejected storage
+            policy, and a full disk.
+
+            Run `maestro_ctrl status` to see the cause and the fix.
 
       - alert: LdmsManySamplersDown
-        # An instance knows why its own daemons are down. Of other daemons it knows only that the aggregator has no
-        # connection.
+        # A dead sampler is `daemon_down` if the reporting instance manages it, and `not_connected` otherwise.
         expr: >-
           sum by (job, group) (max by (job, group, reason)
           (maestro_missed_producers{reason=~"daemon_down|not_connected"}
@@ -94,10 +108,12 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} producers of {{ $labels.group }} are down or out of reach, more than a tenth"
+          summary: "{{ $value }} producers of {{ $labels.group }} (more than 10%) are down or unreachable"
           description: >-
-            So many rarely fail by themselves: look for a network, a rack or an update of the nodes. `maestro_ctrl status`
-            names them and says why they are not collected, `maestro_ctrl events` when it began.
+            More than 10% of the group's producers are down or unreachable. Drained samplers are not counted.
+
+            Look for a common cause, such as a network failure, a rack without power or a node update. `maestro_ctrl
+            status` lists the producers, and `maestro_ctrl events` shows when the problem started.
 
       - alert: LdmsNoSpareAggregator
         expr: >-
@@ -109,8 +125,11 @@ groups:
         annotations:
           summary: "Only one aggregator of {{ $labels.group }} is left"
           description: >-
-            If it fails too, nothing of this group is collected. Start the others again; `maestro_ctrl status` says which are
-            down and why. Bring back those that need no service any more: `maestro_ctrl undrain AGGREGATOR`.
+            All but one of the group's aggregators are down or drained. If the last aggregator fails, the group's
+            producers may no longer be collected.
+
+            Restart the aggregators that are down; `maestro_ctrl status` lists them. If maintenance on a drained
+            aggregator is finished, run `maestro_ctrl undrain AGGREGATOR`.
 
       - alert: LdmsAggregatorDown
         expr: >-
@@ -121,57 +140,72 @@ groups:
         annotations:
           summary: "Aggregator {{ $labels.aggregator }} is down"
           description: >-
-            The others have taken over its producers. `maestro_ctrl status {{ $labels.aggregator }}` says why it is down. Once
-            it is started, its producers come back by themselves. If it is to stay down, say so with `maestro_ctrl drain
-            {{ $labels.aggregator }}`.
+            The aggregator is down and has not been drained. If its group has other aggregators, they have taken over
+            its producers.
+
+            Run `maestro_ctrl status {{ $labels.aggregator }}` to see why it is down, then restart it. maestro moves the
+            producers back automatically. If the aggregator is meant to stay down, run `maestro_ctrl drain {{
+            $labels.aggregator }}`.
 
       - alert: MaestroInstanceMissing
         expr: max by (job) (maestro_instances) > min by (job) (maestro_instances_alive)
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "Fewer maestros of {{ $labels.job }} are alive than etcd.yaml names"
+          summary: "A maestro instance of {{ $labels.job }} is down"
           description: >-
-            The others do its part. `maestro_ctrl status` says which is missing: start maestro there again. With fewer than
-            half of them, nobody would take over for an aggregator that fails.
+            Fewer maestro instances are running than `etcd.yaml` lists. The remaining instances take over as long as
+            they are a majority. Without a majority, there is no failover.
+
+            Run `maestro_ctrl status` to see which instance is down, and start maestro on that host.
 
       - alert: MaestroConfigurationHeldBack
         expr: max by (job) (maestro_configuration_held_back) == 1
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "The newest configuration of {{ $labels.job }} is not in force"
+          summary: "The newest configuration of {{ $labels.job }} has not been applied"
           description: >-
-            The cluster goes on with the last good one. `maestro_ctrl status` says what is wrong with the new one: a mistake,
-            which `maestro_ctrl --check --ldms_config FILE` shows with its place, or it removes much. If that is meant,
-            load it with `maestro_ctrl --ldms_config FILE --max-removed PERCENT`.
+            The newest configuration has an error, or removes more than `--max-removed` allows. The previous
+            configuration remains active.
+
+            Run `maestro_ctrl status` to see the reason. To locate an error, run `maestro_ctrl --ldms_config FILE
+            --check`. If the removal is intended, load the file with `maestro_ctrl --ldms_config FILE --max-removed
+            PERCENT`. Without etcd, confirm the removal with `systemctl reload maestro`.
 
       - alert: EtcdOutOfSpace
         expr: max by (job) (maestro_etcd_out_of_space) == 1
         labels: { severity: page }
         annotations:
-          summary: "The etcd of {{ $labels.job }} refuses all writes for lack of space"
+          summary: "The etcd database of {{ $labels.job }} is full"
           description: >-
-            No configuration can be loaded, and a maestro that starts now knows less of what was. Compact and defragment etcd,
-            then end its alarm: `etcdctl compact REVISION`, `etcdctl defrag`, `etcdctl alarm disarm`.
+            etcd is rejecting all writes, so no configuration can be loaded. Failover still works. However, maestro
+            cannot save its state, and an instance that starts now cannot join the other instances.
+
+            Free space and clear the alarm: run `etcdctl compact REVISION`, `etcdctl defrag` and `etcdctl alarm disarm`.
 
       - alert: EtcdFullSoon
-        # 80 % of the quota of etcd, which is 2 GiB unless it is started with --quota-backend-bytes.
+        # 80% of etcd's default quota. Adjust this if etcd runs with --quota-backend-bytes.
         expr: max by (job) (maestro_etcd_size_bytes) > 0.8 * 2 * 1024 * 1024 * 1024
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The etcd of {{ $labels.job }} has {{ $value | humanize1024 }}B, and is full soon"
+          summary: "The etcd database of {{ $labels.job }} is nearly full ({{ $value | humanize1024 }}B)"
           description: >-
-            When it is full, it refuses all writes. Compact and defragment it (`etcdctl compact REVISION`, `etcdctl defrag`),
-            or give it a larger --quota-backend-bytes.
+            The etcd database has reached 80% of the default quota of 2 GiB. When it is full, etcd rejects all writes.
+
+            Run `etcdctl compact REVISION` and `etcdctl defrag`. Alternatively, raise etcd's `--quota-backend-bytes` and
+            the threshold of this rule.
 
       - alert: EtcdUnreachable
         expr: min by (job) (maestro_etcd_up) == 0
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "A maestro of {{ $labels.job }} cannot reach etcd"
+          summary: "A maestro instance of {{ $labels.job }} cannot reach etcd"
           description: >-
-            Data go on flowing, but no new configuration arrives. `etcdctl endpoint status --cluster` shows how the members of
-            etcd are; `maestro_ctrl status` shows whether a maestro still decides.
+            Collection continues, but the instance receives no configuration changes. A single instance still performs
+            failover. With several instances, an instance that cannot reach etcd suspends its work.
+
+            Check the etcd members with `etcdctl endpoint status --cluster`. Run `maestro_ctrl status` to see whether
+            there is still a leader.

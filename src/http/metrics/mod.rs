@@ -1,8 +1,10 @@
-//! The metrics of this instance, in the text format of Prometheus.
+//! The metrics of this instance, in the Prometheus text format.
 //!
-//! Each instance tells what it has itself. One that is cut off from etcd goes on telling its groups beside the instance
-//! that has them now, so queries take the maximum of each number of a group before they add up. The labels name groups,
-//! aggregators and commands, never samplers: there are few series, however large the cluster is.
+//! Each instance reports only the daemons that it manages. An instance that is cut off from etcd keeps reporting its groups
+//! while another instance manages them, so queries must take the maximum per group before they sum. Labels name groups,
+//! aggregators and commands, but never samplers, so the number of series stays small in a large cluster.
+//!
+//! The help texts are also the descriptions in `src/guide/metrics.md`: `GOLDEN=write cargo test --test reference`.
 
 mod state;
 
@@ -62,36 +64,36 @@ impl Default for Metrics {
         // From half a millisecond to 8 s.
         let probes = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         let metrics = Metrics {
-            moves: shown(
+            moves: shown(&mut all, "moved_producers", "Producers that were moved to another aggregator"),
+            refusals: shown(
                 &mut all,
-                "moved_producers",
-                "Producers that went to another aggregator, by the reason: loss of theirs, return of one, balance, or drain",
+                "refusals",
+                "Commands that a daemon rejected. Retries that fail in the same way are not counted again",
             ),
-            refusals: shown(&mut all, "refusals", "Commands that daemons refused, by the command"),
             lost: shown(
                 &mut all,
                 "lost_samples",
-                "About how many samples were lost, counted when others arrive again: after an aggregator failed, for example",
+                "Estimated number of lost samples. A gap is counted when samples start to arrive again",
             ),
             last_takeover: shown(
                 &mut all,
                 "last_takeover_seconds",
-                "How long the producers of the last lost aggregator were not collected, from when maestro noticed the loss",
+                "Duration of the last failover, from when maestro detected the failure until all affected producers were collected again",
             ),
             probes: {
-                all.register("probe_seconds", "How long daemons take to answer a probe", probes.clone());
+                all.register("probe_seconds", "Response time of daemons to health probes", probes.clone());
                 probes
             },
-            etcd_up: shown(&mut all, "etcd_up", "1 if etcd answers this maestro"),
+            etcd_up: shown(&mut all, "etcd_up", "1 if this instance can reach etcd"),
             etcd_is_full: shown(
                 &mut all,
                 "etcd_out_of_space",
-                "1 if etcd refuses all writes for lack of space: compact and defragment it, then etcdctl alarm disarm",
+                "1 if etcd is rejecting all writes because its database is full",
             ),
             etcd_size: shown(
                 &mut all,
                 "etcd_size_bytes",
-                "Size of the database of etcd, which refuses all writes when that reaches its quota, 2 GiB by default",
+                "Size of the etcd database. etcd rejects all writes when the size reaches its quota, 2 GiB by default",
             ),
             registry: Arc::new(all),
         };

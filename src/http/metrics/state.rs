@@ -17,7 +17,7 @@ use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why, lo
 pub(super) fn of(overview: &Overview) -> Registry {
     let mut all = All(Registry::with_prefix(PREFIX));
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
-    all.0.register("build", "The version of this maestro", Info::new(version));
+    all.0.register("build", "Always 1. The label gives the version of maestro", Info::new(version));
     instances(&mut all, overview);
     configuration(&mut all, &overview.status);
     losses(&mut all, &overview.status);
@@ -46,38 +46,43 @@ impl All {
 fn instances(all: &mut All, Overview { me, status, unready, .. }: &Overview) {
     let alive = status.maestros.iter().filter(|maestro| maestro.is_alive).count();
     let leads = status.maestros.iter().any(|maestro| maestro.name == *me && maestro.leads);
-    all.add_one("ready", "1 if this maestro does its part", f64::from(unready.is_none()));
-    all.add_one(
-        "leader",
-        "1 if this maestro decides for the cluster; over all instances, the sum is 1",
-        f64::from(leads),
-    );
-    all.add_one("instances", "How many maestros the cluster should have", status.maestros.len() as f64);
-    all.add_one("instances_alive", "How many maestros are alive, as this one knows", alive as f64);
+    all.add_one("ready", "1 if this instance is ready, as reported by /readyz", f64::from(unready.is_none()));
+    all.add_one("leader", "1 if this instance is the leader. The sum over all instances should be 1", f64::from(leads));
+    all.add_one("instances", "Expected number of maestro instances", status.maestros.len() as f64);
+    all.add_one("instances_alive", "Number of running maestro instances, as seen by this instance", alive as f64);
 }
 
 fn configuration(all: &mut All, Status { configuration, .. }: &Status) {
     let revision = configuration.revision.map(|revision| revision as f64);
-    all.add_one("configuration_revision", "The revision in etcd of the configuration in force", revision);
+    all.add_one("configuration_revision", "etcd revision of the active configuration", revision);
     all.add_one(
         "configuration_held_back",
-        "1 if a newer configuration is not in force, because it has a mistake or removes much: the log says why",
+        "1 if a newer configuration is not being applied, because it has an error or removes more than `--max-removed` allows",
         f64::from(configuration.is_held_back),
     );
     let since_ms = configuration.since_ms;
     let since = (since_ms > 0).then_some(since_ms as f64 / 1000.0);
-    all.add_one("configuration_timestamp_seconds", "When the configuration in force was taken", since);
+    all.add_one(
+        "configuration_timestamp_seconds",
+        "Unix time at which this instance applied the active configuration",
+        since,
+    );
 }
 
 fn losses(all: &mut All, status: &Status) {
     let missing: usize = status.findings.iter().filter_map(|fact| fact.lost).sum();
-    all.add_one("missing_metric_sets", "Metric sets that do not arrive where they should", missing as f64);
+    all.add_one(
+        "missing_metric_sets",
+        "Metric sets that are not reaching an aggregator or store that should receive them",
+        missing as f64,
+    );
     let status = &*status.in_service();
     let found = status.findings.iter().filter(|fact| fact.tone == Tone::Alarm).count();
     let refused = status.refusals.iter().filter(|refusal| loses_rows(refusal, status)).count();
     all.add_one(
         "loss_causes",
-        "For how many reasons samples are being lost; maestro_ctrl status tells them",
+        "Number of critical problems that cause sample loss while the producers are still being collected. \
+         Examples are a full disk and a rejected storage policy",
         (found + refused) as f64,
     );
 }
@@ -88,10 +93,14 @@ fn daemons(all: &mut All, status: &Status) {
         *daemons.entry(("aggregator", word(&aggregator.state))).or_default() += 1;
     }
     let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum::<usize>();
-    all.add_one("samplers_out_of_service", "Samplers that operators have drained, up or down", out_of_service as f64);
+    all.add_one(
+        "samplers_out_of_service",
+        "Samplers that an operator has drained, whether they are up or down",
+        out_of_service as f64,
+    );
     all.add_one(
         "paused",
-        "1 if an operator has paused all daemons: nobody takes over for an aggregator that fails",
+        "1 if an operator has paused all daemons, which disables failover",
         f64::from(status.is_paused()),
     );
     let samplers = &status.samplers;
@@ -102,7 +111,7 @@ fn daemons(all: &mut All, status: &Status) {
     }
     all.add(
         "daemons",
-        "Daemons that this maestro has, by what they are for and how they are",
+        "Daemons that this instance manages",
         daemons
             .into_iter()
             .map(|((kind, state), count)| (vec![("kind", kind.to_owned()), ("state", state)], count as f64)),
@@ -119,12 +128,12 @@ fn groups(all: &mut All, groups: &[Group]) {
     let of_group = |group: &Group| vec![("group", group.name.to_string())];
     all.add(
         "group_producers",
-        "How many producers a group of aggregators has to collect",
+        "Producers that the group should collect",
         groups.iter().map(|group| (of_group(group), group.producers as f64)),
     );
     all.add(
         "moving_producers",
-        "Producers that are being handed over from one aggregator to another",
+        "Producers that are being moved between aggregators of the group",
         groups.iter().map(|group| {
             let moving: usize = group.moving.iter().map(|moving| moving.producers.len()).sum();
             (of_group(group), moving as f64)
@@ -132,7 +141,7 @@ fn groups(all: &mut All, groups: &[Group]) {
     );
     all.add(
         "uncollected_producers",
-        "Producers that are not collected now, by the reason; maestro_ctrl status names them",
+        "Producers of the group that are not being collected, including drained samplers",
         groups.iter().flat_map(|group| {
             reasons(group, |_| true)
                 .into_iter()
@@ -141,7 +150,7 @@ fn groups(all: &mut All, groups: &[Group]) {
     );
     all.add(
         "missed_producers",
-        "Producers that are not collected though no operator has drained their samplers, by the reason",
+        "Producers of the group that are not being collected, excluding drained samplers. Use this metric for alerts",
         groups.iter().flat_map(|group| {
             reasons(group, |these| !these.is_out_of_service)
                 .into_iter()
@@ -156,31 +165,35 @@ fn groups(all: &mut All, groups: &[Group]) {
         });
         all.add(name, help, told);
     };
-    each("aggregator_up", "1 if the aggregator answers", &|_, aggregator| {
-        Some(f64::from(matches!(aggregator.state, DaemonState::Up | DaemonState::Returning { .. })))
-    });
-    each("aggregator_drained", "1 if the aggregator is to have no work", &|_, aggregator| {
-        Some(f64::from(aggregator.drained.is_some()))
-    });
-    each("aggregator_producers", "How many producers the aggregator collects, or is about to", &|_, aggregator| {
+    each(
+        "aggregator_up",
+        "1 if the aggregator is up, 0 if it is down or its state is not known yet",
+        &|_, aggregator| Some(f64::from(matches!(aggregator.state, DaemonState::Up | DaemonState::Returning { .. }))),
+    );
+    each(
+        "aggregator_drained",
+        "1 if the aggregator is drained, either by an operator or because it cannot store data",
+        &|_, aggregator| Some(f64::from(aggregator.drained.is_some())),
+    );
+    each("aggregator_producers", "Producers that are assigned to the aggregator", &|_, aggregator| {
         Some(aggregator.producers.len() as f64)
     });
     each(
         "aggregator_fair_producers",
-        "How many producers are the fair share of the aggregator",
+        "Producers that the aggregator would have if its group were perfectly balanced, taking weights into account",
         &|group, aggregator| Some(group.producers as f64 * share(group, aggregator)),
     );
-    each("aggregator_sets", "How many metric sets the aggregator has of its producers", &|_, aggregator| {
+    each("aggregator_sets", "Metric sets that the aggregator is collecting from its producers", &|_, aggregator| {
         Some(aggregator.sets as f64)
     });
     each(
         "aggregator_load_bytes_per_second",
-        "The load of the metric sets of the aggregator; with --rebalance sets",
+        "Data rate of the metric sets that are assigned to the aggregator",
         &|_, aggregator| aggregator.load_bytes_per_s,
     );
     each(
         "aggregator_fair_load_bytes_per_second",
-        "The load that is the fair share of the aggregator; with --rebalance sets",
+        "Data rate that the aggregator would have if its group were perfectly balanced, taking weights into account",
         &|group, aggregator| {
             aggregator.load_bytes_per_s?;
             let loads = group.aggregators.iter().filter_map(|aggregator| aggregator.load_bytes_per_s);
@@ -189,7 +202,7 @@ fn groups(all: &mut All, groups: &[Group]) {
     );
     each(
         "newest_sample_age_seconds",
-        "Age of the newest sample of the producer that is furthest behind on the aggregator",
+        "Age of the newest sample from the aggregator's most delayed producer",
         &|_, aggregator| aggregator.stalest.as_ref().map(|stalest| stalest.age_ms as f64 / 1000.0),
     );
 }
