@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use regex::Regex;
+
 use crate::site::Site;
 
 #[test]
@@ -43,5 +45,38 @@ fn a_shell_completes_commands_options_and_names() {
         ]);
         let output = bash.arg(words).current_dir(site.path("")).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), completed, "{output:?}");
+    }
+}
+
+#[test]
+fn man_pages_show_option_values_and_the_exit_statuses_of_their_command() {
+    let site = Site::without_daemons();
+    for program in [env!("CARGO_BIN_EXE_maestro"), env!("CARGO_BIN_EXE_maestro_ctrl")] {
+        assert!(site.command(program).args(["--manual", "manual"]).status().unwrap().success());
+        let help = site.command(program).arg("--help").output().unwrap().stdout;
+        assert!(String::from_utf8(help).unwrap().contains("--manual <DIR>"), "{program} --help omits --manual");
+    }
+    let fonts = Regex::new(r"\\f[BIR]|\\").unwrap();
+    let page =
+        |name: &str| fonts.replace_all(&fs::read_to_string(site.path("manual").join(name)).unwrap(), "").into_owned();
+    let section = |name: &str, title: &str| {
+        let page = page(name);
+        page.split(".SH ").find(|section| section.trim_start_matches('"').starts_with(title)).unwrap().to_owned()
+    };
+    assert!(section("maestro.8", "SYNOPSIS").contains("[--cluster FILE]"), "{}", section("maestro.8", "SYNOPSIS"));
+    let status = section("maestro_ctrl-status.8", "EXIT STATUS");
+    for expected in ["0\nOK", "1\nWARNING", "2\nCRITICAL", "3\nUNKNOWN"] {
+        assert!(status.contains(expected), "{status}");
+    }
+    assert!(section("maestro_ctrl-plan.8", "EXIT STATUS").contains("2\nA producer would move"));
+    assert!(section("maestro_ctrl.8", "EXIT STATUS").contains("--exit-code"));
+    for entry in fs::read_dir(site.path("manual")).unwrap() {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        if name.ends_with(".8") || name.ends_with(".5") {
+            let text = page(&name);
+            // Comments in the example file are shown as they are.
+            let mut lines = text.lines().filter(|line| !line.contains('#'));
+            assert_eq!(lines.find(|line| line.contains('`')), None, "{name} has a literal backtick");
+        }
     }
 }
