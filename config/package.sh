@@ -5,10 +5,20 @@
 #
 # It is in target/packages then. RELEASE, 1 if it is not given, tells packages of one version apart. Installs what it
 # lacks.
+#
+#   config/package.sh docs DIR
+#
+# Only copies the documentation of the package to DIR, which is absolute or relative to the root of the project.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+# Copies the documentation to $1. It keeps the layout of the repository, so that its relative links work.
+put_docs() {
+    find README.md LICENSE config src/guide -type f -exec install -D --mode=644 {} "$1/{}" \;
+}
+
 case "${1:-}" in
+    docs) put_docs "${2:?usage: $0 docs DIR}"; exit ;;
     deb) tool=cargo-deb zsh=vendor-completions ;;
     rpm) tool=cargo-generate-rpm zsh=site-functions ;;
     *) echo "usage: $0 deb|rpm [RELEASE]" >&2; exit 2 ;;
@@ -51,9 +61,7 @@ put 644 config/grafana.json usr/share/maestro/grafana.json
 put 644 config/mail.sh usr/share/maestro/mail.sh
 put 644 config/chat.sh usr/share/maestro/chat.sh
 put 644 LICENSE usr/share/licenses/maestro/LICENSE
-for page in src/guide/*.md src/guide/*.png; do
-    put 644 "$page" "usr/share/doc/maestro/$(basename "$page")"
-done
+put_docs $root/usr/share/doc/maestro
 for file in options etcd.yaml small.yaml orion.yaml advertise.yaml; do
     put 644 config/$file etc/maestro/$file
 done
