@@ -1,0 +1,42 @@
+//! The documentation that the packages install is complete.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use pulldown_cmark::{Event, Options, Parser, Tag};
+
+use crate::page::root;
+
+fn markdown_files(directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(markdown_files(&path));
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            files.push(path);
+        }
+    }
+    files
+}
+
+#[test]
+fn the_installed_documentation_has_the_readme_and_no_broken_link() {
+    let directory = tempfile::tempdir().unwrap();
+    let docs = directory.path().canonicalize().unwrap();
+    assert!(Command::new(root().join("config/package.sh")).arg("docs").arg(&docs).status().unwrap().success());
+    let pages = markdown_files(&docs);
+    assert!(pages.contains(&docs.join("README.md")), "{pages:?}");
+    let mut broken = Vec::new();
+    for page in pages {
+        for event in Parser::new_ext(&fs::read_to_string(&page).unwrap(), Options::ENABLE_TABLES) {
+            let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event else { continue };
+            let target = page.parent().unwrap().join(dest_url.split('#').next().unwrap());
+            if !dest_url.contains("://") && !target.canonicalize().is_ok_and(|target| target.starts_with(&docs)) {
+                broken.push(format!("{}: {dest_url}", page.strip_prefix(&docs).unwrap().display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "these links lead to files that config/package.sh does not install: {broken:#?}");
+}

@@ -1,0 +1,270 @@
+//! A value of each type that is written as JSON, with every optional field set.
+//!
+//! The struct literals and the matches are exhaustive on purpose. If a new field or variant breaks the build, give it a value
+//! that is not omitted from the JSON, then describe it in `src/guide/http_api.md`.
+
+use std::collections::BTreeMap;
+
+use maestro::cluster::Exemption;
+use maestro::facts::{Fact, Gap, LoggedEvent, Moving, Tone};
+use maestro::forecast::{self, AggregatorForecast, Collected, Forecast, Move, State};
+use maestro::notation::NameSet;
+use maestro::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
+use maestro::status::{
+    Aged, Aggregator, Alike, Assessment, Configuration, DaemonState, Down, Drained, Exempted, Gaps, Group, Maestro,
+    Newest, Node, Refusal, Samplers, Status, Story, Uncollected, Way, Why, Words,
+};
+use serde_json::{Value, json};
+
+/// One value of each variant of an enum.
+macro_rules! variants {
+    ($type:ty: $($variant:ident $({ $field:ident: $value:expr })?),+) => {{
+        type Enum = $type;
+        let _is_exhaustive = |value: Enum| match value {
+            $(Enum::$variant { .. } => ()),+
+        };
+        vec![$(Enum::$variant $({ $field: $value })?),+]
+    }};
+}
+
+fn text() -> String {
+    "text".to_owned()
+}
+
+fn names() -> NameSet {
+    ["node-1".into()].into_iter().collect()
+}
+
+fn terms() -> Exemption {
+    Exemption { since_ms: Some(1), until_ms: Some(2), until_up: true, by: text(), reason: text() }
+}
+
+fn moving() -> Moving {
+    Moving { from: "agg-1".into(), to: "agg-2".into(), producers: names() }
+}
+
+fn refusal() -> Refusal {
+    Refusal { subject: text(), command: text(), answer: text(), since_ms: 1, daemons: names(), policies: names() }
+}
+
+fn fact() -> Fact {
+    Fact {
+        key: text(),
+        tone: Tone::Warning,
+        what: text(),
+        since_ms: Some(1),
+        doing: text(),
+        names: names(),
+        lost: Some(1),
+        policies: names(),
+        is_misdated: true,
+        cases: vec![(1, names())],
+        phrase: None,
+        is_harmless: true,
+        moves: vec![moving()],
+        uncollected: names(),
+        gap: None,
+        quoted: vec![text()],
+        measured: None,
+    }
+}
+
+fn states() -> Vec<DaemonState> {
+    variants!(DaemonState: Unknown, Up, Returning { in_s: 1 }, Down { reason: text() })
+}
+
+fn aggregator(state: DaemonState) -> Aggregator {
+    let newest = Newest { producer: "node-1".into(), age_ms: 1 };
+    Aggregator {
+        name: "agg-1".into(),
+        state,
+        since_ms: Some(1),
+        drained: Some(Drained { terms: terms(), is_configured: true, is_unable: true, left: 1 }),
+        weight_percent: 100,
+        producers: names(),
+        sets: 1,
+        load_bytes_per_s: Some(1.5),
+        newest: Some(newest.clone()),
+        stalest: Some(newest),
+    }
+}
+
+fn group() -> Group {
+    let uncollected = Uncollected {
+        why: Why::Stale,
+        cause: text(),
+        is_out_of_service: true,
+        is_first: true,
+        aggregator: Some("agg-1".into()),
+        since_ms: 1,
+        producers: names(),
+    };
+    Group {
+        name: "agg-[1-2]".into(),
+        level: 1,
+        is_placed: true,
+        producers: 4,
+        aggregators: states().into_iter().map(aggregator).collect(),
+        uncollected: vec![uncollected],
+        moving: vec![moving()],
+        pinned: names(),
+        ages: vec![Aged { age_s: 1, producers: names() }],
+        stores: names(),
+        stores_unseen: true,
+        advertised: [("node-1".into(), "node-1:411".into())].into(),
+    }
+}
+
+pub(crate) fn status() -> Status {
+    let exempted = Exempted { daemons: names(), terms: terms() };
+    let down = Down { reason: text(), since_ms: 1, is_older: true, daemons: names() };
+    let maestro =
+        Maestro { name: "mgmt-1".into(), is_alive: true, leads: true, suspended: Some(text()), silent: Some(text()) };
+    Status {
+        cluster: "small".to_owned(),
+        at_ms: 1,
+        maestros: vec![maestro],
+        configuration: Configuration {
+            since_ms: 1,
+            revision: Some(1),
+            daemons: 7,
+            copy: Some(text()),
+            trouble: Some(text()),
+            is_held_back: true,
+        },
+        groups: vec![group()],
+        samplers: Samplers { up: names(), unknown: names(), down: vec![down] },
+        out_of_service: vec![exempted.clone()],
+        paused: vec![exempted],
+        ages: BTreeMap::new(),
+        refusals: vec![refusal()],
+        findings: vec![fact()],
+        gaps: Gaps { incidents: 1, samples: 1, last_ms: 1 },
+        assessment: Assessment { tone: Tone::Well, sentence: text(), matters: vec![fact()] },
+        words: Words {
+            verdict: text(),
+            aggregators: [("agg-1".into(), text())].into(),
+            samplers: text(),
+            service: vec![text()],
+        },
+    }
+}
+
+fn node() -> Node {
+    Node {
+        name: "node-1".into(),
+        host: text(),
+        state: DaemonState::Up,
+        since_ms: Some(1),
+        out_of_service: Some(terms()),
+        aggregator: Some("agg-1".into()),
+        why: text(),
+        newest_age_s: Some(1),
+        not_stored: vec![text()],
+    }
+}
+
+fn story() -> Story {
+    let way = |on| Way {
+        producer: "node-1".into(),
+        group: "agg-[1-2]".into(),
+        aggregator: Some("agg-1".into()),
+        why: Some(Why::Stale),
+        stores: vec!["csv".into()],
+        on,
+        steps: vec![text()],
+    };
+    Story {
+        daemon: "node-1".into(),
+        host: text(),
+        state: DaemonState::Up,
+        since_ms: Some(1),
+        out_of_service: Some(terms()),
+        newest_age_s: Some(1),
+        not_stored: vec![text()],
+        plugins: vec!["meminfo".into()],
+        intervals: [("meminfo".into(), text())].into(),
+        ways: vec![way(vec![way(Vec::new())])],
+        refusals: vec![refusal()],
+        about: vec![text()],
+    }
+}
+
+fn event() -> LoggedEvent {
+    LoggedEvent {
+        at_ms: 1,
+        is_warning: true,
+        text: text(),
+        daemons: names(),
+        moves: vec![moving()],
+        uncollected: names(),
+        gap: Some(Box::new(Gap { samples: 1, from_ms: 1, until_ms: 2, samplers: names() })),
+    }
+}
+
+pub(crate) fn situation() -> Situation {
+    let candidate = Candidate {
+        name: "agg-1".into(),
+        capacity_percent: 100,
+        is_up: true,
+        is_schedulable: true,
+        is_drained: false,
+        is_drained_by_command: false,
+        most_producers: Some(9),
+    };
+    Situation {
+        candidates: vec![candidate],
+        producers: vec!["node-1".into()],
+        units: vec![Unit { weight: Weight::unit(), home: Some(0), owner: Some(0), standby: None }],
+        is_weighed: false,
+        band: Band::default(),
+        advertised: [("node-2:411".into(), Advertised { owner: Some(0), connected_to: [0].into() })].into(),
+        is_placed: true,
+    }
+}
+
+fn forecast() -> Forecast {
+    let load = Collected { producers: 1, weight: Weight::unit() };
+    Forecast {
+        producers: 1,
+        is_weighed: false,
+        aggregators: vec![AggregatorForecast { name: "agg-1".into(), state: State::Up, before: load, after: load }],
+        moves: vec![Move { from: None, to: "agg-1".into(), why: forecast::Why::New, producers: names() }],
+        dropped: names(),
+        uncollected: names(),
+        above_best_percent: 0,
+    }
+}
+
+/// The samples, each with its type on the page.
+pub(crate) fn all() -> Vec<(&'static str, Value)> {
+    let causes = variants!(
+        Why: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text() }, NotConnected, NoSets,
+        NotReady, Stale
+    );
+    vec![
+        ("Status", json!(status())),
+        ("Node", json!(node())),
+        ("Node range", json!(Alike { tone: Tone::Well, nodes: names() })),
+        ("Story", json!(story())),
+        ("Event", json!(event())),
+        ("Placement", json!(situation())),
+        ("Plan", json!(forecast())),
+        ("array of Why", json!(causes)),
+        ("array of Severity", json!(variants!(Tone: Alarm, Warning, Moving, Drained, Well, Unknown))),
+        ("array of Planned state", json!(variants!(State: Up, Returning, New, Drained, Down, Gone))),
+        ("array of Move reason", json!(variants!(forecast::Why: Down, Drained, Gone, Home, Balance, New))),
+        // Empty values show which fields can be null or omitted.
+        ("Status", json!(Status::default())),
+        ("Group", json!(Group::default())),
+        ("Aggregator", json!(Aggregator::new("agg-1".into(), DaemonState::Up))),
+        ("Aggregator drain", json!(Drained::default())),
+        ("Uncollected", json!(Uncollected::default())),
+        ("Down samplers", json!(Down::default())),
+        ("Rejected command", json!(Refusal::default())),
+        ("Problem", json!(Fact::default())),
+        ("Node", json!(Node::default())),
+        ("Event", json!(LoggedEvent::default())),
+        ("Candidate", json!(Candidate::named(&"agg-1".into()))),
+    ]
+}

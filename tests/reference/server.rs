@@ -1,0 +1,67 @@
+//! maestro's HTTP server with a fixed status, in place of a running cluster.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use maestro::facts::{Fact, Facts};
+use maestro::http::{Metrics, Overview, Port};
+use maestro::simulation::site::{FreePort, eventually};
+use maestro::spec::read_cluster;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::samples;
+
+pub(crate) struct Server {
+    pub(crate) address: String,
+    pub(crate) metrics: Metrics,
+    _port: FreePort,
+}
+
+pub(crate) struct Response {
+    pub(crate) code: String,
+    pub(crate) head: String,
+    pub(crate) body: String,
+}
+
+impl Server {
+    /// Serves the cluster of `config/small.yaml`. A `waiting` server is not ready and waits for another instance.
+    pub(crate) async fn start(waiting: bool) -> Server {
+        let overview = Overview {
+            me: "mgmt-1".into(),
+            status: samples::status(),
+            cluster: Arc::new(read_cluster("small.yaml", include_str!("../../config/small.yaml")).0.unwrap()),
+            unready: waiting.then(|| "not ready".to_owned()),
+            is_waiting: waiting,
+            others: Vec::new(),
+        };
+        let (free, facts) = (FreePort::reserve(), Facts::default());
+        facts.happened(Fact::warning("agg-2 is down"));
+        let mut port = Port::open(Some(free.endpoint()), None, facts, None);
+        let server = Server { address: free.endpoint(), metrics: port.metrics(), _port: free };
+        tokio::spawn(async move {
+            loop {
+                let placement = || ["agg-[1-2]", "top"].map(|group| (group.into(), samples::situation()));
+                port.next().await.answer(|| overview.clone(), || BTreeMap::from(placement()));
+            }
+        });
+        let connect = async || TcpStream::connect(&server.address).await.ok();
+        eventually("the server is listening", Duration::from_secs(60), connect).await;
+        server
+    }
+
+    pub(crate) async fn get(&self, path: &str) -> Response {
+        self.request("GET", path, "").await
+    }
+
+    /// Each of the `headers` ends with CR LF.
+    pub(crate) async fn request(&self, method: &str, path: &str, headers: &str) -> Response {
+        let mut stream = TcpStream::connect(&self.address).await.unwrap();
+        stream.write_all(format!("{method} {path} HTTP/1.0\r\n{headers}\r\n").as_bytes()).await.unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
+        Response { code: head.split(' ').nth(1).unwrap().to_owned(), head: head.to_owned(), body: body.to_owned() }
+    }
+}
