@@ -1,12 +1,12 @@
-# Samplers that advertise themselves: the aggregators need not know them, and connections are made from the samplers'
-# side. Plugins and stores are written in the older style, in the places where they are used.
+# A cluster whose samplers advertise themselves. Each sampler connects to the aggregators, so the aggregators need no
+# list of samplers. This file also shows the older syntax, in which plugins are defined where they are used.
 
 daemons:
   - names: &samplers "node-[1-4]"
     hosts: "127.11.0.[1-4]"
     endpoints:
-      # A daemon that advertises itself is known by its host name and port. Here all of them are on one machine, and need
-      # ports of their own; on hosts of their own, one port for all will do.
+      # An advertising sampler is identified by its host name and port. These samplers share one machine, so each needs
+      # its own port. Samplers on separate hosts can all use the same port.
       - { names: &sampler-endpoints "node-[1-4]-sock", ports: "[10001-10004]", xprt: sock, maestro_comm: true }
     environment: { LDMS_COMPONENT_ID: "[1-4]" }
   - names: &aggregators "agg-[1-2]"
@@ -20,16 +20,16 @@ aggregators:
     prdcr_listen:
       - name: samplers                # The name of the listener
         reconnect: 1s
-        # regex: node-.*              # Only samplers on hosts with such names
-        # ip: 10.0.0.0/8              # Only samplers with such addresses
+        # regex: node-.*              # Accept only samplers whose host name matches
+        # ip: 10.0.0.0/8              # Accept only samplers in this address range
         updaters:
           - { mode: pull, interval: 1s }
 
 samplers:
   - daemons: *samplers
     advertise:
-      - names: *sampler-endpoints     # What they advertise
-        to: *aggregator-endpoints     # To whom
+      - names: *sampler-endpoints     # The endpoints that the samplers advertise
+        to: *aggregator-endpoints     # The aggregator endpoints that the samplers connect to
         reconnect: 1s
     plugins:
       - name: meminfo
@@ -42,7 +42,7 @@ samplers:
         offset: 0s
         config:
           - { schema: vmstat, perm: "0644" }
-        # The same as a line, for samplers on hosts of their own:
+        # `config` can also be one line of ldmsd options. This example is for samplers on separate hosts:
         # config: "schema=vmstat producer=${HOSTNAME} instance=${HOSTNAME}/vmstat perm=0644"
 
 stores:
@@ -50,6 +50,6 @@ stores:
     daemons: *aggregators
     container: nodes
     schema: meminfo
-    # Each aggregator needs files of its own: two that write one garble it.
+    # Give each aggregator its own path. A CSV file is corrupted if two aggregators write to it.
     plugin: &csv { name: store_csv, config: { path: "/tmp/${STORE}" } }
   - { name: vmstat, daemons: *aggregators, container: nodes, schema: vmstat, plugin: *csv }

@@ -1,12 +1,12 @@
-# Where etcd keeps the configuration of the cluster, and which instances of maestro share the work.
+# How to connect to etcd, and which maestro instances share the work. Pass this file with --cluster.
 
-cluster: orion              # For readers: programs go by --prefix
+cluster: orion              # Informational only. Select the cluster with --prefix.
 
-members:                    # All members of etcd: any one that answers will do.
+members:                    # List all etcd members. maestro uses any member that responds.
   - host: 127.0.0.1
     port: 2379
 
-# maestro_members:          # For several instances of maestro: each host runs one, and a majority must be up.
+# maestro_members:          # For high availability: one maestro instance per host. A majority must be running.
 #   - host: maestro-1
 #     port: 4411
 #   - host: maestro-2
@@ -14,8 +14,13 @@ members:                    # All members of etcd: any one that answers will do.
 #   - host: maestro-3
 #     port: 4411
 
-# ca: /etc/maestro/ca.pem   # TLS: the authority that signed etcd's certificates,
+# For TLS, the CA that signed etcd's certificates:
+# ca: /etc/maestro/ca.pem
+
+# If etcd requires a client certificate:
 # cert: /etc/maestro/maestro.pem
-# key: /etc/maestro/maestro.key     # and our own certificate and its key, where etcd asks for them
-# user: maestro             # Where etcd asks for a user
+# key: /etc/maestro/maestro.key
+
+# If etcd requires a user and password:
+# user: maestro
 # password: change-me

@@ -3,30 +3,30 @@
 #
 #   orion-[1-8]  ──▶  orion-agg-[1-3]  ──▶  orion-top  ──▶  CSV files
 #
-# All hosts are loopback addresses, so that the whole cluster can be tried out on one machine. For a cluster of your
-# own put host names in their place.
+# All hosts are loopback addresses, so you can try the whole cluster on one machine. For your own cluster, replace
+# them with host names.
 #
-# Names are hostlists: `orion-[1-8]` is orion-1, orion-2, … orion-8. Names, hosts, ports and endpoints pair up in the
-# order of writing. A hostlist within `{ }` or `[ ]` must be quoted.
-# Times are `500ms`, `1s`, `1.5s`, `1m`, …; a bare number counts microseconds.
+# Names are hostlists: `orion-[1-8]` is orion-1, orion-2, … orion-8. Names, hosts, ports and endpoints are paired in the
+# order in which you write them. Quote a hostlist that appears inside `{ }` or `[ ]`.
+# Write durations as `500ms`, `1s`, `1.5s` or `1m`. A number without a unit means microseconds.
 
 # ------------------------------------------------------------------------------------------------------------ daemons
-# Every ldmsd, and where it listens. `&name` remembers a value and `*name` repeats it.
+# Every ldmsd and the endpoints that it listens on. `&name` defines a YAML anchor, and `*name` refers to it.
 daemons:
   - names: &samplers "orion-[1-8]"
     hosts: "127.10.0.[1-8]"
     endpoints:
-      - names: &sampler-endpoints "orion-[1-8]-10001"   # Unique in the whole cluster.
-        ports: 10001                                    # One for all, or a hostlist such as "[10001-10008]".
+      - names: &sampler-endpoints "orion-[1-8]-10001"   # The producer names. Must be unique in the cluster.
+        ports: 10001                                    # One port for all, or a range such as "[10001-10008]".
         xprt: sock
-        maestro_comm: true                              # maestro configures the daemon over this one; needs `sock`.
-        # auth:                                         # Without `auth` there is no authentication.
-        #   name: orion                                 # The authentication domain, a name of your choice
+        maestro_comm: true                              # maestro connects to this endpoint. Requires `sock`.
+        # auth:                                         # Default: no authentication
+        #   name: orion                                 # A name of your choice for the authentication domain
         #   plugin: ovis                                # ovis (a shared secret), munge or naive
-        #   conf: /etc/ldms/secret.conf                 # ovis: the file with the secret
+        #   conf: /etc/ldms/secret.conf                 # For ovis: the file that contains the secret
     environment:                                        # Environment variables of the daemons
       LDMS_COMPONENT_ID: "[1-8]"                        # A hostlist gives each daemon its own value.
-    # Any other key is an option of ldmsd, such as:
+    # Any other key is passed to ldmsd as an option. For example:
     # default_quota: 1M
 
   - names: &first-level "orion-agg-[1-3]"
@@ -46,18 +46,18 @@ daemons:
         maestro_comm: true
 
 # -------------------------------------------------------------------------------------------------------- aggregators
-# Who collects what. The daemons of an entry are a group: they share the producers among them, and when one is lost
-# the others take over its share.
+# Each entry defines a group of aggregators and the producers (`peers`) that they share. If an aggregator fails, the
+# rest of its group takes over its producers.
 aggregators:
   - daemons: *first-level
     peers:
       - endpoints: *sampler-endpoints
-        reconnect: 1s                # How long to wait before a lost connection is tried again
+        reconnect: 1s                # Time between connection attempts
         type: active                 # The aggregator connects to the producer.
         updaters:
-          - mode: pull               # pull, auto (as each set hints), push or onchange
-            interval: 1s             # It fetches some 150 ms after the samplers have sampled; `offset: 200ms` says otherwise.
-            # sets:                  # Only some sets; without it, all
+          - mode: pull               # pull, auto (use each metric set's own interval), push or onchange
+            interval: 1s             # It pulls about 150 ms after the samplers sample, unless you set `offset`.
+            # sets:                  # Pull only the matching metric sets. Default: all
             #   - { regex: meminfo, field: schema }
     # subscribe:                     # Streams and messages that the group receives
     #   - { stream: kokkos-perf-data, regex: .* }
@@ -69,23 +69,23 @@ aggregators:
         type: active
         updaters:
           - mode: pull
-            interval: 1s             # Some 150 ms after the first level has fetched
+            interval: 1s             # Some samples are skipped if this is longer than the sampling interval.
 
 # ----------------------------------------------------------------------------------------------------------- samplers
-# Which plugins run on which samplers. A daemon may be in several entries.
+# Which plugins run on which samplers. A daemon can appear in several entries.
 samplers:
   - daemons: *samplers
-    plugins: [ meminfo, loadavg ]    # Keys of the section `plugins`
+    plugins: [ meminfo, loadavg ]    # Names from the `plugins` section
 
 # ------------------------------------------------------------------------------------------------------------ plugins
-# Plugin instances by their names. The same plugin may be here under several names with different configurations.
+# Named plugin instances. To use one plugin with different options, list it under several names.
 plugins:
   meminfo:
     name: meminfo                    # The plugin library
     interval: 1s
     offset: 0s
-    config:                          # One configuration command for each item. `producer`, `instance` and
-      - schema: meminfo              # `component_id` are added where they are missing.
+    config:                          # Each item becomes one `config` command. maestro adds `producer`,
+      - schema: meminfo              # `instance` and `component_id` if you omit them.
         perm: "0644"
   loadavg:
     name: loadavg
@@ -99,11 +99,11 @@ plugins:
       - { path: /tmp/orion/csv }
 
 # ------------------------------------------------------------------------------------------------------------- stores
-# What is stored where, by the name of the storage policy.
+# Named storage policies. Each sends the metric sets of one schema to a store plugin.
 stores:
   meminfo:
-    daemons: *second-level           # A group of the section `aggregators`
-    plugin: csv                      # A key of the section `plugins`
+    daemons: *second-level           # A group from the `aggregators` section
+    plugin: csv                      # A name from the `plugins` section
     container: orion
     schema: meminfo
     flush: 10s

@@ -1,55 +1,66 @@
-//! The guide: a page for each question of those who run maestro, and one for those who work on it.
+//! The maestro manual.
 //!
-//! In a checkout the pages are read as files, where links lead to files. Here the links lead to these pages, because the
-//! first definition of a link is the one that counts.
+//! - **Concepts:** [`concepts`], [`failover`], [`balancing`]
+//! - **Tasks:** [`quick_start`], [`service`], [`configuration`], [`configuration_changes`], [`migrate_from_files`],
+//!   [`migrate_from_python`], [`monitoring`], [`routine_operations`], [`maintenance`], [`high_availability`],
+//!   [`security`], [`sizing`], [`troubleshooting`]
+//! - **Reference:** [`command_line`], [`yaml_keys`], [`etcd_yaml`], [`http_api`], [`metrics`], [`alerts`], [`limits`],
+//!   [`supported_versions`], [`known_issues`], [`compatibility`], [`changelog`]
+//! - **For contributors:** [`architecture`], [`contributing`], [`ways_through_the_code`]
 
+/// Declares one module per Markdown page.
+///
+/// The pages link to each other by file name, so that they can be read as plain files. In rustdoc's output each page is
+/// a directory, so a script redirects these links there.
 macro_rules! pages {
     ($($page:ident,)*) => { $(
-        #[doc = concat!(
-            "[configuration]: crate::guide::configuration\n",
-            "[contributing]: crate::guide::contributing\n",
-            "[failover]: crate::guide::failover\n",
-            "[first_cluster]: crate::guide::first_cluster\n",
-            "[from_files]: crate::guide::from_files\n",
-            "[from_python]: crate::guide::from_python\n",
-            "[large_sites]: crate::guide::large_sites\n",
-            "[maintenance]: crate::guide::maintenance\n",
-            "[metric_sets]: crate::guide::metric_sets\n",
-            "[ordinary_days]: crate::guide::ordinary_days\n",
-            "[security]: crate::guide::security\n",
-            "[service]: crate::guide::service\n",
-            "[several_instances]: crate::guide::several_instances\n",
-            "[ways_through_the_code]: crate::guide::ways_through_the_code\n",
-            "[yaml_keys]: crate::guide::yaml_keys\n\n",
-        )]
         #[doc = include_str!(concat!(stringify!($page), ".md"))]
+        #[doc = r#"
+<script>
+for (const link of document.querySelectorAll(".docblock a[href]")) {
+    link.setAttribute("href", link.getAttribute("href").replace(/^(\w+)\.md/, "../$1/index.html"));
+}
+</script>"#]
         pub mod $page {}
     )* };
 }
 
 pages! {
+    alerts,
+    architecture,
+    balancing,
+    changelog,
+    command_line,
+    compatibility,
+    concepts,
     configuration,
+    configuration_changes,
     contributing,
+    etcd_yaml,
     failover,
-    first_cluster,
-    from_files,
-    from_python,
-    large_sites,
+    high_availability,
+    http_api,
+    known_issues,
+    limits,
     maintenance,
-    metric_sets,
-    ordinary_days,
+    metrics,
+    migrate_from_files,
+    migrate_from_python,
+    monitoring,
+    quick_start,
+    routine_operations,
     security,
-    see_and_steer,
     service,
-    several_instances,
+    sizing,
+    supported_versions,
     troubleshooting,
     yaml_keys,
 }
 
-#[allow(rustdoc::private_intra_doc_links, reason = "its readers document private items, too")]
+#[allow(rustdoc::private_intra_doc_links, reason = "this page is meant for --document-private-items")]
 pub mod ways_through_the_code;
 
-/// The page with every key of the YAML, as Markdown.
+/// The YAML key reference, as Markdown.
 pub const YAML_KEYS: &str = include_str!("yaml_keys.md");
 
 #[cfg(test)]
@@ -57,7 +68,7 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    /// rustdoc checks only the links to what the guide could use itself. The others name the page of an item.
+    /// rustdoc can check only links to items that are visible from this module. The other links are HTML paths.
     #[test]
     fn the_ways_through_the_code_lead_to_items_that_exist() {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
@@ -67,7 +78,7 @@ mod tests {
         for link in links {
             let (page, method) = link.split_once(".html").unwrap();
             let (module, item) = page.rsplit_once('/').unwrap();
-            // The methods of a type may stand in any file of its folder.
+            // The methods of a type can be in any file of its directory.
             let folder = fs::read_dir(source.join(module)).into_iter().flatten().map(|entry| entry.unwrap().path());
             let files = folder.chain([source.join(format!("{module}.rs"))]);
             let code: String = files.filter_map(|file| fs::read_to_string(file).ok()).collect();

@@ -1,119 +1,128 @@
-//! Three ways through the code, for an engineer who has not seen it. A stop names a function, what it gets, and what it
-//! makes of that. **⇒** marks a jump: the function has ended, and another one goes on.
+//! Three walkthroughs of the code, for engineers who are new to it. Read the [architecture](super::architecture) page first.
 //!
-//! `cargo doc --document-private-items --open` makes each name a link. The end of this file has the module of each.
+//! Each step names a function, its input and its result. **⇒** marks a point where the call chain ends and execution
+//! continues elsewhere, such as in another task. Run `cargo doc --document-private-items --open` to get a link for each
+//! name. The link definitions at the end of this file also show the module of each item.
 //!
-//! All ways pass one loop, [`run`]. It waits for a configuration, for reports of daemons, for questions, and for the
-//! time to look again. It hands each event to [`Controller::handle`], which takes it in and then works off two queues:
-//! first the groups of aggregators that are to be planned, then the daemons that are to be compared with what they
-//! should be. So what a stop puts into a queue has its turn later in the same call, or in the next one if hundreds
-//! wait. The call returns [`Action`]s, which [`Running::act`] carries out.
+//! All three paths go through one event loop, [`run`]. The loop waits for configurations, daemon reports, status requests
+//! and timers, and passes each event to [`Controller::handle`]. That function records the event and then processes two
+//! queues: first the groups that need planning, then the daemons that need reconciling. Queued work normally runs later in
+//! the same call. If hundreds of items are waiting, some run in the next call. The call returns [`Action`]s, which
+//! [`Running::act`] executes.
 //!
-//! # A producer, from the YAML to its start
+//! # From the YAML file to a started producer
 //!
-//! `maestro_ctrl --ldms_config cluster.yaml` brings it into etcd:
+//! `maestro_ctrl --ldms_config cluster.yaml` loads the file into etcd:
 //!
-//! 1. [`load()`][load] gets the path of the YAML. [`read_cluster`] makes a [`Cluster`] of the text.
-//! 2. [`Reader::read_entry`] gets an entry of `aggregators`. [`Reader::add_producers`] makes a [`Producer`] of each
-//!    endpoint that its `peers` name.
-//! 3. [`leave_out_advertised`] takes out those that will connect to the aggregators by themselves. It comes late,
-//!    because the section `samplers` has to be read first: that tells which these are.
-//! 4. [`layout::write()`][write] makes keys and texts of the cluster. [`write_difference`] writes those that etcd has
-//!    otherwise, and [`Writer::complete`] the key `last_updated`: only now do readers see the others. **⇒**
-//!    `maestro_ctrl` ends. `maestro` watches the keys, and goes on.
+//! 1. [`load()`][load] receives the path of the file. [`read_cluster`] parses the text into a [`Cluster`].
+//! 2. [`Reader::read_entry`] reads one entry of `aggregators`. [`Reader::add_producers`] creates a [`Producer`] for each
+//!    endpoint in the entry's `peers`.
+//! 3. [`leave_out_advertised`] removes the producers that will advertise themselves. This step runs late, because the
+//!    `samplers` section determines which producers those are.
+//! 4. [`layout::write()`][write] converts the cluster to keys and values. [`write_difference`] writes the keys that differ
+//!    from those in etcd. [`Writer::complete`] then writes `last_updated`, which makes the change visible to readers.
+//!    **⇒** `maestro_ctrl` exits.
 //!
-//! `maestro` takes it from there:
+//! `maestro` is watching those keys:
 //!
-//! 5. [`Watch::follow`] gets the changed keys. When `last_updated` is among them, it passes on all keys of the cluster,
-//!    and the `sections` that have changed: the first steps of the changed keys.
-//! 6. [`Follower::hear`] makes a `Cluster` of the keys, and holds it back if it removes too much. The `sections` only
-//!    save time: [`Reader::read`] keeps the daemons and producers that it has if nothing of theirs has changed.
-//! 7. [`Controller::configure`] gets the `Cluster` from the loop. [`Controller::enforce`] puts all groups and daemons
-//!    into the queues, and orders a connection to each new daemon. **⇒** If the group has had a plan before, stop 9
-//!    follows in the same call. If not, nothing more happens here: the way goes on when the aggregators answer.
-//! 8. [`Driver::serve`], a task for each daemon, asks an aggregator for all that it has. [`Session::heard`] makes a
-//!    [`Report::Up`] of the answers. **⇒** The loop brings it to [`Controller::hear`], which puts the group into the
-//!    queue.
-//! 9. [`GroupPlanner::plan`] waits until all aggregators of the group have answered or refused, but 3 s at most; in a large
-//!    cluster that starts, also until most samplers are configured. Then
-//!    [`target`] chooses an aggregator for each producer, and [`assignments`] makes an [`Assignment`] for each
-//!    aggregator.
-//! 10. [`Controller::plan_group`] gets the assignments, and sends nothing. **⇒** [`Reconciler::assign`] keeps the
-//!     assignment of its aggregator, which is put into the queue of daemons.
-//! 11. [`Reconciler::reconcile`] compares what the aggregator should have with what it has told. [`producers::changes`]
-//!     makes the missing commands: `prdcr_add` and `prdcr_start_regex`. (What `prdcr_start` starts can never be
-//!     deleted.)
-//! 12. [`Controller::carry_out`] sends them to the task of the aggregator. **⇒** [`Session::next_question`] takes them
-//!     up there, and `Driver::serve` sends them. The producer starts.
+//! 5. [`Watch::follow`] receives the changed keys. When `last_updated` changes, it passes on all keys of the cluster,
+//!    together with the changed `sections` (the first path components of the changed keys).
+//! 6. [`Follower::hear`] builds a `Cluster` from the keys, and holds it back if it removes too much. The `sections` are an
+//!    optimization: [`Reader::read`] reuses the existing daemons and producers if their sections have not changed.
+//! 7. The loop passes the `Cluster` to [`Controller::configure`]. [`Controller::enforce`] queues all groups and daemons,
+//!    and requests a connection to each new daemon. **⇒** If the group has been planned before, step 9 follows in the same
+//!    call. Otherwise the controller waits for the aggregators to respond.
+//! 8. Each daemon has a task that runs [`Driver::serve`], which queries the daemon's full state. [`Session::heard`] turns
+//!    the responses into a [`Report::Up`]. **⇒** The loop passes the report to [`Controller::hear`], which queues the group.
+//! 9. [`GroupPlanner::plan`] waits up to 3 s for every aggregator of the group to respond or refuse the connection. When a
+//!    large cluster starts, it also waits until most samplers are configured. [`target`] then chooses an aggregator for
+//!    each producer, and [`assignments`] builds an [`Assignment`] for each aggregator.
+//! 10. [`Controller::plan_group`] receives the assignments, but sends no commands. **⇒** [`Reconciler::assign`] stores each
+//!     aggregator's assignment, and the aggregator is queued for reconciling.
+//! 11. [`Reconciler::reconcile`] compares the aggregator's desired state with its observed state. [`producers::changes`]
+//!     generates the missing commands: `prdcr_add` and `prdcr_start_regex`. maestro avoids `prdcr_start`, because a
+//!     producer started that way can never be deleted.
+//! 12. [`Controller::carry_out`] passes the commands to the aggregator's task. **⇒** [`Session::next_question`] dequeues
+//!     them, and `Driver::serve` sends them. The producer starts.
 //!
-//! # An aggregator hangs, until others have its work
+//! # From a hung aggregator to failover and recovery
 //!
-//! `agg-2` hangs. `agg-1` is in the same group, and `top`, on the level above, collects from both. Is `agg-2` lost?
+//! In this example, `agg-2` hangs. `agg-1` is in the same group, and the downstream aggregator `top` collects from both.
 //!
-//! 1. [`Session::timeout`] finds that `agg-2` has not answered for a second, and makes a [`Silence::Begins`] of that.
-//!    **⇒** The loop brings it to [`Controller::hear`], which notes the silence.
-//! 2. [`Controller::review_silences`], in the same call, has `top` asked how old its samples of `agg-2` are, and again
-//!    every 0.15 s. **⇒** Nothing more happens here: the way goes on when `top` answers, with a [`Report::Looked`].
-//! 3. [`Controller::take_collected`] gets that answer from `hear`, and enters it into the ledger of `top`, its
-//!    [`Copies`]. [`flow`] makes a [`Flow`] of that: how many answers in succession have shown the same fetch from
-//!    `agg-2` under way.
-//! 4. [`Silences::take_lost`], called by `review_silences` right after that, has [`sign`] read the `Flow`. With two
-//!    such answers (five while the last sample is fresh), or if `top` has lost the connection, `agg-2` is lost. With new
-//!    samples, it works, and keeps its producers. If `top` cannot tell, it is lost when `Session::timeout` reports
-//!    again, after 3 s (15 s for a slow command); 30 s later if half of the group fell silent with it; never if all did.
+//! First, maestro decides whether `agg-2` has failed:
 //!
-//! Others take over, in the same call:
+//! 1. [`Session::timeout`] detects that `agg-2` has not responded for a second, and reports [`Silence::Begins`].
+//!    **⇒** The loop passes the report to [`Controller::hear`], which records it.
+//! 2. In the same call, [`Controller::review_silences`] queries `top` for the age of its samples from `agg-2`. It repeats
+//!    the query every 0.15 s. **⇒** Each response from `top` arrives as a [`Report::Looked`].
+//! 3. `hear` passes the response to [`Controller::take_collected`], which records it in the [`Copies`] of `top`. [`flow`]
+//!    derives a [`Flow`] from that record. The `Flow` counts how many consecutive responses showed the same unfinished
+//!    update from `agg-2`.
+//! 4. `review_silences` then calls [`Silences::take_lost`], which evaluates the `Flow` with [`sign`]:
+//!    - If two responses showed the same unfinished update, `agg-2` has failed. While its last sample is still fresh, five
+//!      such responses are required.
+//!    - If `top` has lost its connection to `agg-2`, `agg-2` has failed.
+//!    - If new samples are arriving, `agg-2` is working and keeps its producers.
+//!    - If the responses are inconclusive, `agg-2` has failed when `Session::timeout` fires again. That happens after 3 s,
+//!      or after 15 s during a slow command. maestro waits another 30 s if half of the group stopped responding together,
+//!      and indefinitely if the whole group did.
 //!
-//! 5. [`Controller::lose`] gets the name from `review_silences`, marks `agg-2` as down, and queues its group.
-//!    `review_silences` also has the task of `agg-2` begin anew, which tries to connect from now on.
-//! 6. [`Controller::plan_group`] calls [`GroupPlanner::plan`], where [`target`] chooses `agg-1` for the producers and
-//!    [`hand_over`] records that. [`Controller::boost`] wants temporary fast updaters for their sets, on `agg-1` and on
-//!    all levels above. All these go into the queue of daemons.
-//! 7. [`Controller::reconcile_daemons`] has [`Reconciler::reconcile`] look at each. [`desired::changes`] makes the
-//!    commands there: `prdcr_start_regex` for `agg-1`, and `updtr_add` to `updtr_start` for it and for `top`. **⇒** When
-//!    `agg-1` has answered, the group is planned again, and [`Takeover::review`] tells whether all are collected.
+//! The failover starts in the same call:
 //!
-//! `top` lets go of `agg-2`. Until then it keeps its dead copies of the metric sets, and refuses those of `agg-1`:
+//! 5. `review_silences` calls [`Controller::lose`], which marks `agg-2` as down and queues its group. `review_silences`
+//!    also restarts the task of `agg-2`, which keeps trying to reconnect.
+//! 6. [`Controller::plan_group`] calls [`GroupPlanner::plan`]. There, [`target`] chooses `agg-1` for the producers, and
+//!    [`hand_over`] records the move. [`Controller::boost`] requests temporary fast updaters for the moved metric sets, on
+//!    `agg-1` and on every downstream level. All affected daemons are queued.
+//! 7. [`Controller::reconcile_daemons`] calls [`Reconciler::reconcile`] for each queued daemon. [`desired::changes`]
+//!    generates `prdcr_start_regex` for `agg-1`, and the commands from `updtr_add` to `updtr_start` for `agg-1` and `top`.
+//!    **⇒** When `agg-1` has responded, the group is planned again. [`Takeover::review`] reports whether all producers are
+//!    being collected.
 //!
-//! 8. [`Controller::review_replaced`], called by `plan_group`, puts `agg-2` on the list [`Controller::replaced`], and
-//!    queues the group of `top`. **⇒** That is planned in this call of `handle`, or in the next one, which follows at
-//!    once.
-//! 9. [`is_stopped_until_back`] reads the list for the assignment of `top`, and wants one more answer with the same fetch
-//!    under way: to stop a producer that is well may kill `top`. **⇒** So `review_silences` goes on asking for 1.5 s, and
-//!    `take_collected` has the group planned again when that answer comes.
-//! 10. `reconcile` makes a `prdcr_stop` of that. [`Reconciler::due`] lets it go at once, while other stops wait for a time
-//!     without fetches. Only for one line of ldmsd, [`Controller::withhold_harmful_deletions`] may hold it back.
+//! Next, `top` must disconnect from `agg-2`. Until it does, it keeps its stale copies of the metric sets and rejects the
+//! copies from `agg-1`:
 //!
-//! The work comes home:
+//! 8. `plan_group` calls [`Controller::review_replaced`], which adds `agg-2` to [`Controller::replaced`] and queues the
+//!    group of `top`. **⇒** That group is planned in this call of `handle`, or in the next call, which follows immediately.
+//! 9. [`is_stopped_until_back`] consults that list while the assignment of `top` is built. It requires one more response
+//!    that shows the same unfinished update, because stopping a healthy producer can crash `top`.
+//!    **⇒** `review_silences` therefore keeps querying for 1.5 s. When the response arrives, `take_collected` queues the
+//!    group again.
+//! 10. `reconcile` generates a `prdcr_stop`. [`Reconciler::due`] releases this command immediately, whereas other stop
+//!     commands wait for a gap between updates. On the LDMS development branch only,
+//!     [`Controller::withhold_harmful_deletions`] may delay it.
 //!
-//! 11. [`Driver::keep_going`] connects until `agg-2` answers. **⇒** `hear` gets a [`Report::Up`], and queues the group.
-//! 12. [`Eligibility::review`], first in that plan, lets `agg-2` wait for work until it has stayed up for 5 s.
-//!     [`find_misplaced`] finds what `agg-2` still collects, and [`judge`] has it stopped there. **⇒** When that is
-//!     done, or `agg-2` gets work, `review_replaced` takes it off the list, and `top` connects to it again.
-//! 13. After the 5 s, the loop wakes the controller, and `target` gives `agg-2` its producers back. `agg-1` collects them,
-//!     too, until `judge` has seen them through the phases that its file begins with. Then `top` is boosted again.
+//! Finally, `agg-2` recovers:
 //!
-//! # `maestro_ctrl status`, from the answers of the daemons to its first line
+//! 11. [`Driver::keep_going`] reconnects until `agg-2` responds. **⇒** `hear` receives a [`Report::Up`] and queues the group.
+//! 12. Planning begins with [`Eligibility::review`], which keeps `agg-2` without producers until it has been up for 5 s.
+//!     [`find_misplaced`] finds the producers that are still running on `agg-2`, and [`judge`] decides to stop them.
+//!     **⇒** Once they are stopped, or `agg-2` is assigned producers, `review_replaced` removes `agg-2` from the list. `top`
+//!     then reconnects to it.
+//! 13. After the 5 s, a timer wakes the controller, and `target` assigns the producers back to `agg-2`. `agg-1` also keeps
+//!     collecting them until `judge` has completed the handover phases, which are described at the top of `handover.rs`.
+//!     `top` then gets temporary fast updaters again.
 //!
-//! 1. [`Session::heard`] gets the answers of a daemon, and makes a [`Report`] of them. The loop brings it to
-//!    [`Controller::hear`]. [`Reconciler::take_in`] keeps what it says in a [`DaemonView`], and
-//!    [`Controller::take_collected`] adds a [`Flow`] to each producer there. **⇒** Nothing more happens here: the way goes on when somebody asks.
-//! 2. [`picture`], in `maestro_ctrl`, has [`Meant::find`] ask the running `maestro` for `/status` over HTTP.
-//! 3. [`status`] gets the question in `maestro`. [`ControlLoop::overview`] passes it on to the loop, at most once a
-//!    second. **⇒** [`run`] takes it up between two events, and has [`overview::of`] answer.
-//! 4. [`Controller::status`] makes a [`Status`] of all that this instance of `maestro` knows.
-//! 5. [`Search::why`] gets a producer that is not collected, and returns the reason. The planner of a group knows only
-//!    who should collect what. So [`Controller::status_of_groups`] also gives it the planners of the other groups, and
-//!    the aggregators that are silent.
-//! 6. [`joined`] gets the answer of the loop, and asks the other instances for theirs. [`Status::join`] makes one of
-//!    all.
-//! 7. [`Assessment::of`] gets that `Status`. [`sentence`] makes the sentence of the first line, such as "All 8
-//!    producers are collected, 1 aggregator is down", and [`matters`] the lines below it. **⇒** All goes to
-//!    `maestro_ctrl` as JSON.
-//! 8. [`Status::verdict`], in `maestro_ctrl`, makes the word before the sentence, and the exit status. It has rules of
-//!    its own: the word says whether data are missing or in danger, the sentence also what is down. So "OK" may stand
-//!    before "1 aggregator is down": the others do its work.
-//! 9. [`headline`] makes the first line of the word, the sentence, and the names of what is missing.
+//! # From daemon responses to the first line of `maestro_ctrl status`
+//!
+//! 1. [`Session::heard`] turns a daemon's responses into a [`Report`], and the loop passes it to [`Controller::hear`].
+//!    [`Reconciler::take_in`] stores the contents in a [`DaemonView`]. [`Controller::take_collected`] adds a [`Flow`] to
+//!    each producer in that view. **⇒** The path continues when a client requests the status.
+//! 2. In `maestro_ctrl`, [`picture`] calls [`Meant::find`], which requests `/status` from the running `maestro` over HTTP.
+//! 3. In `maestro`, [`status`] handles the request. [`ControlLoop::overview`] forwards it to the loop, at most once a
+//!    second. **⇒** Between two events, [`run`] calls [`overview::of`] to build the response.
+//! 4. [`Controller::status`] builds a [`Status`] from everything that this instance knows.
+//! 5. For each producer that is not being collected, [`Search::why`] finds the reason. A group's planner knows only the
+//!    intended assignments. [`Controller::status_of_groups`] therefore also passes in the planners of the other groups and
+//!    the list of unresponsive aggregators.
+//! 6. [`joined`] receives the loop's response and requests the status of the other instances. [`Status::join`] merges them.
+//! 7. [`Assessment::of`] evaluates the merged `Status`. [`sentence`] builds the summary, such as "All 8 producers are
+//!    collected, 1 aggregator is down". [`matters`] builds the list of problems. **⇒** The result goes to `maestro_ctrl` as
+//!    JSON.
+//! 8. In `maestro_ctrl`, [`Status::verdict`] determines the result (`OK`, `WARNING` or `CRITICAL`) and the exit status. The
+//!    result depends only on whether data is missing or at risk, whereas the summary also mentions daemons that are down.
+//!    `OK` can therefore appear together with "1 aggregator is down".
+//! 9. [`headline`] builds the first line from the result, the summary and the names of any missing producers.
 //!
 //! [`Action`]: crate::controller::Action
 //! [`Assessment::of`]: crate::status::Assessment::of

@@ -35,15 +35,9 @@ fn blocks(markdown: &str) -> Vec<String> {
     blocks
 }
 
-/// Runs the commands of a page where `before` runs already, and then `after`: functions of `machine.sh`.
+/// Runs the `sh` blocks of a guide page between `before` and `after`, which can call the functions of `machine.sh`.
 fn paste(page: &str, before: &str, after: &str) {
-    paste_all(&[page], before, after);
-}
-
-/// Runs the commands of pages that are read one after the other.
-fn paste_all(pages: &[&str], before: &str, after: &str) {
-    let text = |page: &&str| fs::read_to_string(root().join(page)).unwrap();
-    let (blocks, page) = (blocks(&pages.iter().map(text).collect::<String>()), pages.join(", "));
+    let blocks = blocks(&fs::read_to_string(root().join(format!("src/guide/{page}.md"))).unwrap());
     assert!(!blocks.is_empty(), "{page} has no commands");
     let mut script = format!(". {}/tests/guide/machine.sh\n{before}\nset -v\n", root().display());
     let has_data = std::env::var_os("MAESTRO_TEST_LDMSD").is_some();
@@ -67,55 +61,59 @@ fn paste_all(pages: &[&str], before: &str, after: &str) {
 }
 
 #[test]
-fn the_readme_leads_to_a_first_cluster_that_bears_a_loss() {
-    let pages = ["README.md", "src/guide/first_cluster.md"];
-    paste_all(&pages, "nothing", "until_collected; kill $(jobs -p)");
+fn quick_start() {
+    paste("quick_start", "nothing", "until_collected; kill $(jobs -p)");
 }
 
 #[test]
 fn configuration() {
-    paste("src/guide/configuration.md", "loaded", "");
+    paste("configuration", "loaded", "");
 }
 
 #[test]
-fn coming_from_files() {
+fn configuration_changes() {
+    let changed = "at_work; sed -i 's/interval: 5s/interval: 10s/' orion.yaml";
+    paste("configuration_changes", changed, "until_collected");
+}
+
+#[test]
+fn migrate_from_files() {
     let files = "maestro_ctrl --ldms_config orion.yaml --generate-config-path . && rm *.yaml";
     let hosts = r#"pdsh() { for f in *.conf; do echo "${f%.conf}: ldmsd -x sock:411 -c /etc/ldms/$f"; done; }"#;
-    paste("src/guide/from_files.md", &format!("{files}\n{hosts}"), "");
+    paste("migrate_from_files", &format!("{files}\n{hosts}"), "");
 }
 
 #[test]
-fn coming_from_the_python_maestro() {
-    paste("src/guide/from_python.md", "loaded", "until_collected");
+fn migrate_from_python() {
+    paste("migrate_from_python", "loaded", "until_collected");
+}
+
+#[test]
+fn balancing() {
+    paste("balancing", "loaded", "until_collected");
+}
+
+#[test]
+fn routine_operations() {
+    paste("routine_operations", "at_work", "until_collected");
 }
 
 #[test]
 fn maintenance() {
-    let changed = "at_work; sed -i 's/interval: 5s/interval: 10s/' orion.yaml";
-    paste("src/guide/maintenance.md", changed, "until_collected");
-}
-
-#[test]
-fn balancing_by_metric_sets() {
-    paste("src/guide/metric_sets.md", "loaded", "until_collected");
-}
-
-#[test]
-fn ordinary_days() {
-    paste("src/guide/ordinary_days.md", "at_work", "until_collected");
+    paste("maintenance", "loaded", "maestro_ctrl --ldms_config backup.yaml --check");
 }
 
 #[test]
 fn security() {
-    paste("src/guide/security.md", "at_work", "");
+    paste("security", "at_work", "");
 }
 
 #[test]
-fn see_and_steer() {
-    paste("src/guide/see_and_steer.md", "at_work", "until_collected");
+fn monitoring() {
+    paste("monitoring", "at_work", "until_collected");
 }
 
 #[test]
 fn troubleshooting() {
-    paste("src/guide/troubleshooting.md", "at_work", "");
+    paste("troubleshooting", "at_work", "");
 }

@@ -1,56 +1,55 @@
-//! The pages tell the truth about files, links and messages.
+//! Files, paths and messages that the guide quotes match the source.
 
 use std::fs;
 use std::path::Path;
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
-use crate::{pages, root};
+use crate::root;
+
+fn page(name: &str) -> String {
+    fs::read_to_string(root().join(format!("src/guide/{name}.md"))).unwrap()
+}
 
 #[test]
-fn the_small_cluster_is_shown_as_it_is() {
+fn the_quick_start_shows_the_small_example_unchanged() {
     let small = fs::read_to_string(root().join("config/small.yaml")).unwrap();
-    let readme = fs::read_to_string(root().join("README.md")).unwrap();
-    assert!(readme.contains(&format!("```yaml\n{small}```")));
+    assert!(page("quick_start").contains(&format!("```yaml\n{small}```")));
 }
 
 #[test]
-fn links_lead_to_files() {
-    let mut broken = Vec::new();
-    for (path, text) in pages() {
-        // A link without its definition is text in brackets.
-        for event in Parser::new(&text) {
-            let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event else { continue };
-            let file = dest_url.split('#').next().unwrap_or_default();
-            if !file.contains("://") && !path.parent().unwrap().join(file).exists() {
-                broken.push(format!("{}: {dest_url}", path.display()));
-            }
-        }
-    }
-    assert!(broken.is_empty(), "{broken:#?}");
+fn source_paths_in_the_contributor_pages_exist() {
+    let text = page("architecture") + &page("contributing");
+    let is_path = |code: &str| !code.contains(' ') && (code.starts_with("src/") || code.starts_with("tests/"));
+    let paths: Vec<String> = Parser::new(&text)
+        .filter_map(|event| match event {
+            Event::Code(code) if is_path(&code) => Some(code.into_string()),
+            _ => None,
+        })
+        .collect();
+    assert!(paths.len() > 20, "{paths:#?}");
+    let missing: Vec<&String> = paths.iter().filter(|path| !root().join(path).exists()).collect();
+    assert!(missing.is_empty(), "{missing:#?}");
 }
 
-/// The first cells of the tables that explain messages.
+/// The messages in the first column of the tables under "Messages" in the troubleshooting page.
 fn messages() -> Vec<String> {
+    let text = page("troubleshooting");
+    let (_, tables) = text.split_once("\n## Messages\n").unwrap();
     let mut messages = Vec::new();
-    for page in ["troubleshooting", "several_instances"] {
-        let text = fs::read_to_string(root().join(format!("src/guide/{page}.md"))).unwrap();
-        let table = text.split("| message |").nth(1).unwrap();
-        let table = format!("| message |{}", table.split("\n\n").next().unwrap());
-        let mut is_first = false;
-        for event in Parser::new_ext(&table, Options::ENABLE_TABLES) {
-            match event {
-                Event::Start(Tag::TableRow) => is_first = true,
-                Event::End(TagEnd::TableCell) => is_first = false,
-                Event::Code(message) if is_first => messages.push(message.into_string()),
-                _ => {}
-            }
+    let mut is_first_cell = false;
+    for event in Parser::new_ext(tables, Options::ENABLE_TABLES) {
+        match event {
+            Event::Start(Tag::TableRow) => is_first_cell = true,
+            Event::End(TagEnd::TableCell) => is_first_cell = false,
+            Event::Code(message) if is_first_cell => messages.push(message.into_string()),
+            _ => {}
         }
     }
     messages
 }
 
-/// The texts of the program: without the line breaks and the placeholders that they have in the source.
+/// Appends all Rust sources in `folder` to `texts`, with continued string literals joined.
 fn texts_of_the_program(folder: &Path, texts: &mut String) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -69,13 +68,13 @@ fn messages_are_quoted_as_they_are() {
     let mut texts = String::new();
     texts_of_the_program(&root().join("src"), &mut texts);
     let messages = messages();
-    assert!(messages.len() > 25, "{messages:#?}");
+    assert!(messages.len() > 40, "{messages:#?}");
     let is_said = |part: &str| texts.contains(part);
     let mut wrong = Vec::new();
     for message in &messages {
-        // Numbers and words in capitals stand for what the program puts there.
+        // Ellipses, digits and capitals stand for values that the program inserts.
         let is_example = |c: char| c == '…' || c.is_ascii_digit() || c.is_ascii_uppercase();
-        // A fact stands apart from its reason and from what is done about it.
+        // The problem, its cause and the action are separate literals in the source.
         let parts = message.split(is_example).flat_map(|part| part.split(": "));
         let parts = parts.map(|part| part.trim_matches([' ', ':', ';']));
         wrong.extend(parts.filter(|part| part.len() > 3 && !is_said(part)).map(|part| (message, part)));
