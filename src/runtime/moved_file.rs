@@ -5,16 +5,17 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::{FileClaim, name_of_copy};
+use super::FileClaim;
 use crate::cluster::Cluster;
 use crate::facts::{Fact, Facts};
 use crate::store::{ExemptionFile, LocalCopies, StateKind, layout};
 
-/// Moves the drains and pauses of another path to `path`, unless `path` has its own. The other path must have described
+/// Moves the drains and pauses of another path to `path`, whose files are called `name`, unless it has its own.
+/// The other path must have described
 /// mostly the same daemons, and no maestro may be using it.
-pub(super) fn adopt_exemptions(copies: &LocalCopies, path: &Path, cluster: &Cluster, facts: &Facts) {
+pub(super) fn adopt_exemptions(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster, facts: &Facts) {
     for (kind, noun) in [(StateKind::Drained, "drains"), (StateKind::Paused, "pauses")] {
-        let own = ExemptionFile::of(copies, &name_of_copy(path), kind);
+        let own = ExemptionFile::of(copies, name, kind);
         let Ok(_lock) = own.lock() else { return };
         if own.path().exists() {
             continue;

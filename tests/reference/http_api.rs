@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use maestro::facts::{Fact, Phrase};
+use maestro::http::Identity;
 use maestro::notation::Name;
 use maestro::simulation::site::Etcd;
 use maestro::status::Told;
@@ -116,7 +117,8 @@ async fn check_commands(types: &mut Types) {
         let line = row[0].trim_matches('`').replace("NAME", "node-1");
         let mut arguments: Vec<&str> = line.split(' ').skip(1).collect();
         listed.insert(arguments[0].to_owned());
-        arguments.extend(["--cluster", "etcd.yaml", "--address", &server.address]);
+        let needs_etcd = ["drain", "undrain", "history"].contains(&arguments[0]);
+        arguments.extend(if needs_etcd { ["--cluster", "etcd.yaml"] } else { ["--address", &server.address] });
         let output = maestro_ctrl(&arguments, directory).await;
         types.check(&without_links(&row[1]), &serde_json::from_slice(&output).unwrap(), &line);
     }
@@ -154,6 +156,9 @@ async fn the_page_lists_exactly_the_json_fields_and_values() {
         types.check(kind, &value, kind);
     }
     types.check("array of Notification", &notifications().into(), "--notify");
+    let with_etcd = Identity { etcd_members: vec!["etcd-1:2379".into()], ..Identity::default() };
+    let with_file = Identity { copy: Some("site.json".into()), directory_id: Some("1".into()), ..Identity::default() };
+    types.check("array of Identity", &json!([with_etcd, with_file]), "/identity");
     check_commands(&mut types).await;
     assert!(types.unseen.is_empty(), "{PAGE} lists what the programs never write: {:?}", types.unseen);
     types.check("Notification", &serde_json::from_str(&code_block(PAGE, "json")).unwrap(), "the example");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maestro::facts::{Fact, Facts};
-use maestro::http::{Metrics, Overview, Port};
+use maestro::http::{ConfigSource, Metrics, Overview, Port};
 use maestro::simulation::site::{FreePort, eventually};
 use maestro::spec::read_cluster;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -38,7 +38,13 @@ impl Server {
         };
         let (free, facts) = (FreePort::reserve(), Facts::default());
         facts.happened(Fact::warning("agg-2 is down"));
-        let mut port = Port::open(Some(free.endpoint()), None, facts, None);
+        let mut port = Port::open(
+            Some(free.endpoint()),
+            None,
+            ConfigSource::File { copy: Some(std::env::temp_dir().join("small.json")) },
+            facts,
+            None,
+        );
         let server = Server { address: free.endpoint(), metrics: port.metrics(), _port: free };
         tokio::spawn(async move {
             loop {

@@ -30,14 +30,22 @@ fn exit_statuses(command: &str) -> Terms {
         ],
         "status" => &[
             ("0", "OK."),
-            ("1", "WARNING. With `--json`, a failed query also exits with 1, and prints no JSON."),
-            ("2", "CRITICAL, or no maestro instance is responding."),
-            ("3", "UNKNOWN. A given name is not in the cluster, or the command line is invalid."),
+            ("1", "WARNING."),
+            ("2", "CRITICAL, or no maestro instance responds within 7 s."),
+            (
+                "3",
+                "UNKNOWN. A given name is not in the cluster, or the command line or the `--cluster` file is invalid.",
+            ),
         ],
         "plan" => &[
             ("0", "No producer would move."),
             FAILED,
             ("2", "A producer would move or would be left without an aggregator, or the command line is invalid."),
+        ],
+        "import" => &[
+            ("0", "The YAML includes every daemon, producer, updater, storage policy and subscription of the input."),
+            ("1", "The command failed, or the YAML is incomplete. The reason is printed to standard error."),
+            USAGE,
         ],
         _ => &[("0", "Success."), FAILED, USAGE],
     }

@@ -54,6 +54,7 @@ impl<'s> Transcript<'s> {
             (r#""(?:incidents|samples|last_ms)": ?(\d+)"#.into(), "<number>"),
             (r"lost_samples_total (\d+)".into(), "<number>"),
             (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z".into(), "<time>"),
+            (r"commands/[^ ]*-([0-9a-f]{16}) ".into(), "<random>"),
             (r"127\.0\.0\.1:(\d{5})\b".into(), "<port>"),
             (r"\b(?:process|pid) (\d+)".into(), "<pid>"),
             (r#""(?:at|since)_ms": ?(\d+)"#.into(), "<time>"),
