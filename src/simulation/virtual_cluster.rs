@@ -67,6 +67,10 @@ pub struct VirtualCluster {
     moves: BTreeMap<String, u32>,
     /// The same when a producer was added, by its collector and its name: there its host is looked up, once.
     looked_up: BTreeMap<(String, String), u32>,
+    /// Hosts whose previous address the daemons' resolvers still have in their caches.
+    pub cached_hosts: BTreeSet<String>,
+    /// The name servers do not respond: a daemon that looks up a host hangs.
+    pub name_servers_down: bool,
     /// Hosts of which the first address is one where nobody listens.
     pub deaf: BTreeSet<String>,
     /// The message tags that a collector has subscribed to for a producer, and not forgotten.
@@ -101,6 +105,8 @@ impl VirtualCluster {
             woken_us: BTreeMap::new(),
             silence: Silence::default(),
             moves: BTreeMap::new(),
+            cached_hosts: BTreeSet::new(),
+            name_servers_down: false,
             deaf: BTreeSet::new(),
             looked_up: BTreeMap::new(),
             tags: BTreeMap::new(),
@@ -158,13 +164,19 @@ impl VirtualCluster {
         let (Verb::PrdcrAdd, Some(producer)) = (command.verb, command.get(Attribute::Name)) else { return };
         let key = (name.to_owned(), producer.to_owned());
         match command.get(Attribute::Host).filter(|_| command.get(Attribute::CacheIp) != Some("false")) {
-            Some(host) => drop(self.looked_up.insert(key, self.moves.get(host).copied().unwrap_or_default())),
+            Some(host) => {
+                let moves = self.moves.get(host).copied().unwrap_or_default();
+                self.looked_up.insert(key, moves.saturating_sub(self.cached_hosts.contains(host).into()));
+            }
             None => drop(self.looked_up.remove(&key)),
+        }
+        if self.name_servers_down {
+            self.hang(name);
         }
     }
 
     /// Whether a producer is called at an address that its host no longer has, or where nobody listens.
-    fn calls_in_vain(&self, name: &str, producer: &str, host: &str) -> bool {
+    pub fn calls_in_vain(&self, name: &str, producer: &str, host: &str) -> bool {
         let looked_up = self.looked_up.get(&(name.to_owned(), producer.to_owned()));
         self.deaf.contains(host)
             || looked_up.is_some_and(|moves| *moves != self.moves.get(host).copied().unwrap_or_default())
@@ -326,6 +338,10 @@ impl VirtualCluster {
                     self.post(Mail::Refused { caller: name.to_owned(), producer });
                 }
                 Action::Connect { producer, host, advertise, .. } => {
+                    let has_address = advertise || self.looked_up.contains_key(&(name.to_owned(), producer.clone()));
+                    if self.name_servers_down && !has_address {
+                        self.hang(name);
+                    }
                     self.post(Mail::Connect { caller: name.to_owned(), producer, host, advertise, calls: 0 });
                 }
                 Action::Disconnect { producer } => {

@@ -13,6 +13,7 @@ macro_rules! pages {
     ($($page:ident,)*) => { $(
         // In a checkout, links lead to files. Here they lead to these pages, because the first definition counts.
         #[doc = concat!(
+            "[blocking]: crate::ldmsd::operations::blocking\n",
             "[deadly]: crate::ldmsd::operations::deadly\n",
             "[moving]: crate::ldmsd::operations::moving\n",
             "[plugins]: crate::ldmsd::operations::plugins\n",
@@ -29,6 +30,7 @@ macro_rules! pages {
 pages! {
     advertising,
     arrival,
+    blocking,
     deadly,
     deletions,
     losing,

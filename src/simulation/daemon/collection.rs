@@ -118,12 +118,14 @@ impl Daemon {
             SetState::Start => set.copy = listed,
             SetState::Lookup { ticket, .. } if *ticket <= answered => {
                 // A lookup fetches what the set is like, not its values.
-                set.copy = MetricSet { sampled_us: 0, ..listed };
+                set.copy = MetricSet { sampled_us: 0, in_transaction: false, ..listed };
                 set.state = SetState::Ready { since_us: now_us };
                 self.actions.push(Action::Announce { kind: 2, set: set.copy.to_json('R') });
             }
             SetState::Updating { ticket, since_us, hint, .. } if *ticket <= answered => {
-                let is_new = listed.sampled_us > set.copy.sampled_us;
+                // A sample that ends has the time at which it began, or a later one.
+                let is_newer = listed.sampled_us > set.copy.sampled_us || set.copy.in_transaction;
+                let is_new = is_newer && !listed.in_transaction;
                 // The copy passes on when it is updated here, which is what the level above goes by (measured).
                 let hint_changed = set.copy.hint.as_deref() != Some(hint.as_str());
                 set.copy = MetricSet { hint: Some(hint.clone()), ..listed };

@@ -1,6 +1,6 @@
 //! The conditions that a daemon is started under: its options, its memory and what its host lacks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::sets::MetricSet;
 use super::{Daemon, Imitation};
@@ -16,8 +16,21 @@ pub struct Conditions {
     pub refusing_plugins: BTreeSet<String>,
     /// Plugins that fail at each sample.
     pub failing_plugins: BTreeSet<String>,
+    /// Plugins whose next sample does not return while this condition lasts.
+    pub hanging_plugins: BTreeMap<String, Hang>,
+    /// Plugins that fail at each sample and leave their metric set inconsistent.
+    pub plugins_failing_in_transaction: BTreeSet<String>,
     /// It says that it starts producers, and starts none.
     pub forgets_starts: bool,
+}
+
+/// Where a plugin hangs in its sample function.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hang {
+    /// The metric set is inconsistent and has the time at which the sample began.
+    InTransaction,
+    /// The metric set still holds the previous sample.
+    BeforeTransaction,
 }
 
 impl Daemon {
@@ -28,6 +41,7 @@ impl Daemon {
     pub fn set_conditions(&mut self, conditions: Conditions, now_us: u64) {
         self.conditions = conditions;
         self.stop_failing_plugins(now_us);
+        self.block_hanging_plugins(now_us);
     }
 
     /// How many metric sets the daemon has looked up of a producer.

@@ -6,8 +6,8 @@ use super::plugin_catalogue::{Library, PluginKind, library};
 use super::quantity::{interval_us as read_interval_us, last_multiple_us};
 use super::request::{Attributes, Outcome, Reply, errno};
 use super::sets::MetricSet;
-use super::{Action, Daemon, Imitation, SECOND_US};
-use crate::ldmsd::Attribute;
+use super::{Action, Daemon, Hang, Imitation, SECOND_US};
+use crate::ldmsd::{Attribute, Verb};
 use crate::notation::Arrange;
 
 /// Permission bits of a set whose configuration names none (measured).
@@ -20,6 +20,8 @@ pub(super) struct Plugin {
     order: u64,
     configured: bool,
     running: Option<Sampling>,
+    /// The development branch has stopped the plugin after an error, and refuses `start` until it gets `stop`.
+    needs_stop: bool,
     /// Its metric set, with the time of the last sample before it was stopped.
     pub(super) set: Option<MetricSet>,
 }
@@ -29,13 +31,28 @@ struct Sampling {
     interval_us: u64,
     offset_us: i64,
     since_us: u64,
+    exclusive_thread: bool,
+    /// When the sample begins that does not return, and where it hangs.
+    hang: Option<(u64, Hang)>,
+    /// When another plugin begins to hang in the thread that runs this one.
+    blocked_us: Option<u64>,
 }
 
 impl Sampling {
     /// The time of the latest sample, if one was taken since the start.
     fn latest_us(self, now_us: u64) -> Option<u64> {
-        let latest_us = last_multiple_us(self.interval_us, self.offset_us, now_us);
+        let hang_us = self.hang.map(|(hang_us, hang)| if hang == Hang::InTransaction { hang_us } else { hang_us - 1 });
+        let until_us = [hang_us, self.blocked_us].into_iter().flatten().fold(now_us, u64::min);
+        let latest_us = last_multiple_us(self.interval_us, self.offset_us, until_us);
         (latest_us > self.since_us).then_some(latest_us)
+    }
+
+    fn next_us(self, now_us: u64) -> u64 {
+        last_multiple_us(self.interval_us, self.offset_us, now_us) + self.interval_us
+    }
+
+    fn hang_at(self, now_us: u64) -> Option<Hang> {
+        self.hang.filter(|(hang_us, _)| *hang_us <= now_us).map(|(_, hang)| hang)
     }
 }
 
@@ -43,8 +60,11 @@ impl Plugin {
     /// The set as it is now, its latest sample included.
     pub(super) fn current_set(&self, now_us: u64) -> Option<MetricSet> {
         let mut set = self.set.clone()?;
-        if let Some(latest_us) = self.running.and_then(|sampling| sampling.latest_us(now_us)) {
+        if let Some(sampling) = self.running
+            && let Some(latest_us) = sampling.latest_us(now_us)
+        {
             set.sampled_us = latest_us;
+            set.in_transaction = sampling.hang_at(now_us) == Some(Hang::InTransaction);
         }
         Some(set)
     }
@@ -91,7 +111,8 @@ impl Daemon {
             return Err(Reply::error(errno::EEXIST, text));
         }
         let order = self.plugins.values().map(|plugin| plugin.order + 1).max().unwrap_or(0);
-        self.plugins.insert(name.to_owned(), Plugin { library, order, configured: false, running: None, set: None });
+        let plugin = Plugin { library, order, configured: false, running: None, needs_stop: false, set: None };
+        self.plugins.insert(name.to_owned(), plugin);
         Ok(Reply::ok())
     }
 
@@ -179,7 +200,7 @@ impl Daemon {
         }
         // The development line says "running" of an instance that was never configured, before it reads the interval.
         let never_configured = !plugin.configured && self.imitation == Imitation::Main;
-        if plugin.running.is_some() || never_configured {
+        if plugin.running.is_some() || plugin.needs_stop || never_configured {
             return Err(Reply::error(errno::EBUSY, format!("{word} '{name}' is already running.")));
         }
         let invalid = |what: &str, text: &str| Reply::error(errno::EINVAL, format!("{what} '{text}' invalid"));
@@ -194,9 +215,12 @@ impl Daemon {
         if offset_us.unsigned_abs() > interval_us / 2 {
             return Err(Reply::error(errno::EINVAL, "Sampler parameters interval and offset are incompatible."));
         }
-        plugin.running = Some(Sampling { interval_us, offset_us, since_us: now_us });
+        let exclusive_thread = attributes.get(Attribute::ExclusiveThread).is_some_and(|value| value != "0");
+        plugin.running =
+            Some(Sampling { interval_us, offset_us, since_us: now_us, exclusive_thread, hang: None, blocked_us: None });
         self.begin_sampling(name.to_owned(), now_us);
         self.stop_failing_plugins(now_us);
+        self.block_hanging_plugins(now_us);
         Ok(Reply::ok())
     }
 
@@ -224,6 +248,9 @@ impl Daemon {
         if plugin.is_store() {
             return Err(Reply::error(errno::EINVAL, format!("The plugin '{name}' is not a sampler.")));
         }
+        if std::mem::take(&mut plugin.needs_stop) {
+            return Ok(Reply::ok());
+        }
         if plugin.running.is_none() {
             return Err(Reply::error(errno::EINVAL, format!("The sampler instance '{name}' is not running.")));
         }
@@ -237,11 +264,45 @@ impl Daemon {
 
     /// A daemon stops plugins that fail to sample, for good, and tells nobody.
     pub(super) fn stop_failing_plugins(&mut self, now_us: u64) {
-        let failing = &self.conditions.failing_plugins;
-        for plugin in self.plugins.values_mut().filter(|plugin| failing.contains(plugin.library.name)) {
+        for plugin in self.plugins.values_mut().filter(|plugin| plugin.running.is_some()) {
+            let in_transaction = self.conditions.plugins_failing_in_transaction.contains(plugin.library.name);
+            if !in_transaction && !self.conditions.failing_plugins.contains(plugin.library.name) {
+                continue;
+            }
             plugin.set = plugin.current_set(now_us);
+            if in_transaction && let Some(set) = &mut plugin.set {
+                (set.sampled_us, set.in_transaction) = (now_us, true);
+            }
             plugin.running = None;
+            plugin.needs_stop = self.imitation == Imitation::Main;
         }
+    }
+
+    /// Applies the condition `hanging_plugins`. The daemon has one worker thread, which all plugins without a thread of
+    /// their own share.
+    pub(super) fn block_hanging_plugins(&mut self, now_us: u64) {
+        for plugin in self.plugins.values_mut() {
+            let Some(sampling) = &mut plugin.running else { continue };
+            let hang = self.conditions.hanging_plugins.get(plugin.library.name);
+            sampling.hang = hang.map(|hang| sampling.hang.unwrap_or((sampling.next_us(now_us), *hang)));
+        }
+        let running = self.plugins.values_mut().filter_map(|plugin| plugin.running.as_mut());
+        let shared: Vec<&mut Sampling> = running.filter(|sampling| !sampling.exclusive_thread).collect();
+        let blocked_us = shared.iter().filter_map(|sampling| sampling.hang).map(|(hang_us, _)| hang_us).min();
+        for sampling in shared {
+            sampling.blocked_us = blocked_us;
+        }
+    }
+
+    /// Whether a command needs the lock that a hung plugin holds ([`crate::ldmsd::operations::blocking`]).
+    pub(super) fn waits_for_hung_plugin(&self, verb: Verb, attributes: &Attributes, now_us: u64) -> bool {
+        let takes_lock = match verb {
+            Verb::Stop | Verb::Term => true,
+            Verb::Start | Verb::Config => self.imitation != Imitation::V45,
+            _ => false,
+        };
+        let sampling = || self.plugins.get(attributes.get(Attribute::Name)?)?.running;
+        takes_lock && sampling().is_some_and(|sampling| sampling.hang_at(now_us).is_some())
     }
 
     pub(super) fn term(&mut self, attributes: &Attributes) -> Outcome {
@@ -249,7 +310,9 @@ impl Daemon {
         let Some(plugin) = self.plugins.get(name) else {
             return Err(Reply::error(errno::ENOENT, format!("plugin instance '{name}' not found.")));
         };
-        let in_use = plugin.running.is_some() || self.policies.values().any(|policy| policy.plugin_instance == name);
+        let in_use = plugin.running.is_some()
+            || plugin.needs_stop
+            || self.policies.values().any(|policy| policy.plugin_instance == name);
         if in_use {
             let code = if self.imitation == Imitation::V44 { errno::EINVAL } else { errno::EBUSY };
             let text = if self.imitation == Imitation::Main {
@@ -349,6 +412,7 @@ fn sampler_set(library: &Library, options: &str) -> Option<MetricSet> {
         perm: option("perm").map_or(DEFAULT_SET_PERM, c_number),
         hint: None,
         sampled_us: 0,
+        in_transaction: false,
     })
 }
 

@@ -18,12 +18,14 @@ pub struct MetricSet {
     pub hint: Option<String>,
     /// When the values were sampled, in microseconds since 1970; 0 where they never were.
     pub sampled_us: u64,
+    /// A sample began at `sampled_us` and has not ended.
+    pub in_transaction: bool,
 }
 
 impl MetricSet {
     /// The set as an element of a directory. `from` is `L` for a set of the daemon itself, `R` for a copy.
     pub(crate) fn to_json(&self, from: char) -> String {
-        let consistent = if self.sampled_us > 0 { 'C' } else { ' ' };
+        let consistent = if self.sampled_us > 0 && !self.in_transaction { 'C' } else { ' ' };
         let info = self
             .hint
             .as_deref()
@@ -69,6 +71,8 @@ pub fn read_directory(text: &[u8]) -> Option<Vec<MetricSet>> {
         name: String,
         schema: String,
         #[serde(default)]
+        flags: String,
+        #[serde(default)]
         data_size: u32,
         #[serde(default)]
         meta_size: u32,
@@ -101,6 +105,7 @@ pub fn read_directory(text: &[u8]) -> Option<Vec<MetricSet>> {
         perm: entry.perm.bytes().skip(1).fold(0, |bits, byte| (bits << 1) | u32::from(byte != b'-')),
         hint: entry.info.into_iter().find(|info| info.key == "updt_hint_us").map(|info| info.value),
         sampled_us: entry.timestamp.sec * 1_000_000 + entry.timestamp.usec,
+        in_transaction: entry.timestamp.sec > 0 && entry.flags.starts_with(' '),
     };
     Some(listing.directory.into_iter().map(set).collect())
 }
@@ -120,6 +125,7 @@ mod tests {
             perm: 0o440,
             hint: hint.map(str::to_owned),
             sampled_us,
+            in_transaction: false,
         };
         let sets = vec![set("n1/a", Some("1000000:0"), 1_795_327_738_000_001), set("n1/b", None, 0)];
         let elements: Vec<String> = sets.iter().map(|set| set.to_json('L')).collect();

@@ -252,6 +252,8 @@ impl World {
             self.history.trouble_ends(self.network.now_us, Some(&daemon), Wrong::Otherwise);
         }
         self.network.deaf.clear();
+        self.network.cached_hosts.clear();
+        self.network.name_servers_down = false;
         self.network.taken_ports.clear();
         for daemon in &daemons {
             if self.network.conditions(&self.hosts[daemon]) != Conditions::default() {
