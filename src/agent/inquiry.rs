@@ -9,8 +9,8 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::Sections;
 use crate::ldmsd::observation::{
-    AtStart, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PluginSets,
-    PublishedSet,
+    AtStart, NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater,
+    PluginSets, PublishedSet,
 };
 use crate::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetInfo, SetMemory, Stored};
 use crate::ldmsd::{Attribute, Command, Numbering, Observation, Response, Verb};
@@ -154,8 +154,8 @@ pub struct Inquiry {
 impl Inquiry {
     /// With `wants_version`, a look at the plugins asks for that, too.
     pub fn new(scope: Scope, sections: Sections, numbering: Numbering, wants_version: bool) -> Inquiry {
-        let asks_line = scope.all_producers && sections.aggregates && numbering == Numbering::V45;
         let asks_version = wants_version && scope.plugins && numbering == Numbering::V45;
+        let asks_line = asks_version || (scope.all_producers && sections.aggregates && numbering == Numbering::V45);
         Inquiry { scope, sections, asks_line, asks_version }
     }
 
@@ -328,8 +328,8 @@ pub struct Observed {
     pub plugins: Option<LiteMap<Name, ObservedPlugin>>,
     /// All metric sets that it publishes itself.
     pub published: Option<LiteMap<String, PublishedSet>>,
-    /// When the newest sample of each plugin was taken, by the clock of the daemon; 0 for none.
-    pub newest: Option<LiteMap<Name, u64>>,
+    /// The newest sample of each plugin that has metric sets.
+    pub newest: Option<LiteMap<Name, NewestSample>>,
     pub at_start: Option<AtStart>,
 }
 

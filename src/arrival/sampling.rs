@@ -3,12 +3,15 @@
 //! No request tells whether a plugin runs, and ldmsd stops one for good when it has failed once. So each is judged by
 //! the newest sample of its metric sets, and by how the same plugin samples on all daemons that have it. One that samples
 //! by the clock is missed when it stops. One that waits for a job, a mount or a message is not, however busy it was.
+//!
+//! A plugin that hangs shows the same unfinished sample at each observation ([`crate::ldmsd::operations::blocking`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
 
 use crate::cluster::Ticks;
+use crate::ldmsd::observation::NewestSample;
 use crate::notation::shared::Dense;
 use crate::notation::{Name, Patience};
 
@@ -87,6 +90,17 @@ pub enum Amiss {
     Absent,
     /// It has never sampled anywhere.
     Silent,
+    /// It has begun a sample and does not finish it.
+    Hung,
+    /// It is running and begins no sample: its thread is stuck in another plugin, or in this one.
+    Blocked,
+}
+
+impl Amiss {
+    /// Whether the plugin should be sampling, as opposed to having nothing to sample.
+    pub fn is_interruption(self) -> bool {
+        matches!(self, Amiss::Stopped | Amiss::Hung | Amiss::Blocked)
+    }
 }
 
 /// Whether a sample should have been taken since the last one.
@@ -97,7 +111,32 @@ fn is_late(stands_us: u64, every_us: u64) -> bool {
 #[derive(Debug, Default)]
 pub struct Sampling {
     plugins: LiteMap<Name, Plugin>,
+    /// Includes plugins that are not configured, because maestro may be about to unload them.
+    unfinished: LiteMap<Name, Unfinished>,
     looked_us: u64,
+}
+
+/// A sample that was in progress at the last observation.
+#[derive(Debug, Clone, Copy)]
+struct Unfinished {
+    /// By the clock of the daemon.
+    begun_us: u64,
+    /// When maestro first saw it.
+    seen_us: u64,
+    /// The observation before that one showed an earlier sample in progress, which must have ended.
+    follows_another: bool,
+    /// The plugin has accepted `start` since, so it had failed in this sample.
+    has_failed: bool,
+}
+
+/// The state of a plugin without new samples, according to the replies to `start`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum RunState {
+    #[default]
+    Unknown,
+    Running,
+    /// At least one `start` was not refused as busy.
+    Stopped,
 }
 
 #[derive(Debug, Default)]
@@ -112,7 +151,12 @@ struct Plugin {
     again_us: u64,
     /// Since when looks have shown no newer one, on maestro's clock, or since it was started.
     since_us: u64,
+    /// When an observation last proved that it had finished a new sample, on maestro's clock.
+    finished_us: u64,
+    exclusive_thread: bool,
+    has_sets: bool,
     has_samples: bool,
+    run_state: RunState,
     /// It has been started again because it had stopped, and has yet to sample.
     is_missed: bool,
     /// How often it was started since then, and when it was last loaded anew.
@@ -120,17 +164,23 @@ struct Plugin {
     loaded_us: Option<u64>,
 }
 
+impl Unfinished {
+    fn shows_progress(&self, observed_us: u64) -> bool {
+        self.follows_another && self.seen_us == observed_us
+    }
+}
+
 impl Sampling {
-    /// The plugins that are to sample, and how often.
-    pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, u64)>, now_us: u64) {
+    /// The plugins that are to sample, how often, and whether each has a thread of its own.
+    pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, u64, bool)>, now_us: u64) {
         let mut known = std::mem::take(&mut self.plugins);
-        let expected = plugins.map(|(name, every_us)| {
+        let expected = plugins.map(|(name, every_us, exclusive_thread)| {
             let plugin = match known.remove(&name) {
                 Some(known) if known.every_us == every_us => known,
                 Some(known) => Plugin { every_us, since_us: now_us, ..known },
                 None => Plugin { every_us, since_us: now_us, newest_us: now_us, ..Plugin::default() },
             };
-            (name, plugin)
+            (name, Plugin { exclusive_thread, ..plugin })
         });
         self.plugins = expected.collect::<LiteMap<_, _>>().dense();
     }
@@ -139,17 +189,26 @@ impl Sampling {
     pub fn begin_anew(&mut self, now_us: u64) {
         for (_, plugin) in self.plugins.iter_mut() {
             (plugin.since_us, plugin.newest_us, plugin.is_missed) = (now_us, now_us, false);
+            plugin.run_state = RunState::Unknown;
         }
+        self.unfinished = LiteMap::new();
     }
 
     /// Takes in when the newest sample of each plugin was taken. Says of the new ones whether they are in time.
-    pub fn take_in(&mut self, newest: &LiteMap<Name, u64>, now_us: u64) -> Vec<(Name, bool)> {
+    pub fn take_in(&mut self, newest: &LiteMap<Name, NewestSample>, now_us: u64) -> Vec<(Name, bool)> {
         let before_us = std::mem::replace(&mut self.looked_us, now_us);
+        self.note_unfinished(newest);
         let mut new = Vec::new();
         for (name, plugin) in self.plugins.iter_mut() {
-            let sampled_us = newest.get(name).copied().unwrap_or_default();
-            plugin.has_samples = sampled_us > 0;
+            let sampled_us = newest.get(name).map_or(0, |sample| sample.time_us);
+            (plugin.has_sets, plugin.has_samples) = (newest.contains_key(name), sampled_us > 0);
             if !plugin.has_samples || sampled_us == plugin.sampled_us {
+                continue;
+            }
+            if self.unfinished.get(name).is_none_or(|sample| sample.shows_progress(now_us)) {
+                plugin.finished_us = now_us;
+            } else if plugin.is_missed {
+                // Beginning a sample is not a recovery.
                 continue;
             }
             if plugin.sampled_us > 0 && plugin.every_us > 0 {
@@ -160,22 +219,71 @@ impl Sampling {
             if plugin.is_missed {
                 // The look before has shown none: a start that is older than that has not helped.
                 let started_us = plugin.since_us + plugin.every_us;
-                let has_helped = plugin.starts > 0 && started_us >= before_us;
+                let has_helped = plugin.run_state == RunState::Stopped && started_us >= before_us;
                 plugin.again_us = if has_helped { started_us.min(now_us) } else { before_us.midpoint(now_us) };
             }
             // The look before has not shown it yet.
             let passed_us = if plugin.sampled_us > 0 { sampled_us.saturating_sub(plugin.sampled_us) } else { u64::MAX };
             plugin.newest_us = plugin.newest_us.saturating_add(passed_us).clamp(before_us, now_us);
             (plugin.sampled_us, plugin.since_us, plugin.starts, plugin.is_missed) = (sampled_us, now_us, 0, false);
+            plugin.run_state = RunState::Unknown;
         }
         new
     }
 
-    /// A plugin has been started, or loaded anew, which makes its metric sets anew.
-    pub fn start(&mut self, plugin: &Name, is_anew: bool, now_us: u64) {
-        if let Some(plugin) = self.plugins.get_mut(plugin) {
-            (plugin.since_us, plugin.starts) = (now_us, plugin.starts + 1);
-            plugin.loaded_us = if is_anew { Some(now_us) } else { plugin.loaded_us };
+    fn note_unfinished(&mut self, newest: &LiteMap<Name, NewestSample>) {
+        let unfinished = newest.iter().filter(|(_, sample)| sample.is_unfinished).map(|(name, sample)| {
+            let sample = match self.unfinished.get(name) {
+                Some(known) if known.begun_us == sample.time_us => *known,
+                known => Unfinished {
+                    begun_us: sample.time_us,
+                    seen_us: self.looked_us,
+                    follows_another: known.is_some_and(|known| !known.has_failed),
+                    has_failed: false,
+                },
+            };
+            (name.clone(), sample)
+        });
+        self.unfinished = unfinished.collect();
+    }
+
+    /// When the samples were last observed, on maestro's clock.
+    pub fn observed_us(&self) -> u64 {
+        self.looked_us
+    }
+
+    /// For how long a plugin has been seen in the same sample; `None` if nothing suggests that it hangs there.
+    pub fn unfinished_for_us(&self, plugin: &Name) -> Option<u64> {
+        let sample = self.unfinished.get(plugin)?;
+        let may_hang = !sample.has_failed && !sample.shows_progress(self.looked_us);
+        may_hang.then(|| self.looked_us.saturating_sub(sample.seen_us))
+    }
+
+    /// Whether the daemon has said that a plugin is running, although the plugin has no new samples.
+    pub fn runs_without_samples(&self, plugin: &Name) -> bool {
+        self.plugins.get(plugin).is_some_and(|plugin| plugin.run_state == RunState::Running)
+    }
+
+    /// Whether a plugin has been seen to finish a new sample since this time.
+    pub fn has_sampled_since(&self, plugin: &Name, since_us: u64) -> bool {
+        self.plugins.get(plugin).is_some_and(|plugin| plugin.finished_us >= since_us)
+    }
+
+    /// A plugin has been sent `start`, after a reload if `is_anew`. `was_running` if the daemon refused it as busy.
+    pub fn start(&mut self, name: &Name, is_anew: bool, was_running: bool, now_us: u64) {
+        let Some(plugin) = self.plugins.get_mut(name) else { return };
+        (plugin.since_us, plugin.starts) = (now_us, plugin.starts + 1);
+        plugin.loaded_us = if is_anew { Some(now_us) } else { plugin.loaded_us };
+        if !plugin.is_missed {
+            return;
+        }
+        if !was_running {
+            plugin.run_state = RunState::Stopped;
+            if let Some(sample) = self.unfinished.get_mut(name) {
+                sample.has_failed = true;
+            }
+        } else if plugin.run_state == RunState::Unknown {
+            plugin.run_state = RunState::Running;
         }
     }
 
@@ -188,24 +296,53 @@ impl Sampling {
         refused: &BTreeSet<Name>,
     ) -> impl Iterator<Item = (&Name, Amiss, Option<Ticks>, u64)> {
         self.plugins.iter().filter_map(move |(name, plugin)| {
-            let stands_us = self.looked_us.saturating_sub(plugin.since_us);
-            let (has_clock, is_refused) = (habits.has_clock(name), refused.contains(name));
-            let amiss = match plugin.sampled_us {
-                _ if plugin.is_missed => Amiss::Stopped,
-                _ if !(is_late(stands_us, plugin.every_us) || (is_refused && has_clock)) => return None,
-                0 if has_clock => Amiss::Absent,
-                0 if habits.has_sampled(name) => return None,
-                0 if is_late(stands_us, plugin.every_us * u64::from(KNOWN_AFTER)) => Amiss::Silent,
-                0 => return None,
-                _ if !has_clock => return None,
-                // It has taken its metric sets away itself, with the mount or the process that they were for.
-                _ if !plugin.has_samples && !is_refused && plugin.starts == 0 => Amiss::Absent,
-                _ => Amiss::Stopped,
+            let amiss = if self.is_hung(name, plugin) {
+                Amiss::Hung
+            } else {
+                let amiss = self.by_sample_times(name, plugin, habits, refused.contains(name))?;
+                if self.is_blocked(name, plugin, amiss) { Amiss::Blocked } else { amiss }
             };
             let ticks = Ticks { offset_us: plugin.sampled_us % plugin.every_us.max(1), interval_us: plugin.every_us };
             let ticks = Some(ticks).filter(|_| plugin.sampled_us > 0 && plugin.every_us > 0);
             Some((name, amiss, ticks, plugin.newest_us))
         })
+    }
+
+    fn by_sample_times(&self, name: &Name, plugin: &Plugin, habits: &Habits, is_refused: bool) -> Option<Amiss> {
+        let stands_us = self.looked_us.saturating_sub(plugin.since_us);
+        let has_clock = habits.has_clock(name);
+        match plugin.sampled_us {
+            _ if plugin.is_missed => Some(Amiss::Stopped),
+            _ if !(is_late(stands_us, plugin.every_us) || (is_refused && has_clock)) => None,
+            0 if has_clock => Some(Amiss::Absent),
+            0 if habits.has_sampled(name) => None,
+            0 if is_late(stands_us, plugin.every_us * u64::from(KNOWN_AFTER)) => Some(Amiss::Silent),
+            0 => None,
+            _ if !has_clock => None,
+            // It has taken its metric sets away itself, with the mount or the process that they were for.
+            _ if !plugin.has_samples && !is_refused && plugin.starts == 0 => Some(Amiss::Absent),
+            _ => Some(Amiss::Stopped),
+        }
+    }
+
+    fn is_hung(&self, name: &Name, plugin: &Plugin) -> bool {
+        plugin.run_state != RunState::Stopped
+            && self.unfinished_for_us(name).is_some_and(|us| is_late(us, plugin.every_us))
+    }
+
+    /// Whether a plugin that seems to be `amiss` is really waiting for its thread.
+    fn is_blocked(&self, name: &Name, plugin: &Plugin, amiss: Amiss) -> bool {
+        let holds_thread = |(other_name, other): (&Name, &Plugin)| {
+            let may_hang = other.run_state != RunState::Stopped && self.unfinished_for_us(other_name).is_some();
+            // A blocked plugin can be late one observation before the hang is confirmed. It must not count as stopped then.
+            let hangs = if amiss == Amiss::Stopped { may_hang } else { self.is_hung(other_name, other) };
+            other_name != name && !other.exclusive_thread && hangs
+        };
+        match plugin.run_state {
+            RunState::Running => true,
+            RunState::Stopped => false,
+            RunState::Unknown => plugin.has_sets && !plugin.exclusive_thread && self.plugins.iter().any(holds_thread),
+        }
     }
 
     /// When a plugin has begun to sample again after this time.
@@ -218,13 +355,22 @@ impl Sampling {
         self.plugins.get(plugin).map(|plugin| plugin.every_us)
     }
 
-    /// Whether a plugin that has stopped is to be started again now, and whether it is to be loaded anew for that.
-    pub fn cure(&mut self, plugin: &Name, now_us: u64) -> Option<bool> {
-        let plugin = self.plugins.get_mut(plugin)?;
+    /// Whether an interrupted plugin is to be started now, and whether it is to be reloaded for that. Unless
+    /// `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped gets them.
+    pub fn cure(&mut self, name: &Name, amiss: Amiss, start_is_safe: bool, now_us: u64) -> Option<bool> {
+        let is_unfinished = self.unfinished.contains_key(name);
+        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_us > 0)?;
         plugin.is_missed = true;
-        let is_due = now_us >= plugin.since_us + STARTS.wait_us(plugin.starts);
+        if !start_is_safe && (is_unfinished || amiss != Amiss::Stopped) {
+            plugin.run_state = RunState::Unknown;
+            return None;
+        }
+        // The last start may have led to a hang, which only a later observation shows.
+        let is_observed =
+            plugin.starts == 0 || is_late(self.looked_us.saturating_sub(plugin.since_us), plugin.every_us);
+        let is_due = is_observed && now_us >= plugin.since_us + STARTS.wait_us(plugin.starts);
         let may_be_loaded = plugin.loaded_us.is_none_or(|loaded_us| now_us >= loaded_us + LOADED_EVERY_US);
-        is_due.then_some(plugin.starts > 0 && may_be_loaded)
+        is_due.then_some(plugin.run_state == RunState::Stopped && !is_unfinished && may_be_loaded)
     }
 }
 
@@ -234,14 +380,19 @@ mod tests {
 
     const SECOND_US: u64 = 1_000_000;
 
+    /// The newest sample of the plugin `p`.
+    fn sample(time_us: u64, is_unfinished: bool) -> LiteMap<Name, NewestSample> {
+        [("p".into(), NewestSample { time_us, is_unfinished })].into_iter().collect()
+    }
+
     /// Looks at two daemons every two seconds. `sampled` says when each took its newest sample, 0 for none.
     fn amiss(seconds: u64, sampled: impl Fn(u64) -> [u64; 2]) -> [Option<Amiss>; 2] {
         let (mut habits, mut daemons) = (Habits::default(), [Sampling::default(), Sampling::default()]);
         for second in (0..seconds).step_by(2) {
             let now_us = (1 + second) * SECOND_US;
             for (daemon, sampled_us) in daemons.iter_mut().zip(sampled(second)) {
-                daemon.note_wanted([("p".into(), SECOND_US)].into_iter(), now_us);
-                let newest = [(Name::from("p"), sampled_us)].into_iter().collect();
+                daemon.note_wanted([("p".into(), SECOND_US, false)].into_iter(), now_us);
+                let newest = sample(sampled_us, false);
                 daemon
                     .take_in(&newest, now_us)
                     .into_iter()
@@ -266,22 +417,33 @@ mod tests {
         assert_eq!(amiss(60, |second| [job(second.min(30)), 0]), [None, None]);
     }
 
+    #[test]
+    fn a_slow_plugin_that_is_in_another_sample_at_each_observation_does_not_hang() {
+        let mut daemon = Sampling::default();
+        daemon.note_wanted([("p".into(), SECOND_US, false)].into_iter(), 0);
+        for second in (5..60).step_by(5) {
+            daemon.take_in(&sample((1_000 + second) * SECOND_US, true), second * SECOND_US);
+            assert_eq!(daemon.amiss(&Habits::default(), &BTreeSet::new()).count(), 0);
+        }
+        assert_eq!(daemon.unfinished_for_us(&"p".into()), None, "its configuration can be changed");
+    }
+
     /// The plugin stops between two looks, and is started again without success; then somebody else starts it.
     #[test]
     fn what_is_lost_is_counted_from_the_last_sample_to_the_next() {
         let (mut habits, mut daemon, plugin) = (Habits::default(), Sampling::default(), Name::from("p"));
         (0..KNOWN_AFTER).for_each(|_| habits.note(plugin.clone(), true));
-        daemon.note_wanted([(plugin.clone(), SECOND_US)].into_iter(), 0);
+        daemon.note_wanted([(plugin.clone(), SECOND_US, false)].into_iter(), 0);
         for (second, newest) in [(5, 1_005), (10, 1_010), (15, 1_011), (20, 1_011), (25, 1_011), (30, 1_011)] {
-            daemon.take_in(&[(plugin.clone(), newest * SECOND_US)].into_iter().collect(), second * SECOND_US);
+            daemon.take_in(&sample(newest * SECOND_US, false), second * SECOND_US);
             if second == 20 {
-                assert_eq!(daemon.cure(&plugin, second * SECOND_US), Some(false));
-                daemon.start(&plugin, false, second * SECOND_US);
+                assert_eq!(daemon.cure(&plugin, Amiss::Stopped, false, second * SECOND_US), Some(false));
+                daemon.start(&plugin, false, false, second * SECOND_US);
             }
         }
         let amiss = daemon.amiss(&habits, &BTreeSet::new()).next().map(|(_, amiss, _, since_us)| (amiss, since_us));
         assert_eq!(amiss, Some((Amiss::Stopped, 11 * SECOND_US)));
-        daemon.take_in(&[(plugin.clone(), 1_033 * SECOND_US)].into_iter().collect(), 35 * SECOND_US);
+        daemon.take_in(&sample(1_033 * SECOND_US, false), 35 * SECOND_US);
         assert_eq!(daemon.again_us(&plugin, 11 * SECOND_US), Some(32_500_000));
     }
 
@@ -289,11 +451,12 @@ mod tests {
     fn a_stopped_plugin_is_started_less_and_less_often_and_loaded_anew_once_an_hour() {
         let mut daemon = Sampling::default();
         let plugin = Name::from("p");
-        daemon.note_wanted([(plugin.clone(), SECOND_US)].into_iter(), 0);
+        daemon.note_wanted([(plugin.clone(), SECOND_US, false)].into_iter(), 0);
         let (mut starts, mut loads) = (0, 0);
         for second in 0..7_200 {
-            if let Some(is_anew) = daemon.cure(&plugin, second * SECOND_US) {
-                daemon.start(&plugin, is_anew, second * SECOND_US);
+            daemon.take_in(&sample(SECOND_US, false), second * SECOND_US);
+            if let Some(is_anew) = daemon.cure(&plugin, Amiss::Stopped, false, second * SECOND_US) {
+                daemon.start(&plugin, is_anew, false, second * SECOND_US);
                 (starts, loads) = (starts + 1, loads + usize::from(is_anew));
             }
         }

@@ -110,6 +110,19 @@ fn words(group: &Name, cause: &Cause, sets: &[Missing], copies: &[(&Name, &Copie
              ldmsd says why it fails"
                 .to_owned(),
         ),
+        Cause::Plugin { plugin, amiss: Amiss::Hung } => (
+            format!("plugin {plugin} hangs on {samplers}"),
+            "it began a sample and has not finished it. Stopping the plugin would block the whole ldmsd, so maestro does \
+             not stop it. Check the device or file system that the plugin reads, then restart the ldmsd"
+                .to_owned(),
+        ),
+        Cause::Plugin { plugin, amiss: Amiss::Blocked } => (
+            format!("plugin {plugin} is blocked on {samplers}"),
+            "it is running but takes no samples. Either another plugin hangs in the same thread, or this plugin is stuck \
+             before it begins a sample. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` \
+             (LDMS 4.5 or later)"
+                .to_owned(),
+        ),
         Cause::Plugin { plugin, amiss: Amiss::Absent } => (
             format!("plugin {plugin} finds nothing to sample on {samplers}"),
             "it samples on other daemons. All is well if there is no such device, mount or file".to_owned(),

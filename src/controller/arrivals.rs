@@ -211,6 +211,7 @@ impl Controller {
         let mut over = Vec::new();
         for (key, Stated { lack, group, mut lost }) in std::mem::take(&mut self.arrivals.stated) {
             let mut sets = lack.sets;
+            let plugin_without_samples = self.plugin_without_new_samples(&sets);
             sets.retain(|one| !missing.contains(&one.set));
             let of_sampler = || Some(&self.site.relations.collected_by(&sets.first()?.sampler).first()?.0);
             let group = group.as_ref().or_else(of_sampler).and_then(|name| self.site.cluster.groups.get(name));
@@ -221,12 +222,25 @@ impl Controller {
                     lost.add(sampler, sampled, fetched, now.wall_at_us(*since_us)..now.wall_at_us(arrived_us));
                 }
             }
-            match stated.get_mut(&key) {
-                Some(lasting) => lasting.lost = lost,
-                None => over.push(Fact::news(lack.over).with(lost.gap())),
+            match (stated.get_mut(&key), plugin_without_samples) {
+                (Some(lasting), _) => lasting.lost = lost,
+                (None, None) => over.push(Fact::news(lack.over).with(lost.gap())),
+                (None, Some(plugin)) => {
+                    let loss = |gap| Fact::news(format!("plugin {plugin} was not sampling")).with(Some(gap));
+                    over.extend(lost.gap().map(loss));
+                }
             }
         }
         over
+    }
+
+    /// The plugin that is the cause of these missing sets, if it has not sampled on any of their daemons since the last
+    /// judgment. Its problem can also end because the daemon is down, the plugin was removed, or the diagnosis changed.
+    fn plugin_without_new_samples(&self, sets: &[Missing]) -> Option<Name> {
+        let Cause::Plugin { plugin, .. } = &sets.first()?.cause else { return None };
+        let mut samplers = sets.iter().filter_map(|one| self.daemons.own.get(&one.sampler));
+        let has_sampled = samplers.any(|own| own.sampling.has_sampled_since(plugin, self.arrivals.judged_us));
+        (!has_sampled).then(|| plugin.clone())
     }
 
     /// When a plugin began to sample again that had stopped at this time.

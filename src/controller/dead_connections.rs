@@ -57,15 +57,24 @@ impl Controller {
         }
     }
 
-    /// The host of a daemon has lost an address. An ldmsd looks the host of a producer up only when the producer is added, so
-    /// the aggregators may call a former address for ever.
-    pub(super) fn look_up_anew(&mut self, daemon: &Name, now: Now) {
+    /// The host of a daemon lost an address `age_us` ago. An ldmsd looks the host of a producer up only when the producer
+    /// is added, so the aggregators may call a former address for ever.
+    pub(super) fn look_up_anew(&mut self, daemon: &Name, age_us: u64, now: Now) {
         for (aggregator, producer) in collectors(&self.site, daemon) {
             if let Some(reconciler) = self.daemons.own.get_mut(aggregator) {
-                reconciler.moved.insert(producer.clone());
+                reconciler.moved.insert(producer.clone(), age_us, now.mono_us);
                 self.due_daemons.by(aggregator, now.mono_us, (daemon, "has another address"));
             }
         }
+    }
+
+    /// The producers of an aggregator whose hosts have moved and whose daemons are down.
+    pub(super) fn moved_and_down(&self, aggregator: &Name) -> BTreeSet<Name> {
+        let (Some(own), Some(group)) = (self.daemons.own.get(aggregator), self.site.group_of(aggregator)) else {
+            return BTreeSet::new();
+        };
+        let is_down = |name: &&Name| group.producers.get(*name).is_some_and(|found| !self.daemons.is_up(&found.daemon));
+        own.moved.producers().filter(is_down).cloned().collect()
     }
 
     /// Has aggregators connect anew where the connection has turned out to be dead, and asks about the rest.

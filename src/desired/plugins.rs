@@ -104,22 +104,34 @@ pub(super) fn changes(
     }
 }
 
-/// The plugins that sample, by their names on the daemon, with their intervals in microseconds.
-pub fn samplers(config: &DaemonConfig, numbering: Numbering) -> impl Iterator<Item = (Name, u64)> {
+/// The plugins that sample, by their names on the daemon, with their intervals in microseconds and whether each has a
+/// thread of its own.
+pub fn samplers(config: &DaemonConfig, numbering: Numbering) -> impl Iterator<Item = (Name, u64, bool)> {
     config.plugins.iter().filter_map(move |(instance, wanted)| {
-        let interval_us = wanted.schedule.as_ref()?.interval.us()?;
-        Some((instance_name(instance, &wanted.plugin, numbering), u64::try_from(interval_us).ok()?))
+        let schedule = wanted.schedule.as_ref()?;
+        let interval_us = u64::try_from(schedule.interval.us()?).ok()?;
+        Some((instance_name(instance, &wanted.plugin, numbering), interval_us, schedule.exclusive_thread))
     })
 }
 
 /// Has a plugin sample that ldmsd has stopped by itself: starts it again, or loads it anew.
-pub fn revival(config: &DaemonConfig, plugin: &Name, is_anew: bool, numbering: Numbering) -> Option<Change> {
+pub fn revival(
+    config: &DaemonConfig,
+    observed: &Observation,
+    plugin: &Name,
+    is_anew: bool,
+    numbering: Numbering,
+) -> Option<Change> {
     let mut plugins = config.plugins.iter();
     let (_, wanted) = plugins.find(|(name, wanted)| instance_name(name, &wanted.plugin, numbering) == *plugin)?;
     let wanted = &*as_it_can_be(wanted, numbering);
-    let steps = match is_anew {
-        true => unload(plugin, false).chain(from_nothing(plugin, wanted)).collect(),
-        false => restart(plugin, wanted.schedule.as_ref()?),
+    let steps = if is_anew {
+        unload(plugin, false).chain(from_nothing(plugin, wanted)).collect()
+    } else if observed.start_is_safe() {
+        // `stop` would wait for a plugin that hangs. The reply to `start` tells whether the plugin was running.
+        vec![start(plugin, wanted.schedule.as_ref()?)]
+    } else {
+        restart(plugin, wanted.schedule.as_ref()?)
     };
     let remember = Some(entry_of(plugin, &wanted.configs)).filter(|_| is_anew);
     Some(Change { subject: Subject::Plugin(plugin.clone()), steps, remember })

@@ -25,9 +25,10 @@
 //! Some messages below the level of commands kill a daemon, too. A session cannot send them: it always begins with
 //! CONNECT, it sends no unknown message, and its munge credentials have a payload.
 //!
-//! Two more hazards are left to the caller. A producer that was started by `prdcr_start` can never be deleted on 4.5
+//! Some hazards are left to the caller. A producer that was started by `prdcr_start` can never be deleted on 4.5
 //! and the development line; `prdcr_start_regex` avoids that. And stopping a producer during the tick of the level
-//! above can kill the aggregator there.
+//! above can kill the aggregator there. The caller also avoids commands that would wait for a hung plugin
+//! ([`crate::ldmsd::operations::blocking`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 

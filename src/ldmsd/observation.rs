@@ -308,6 +308,15 @@ pub struct ObservedSet {
     pub hint: Option<UpdateHint>,
 }
 
+/// The newest sample in the metric sets of a plugin.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct NewestSample {
+    /// Its timestamp, by the clock of the daemon; 0 if the plugin has not sampled yet.
+    pub time_us: u64,
+    /// The plugin began the sample at that time and has not ended it.
+    pub is_unfinished: bool,
+}
+
 /// A metric set that a daemon publishes, not one that it has collected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedSet {
@@ -322,6 +331,14 @@ pub struct PublishedSet {
 }
 
 impl Observation {
+    /// Whether `start` never waits for a hung plugin, and restarts a failed plugin without a `stop` before it
+    /// ([`crate::ldmsd::operations::blocking`]). That is true of the 4.5 releases.
+    pub fn start_is_safe(&self) -> bool {
+        // 4.4 reports no version. Builds from a source archive report UNKNOWN, so the version alone is not enough. The
+        // development branch, which calls itself 4.5.1.N, changed `start` some weeks before it got `strgp_pi_stats`.
+        !self.version.is_empty() && !self.development_line && !self.version.starts_with("4.5.1.")
+    }
+
     /// The sets of a directory that the daemon publishes itself.
     pub fn published_from(directory: &[SetInfo]) -> LiteMap<String, PublishedSet> {
         let own = directory.iter().filter(|set| set.origin != SetOrigin::Remote);
@@ -339,11 +356,17 @@ impl Observation {
         .dense()
     }
 
-    /// When the newest sample of each plugin was taken; 0 for none.
-    pub fn newest_from(plugins: &[PluginSets], directory: &[SetInfo]) -> LiteMap<Name, u64> {
-        let sampled: HashMap<&str, u64> = directory.iter().map(|set| (&*set.name, set.timestamp_us)).collect();
-        let newest = |sets: &[String]| sets.iter().filter_map(|set| sampled.get(&**set).copied()).max();
-        plugins.iter().map(|found| (found.plugin.clone(), newest(&found.sets).unwrap_or_default())).collect()
+    /// The newest sample of each plugin that has metric sets.
+    pub fn newest_from(plugins: &[PluginSets], directory: &[SetInfo]) -> LiteMap<Name, NewestSample> {
+        let sets: HashMap<&str, &SetInfo> = directory.iter().map(|set| (&*set.name, set)).collect();
+        let newest = |plugin: &PluginSets| {
+            let own = plugin.sets.iter().filter_map(|set| sets.get(&**set));
+            let set = own.max_by_key(|set| (set.timestamp_us, !set.consistent))?;
+            // A set that was never sampled is inconsistent, too.
+            let is_unfinished = set.timestamp_us > 0 && !set.consistent;
+            Some((plugin.plugin.clone(), NewestSample { time_us: set.timestamp_us, is_unfinished }))
+        };
+        plugins.iter().filter_map(newest).collect()
     }
 
     /// Producers by name. The names of their schemas are shared.
@@ -403,5 +426,25 @@ impl Observation {
             plugin.sets = std::mem::take(&mut plugin.sets).dense();
         }
         plugins.dense()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn start_is_safe_on_4_5_releases_even_without_a_version_number() {
+        for (version, development_line, is_safe) in [
+            ("4.5.1", false, true),
+            ("4.5.3.2-348a8", false, true),
+            ("UNKNOWN", false, true),
+            ("UNKNOWN", true, false),
+            ("4.5.1.150-1a2b3", false, false),
+            ("", false, false),
+        ] {
+            let observed = Observation { version: version.to_owned(), development_line, ..Observation::default() };
+            assert_eq!(observed.start_is_safe(), is_safe, "{version} {development_line}");
+        }
     }
 }

@@ -1,10 +1,11 @@
 //! Daemons that are called as others were before.
 
-use maestro::ldmsd::{Attribute, Verb};
+use maestro::cluster::Cluster;
+use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::Imitation;
 
-use super::clusters::generated;
-use super::scenarios::{calm, name};
+use super::clusters::{TREE, generated, read};
+use super::scenarios::{calm, name, sent};
 use super::world::{SECOND_US, World};
 
 #[test]
@@ -29,8 +30,29 @@ fn a_daemon_at_another_address_gets_all_that_it_should_have() {
     }
 }
 
+/// The `prdcr_add` commands for the host of a daemon since a time.
+fn additions(world: &World, daemon: &str, since_us: u64) -> Vec<Command> {
+    let sent = world.history.commands_since(since_us).map(|sent| &sent.command);
+    let host = Some(world.host(&name(daemon)));
+    sent.filter(|command| command.verb == Verb::PrdcrAdd && command.get(Attribute::Host) == host).cloned().collect()
+}
+
+/// Restarts `node-2` while the name servers are down, and asserts that `node-1`, on the same aggregator, loses no sample.
+fn assert_restart_needs_no_name_server(world: &mut World) {
+    world.network.name_servers_down = true;
+    let begin_us = world.now_us();
+    world.kill(&name("node-2"));
+    world.run_for(5 * SECOND_US);
+    world.restart(&name("node-2"));
+    world.run_for(30 * SECOND_US);
+    assert!(!world.is_hung(&name("agg-1")), "the aggregator waits for a name server");
+    let missing = world.samples_missing(begin_us);
+    assert!(missing.iter().all(|set| set.contains("node-2")), "{missing:?}");
+    assert_eq!(world.samples_missing(world.now_us() - 10 * SECOND_US), [""; 0], "node-2 is collected again");
+}
+
 #[test]
-fn a_host_that_gets_another_address_is_collected_again_and_its_producers_are_made_anew_once() {
+fn a_host_that_gets_another_address_is_collected_again_and_its_producers_are_re_created_once_per_move() {
     for imitation in [Imitation::Main, Imitation::V45, Imitation::V44] {
         for daemon in ["sampler-1", "l1-agg-1"] {
             let mut world = World::new(1, imitation, generated(6, 2, 1));
@@ -41,37 +63,110 @@ fn a_host_that_gets_another_address_is_collected_again_and_its_producers_are_mad
             world.run_for(5 * SECOND_US);
             world.start_maestro();
             world.run_for(5 * SECOND_US);
-            let began_us = world.now_us();
+            let collectors = if daemon == "sampler-1" { 2 } else { 1 };
             for moves in 1..=3 {
+                let moved_us = world.now_us();
                 world.readdress(&name(daemon));
                 world.run_for(30 * SECOND_US);
                 assert_eq!(world.faults_of_state(), [""; 0], "{daemon} on {imitation:?}, move {moves}");
+                assert_eq!(additions(&world, daemon, moved_us).len(), collectors, "{daemon} on {imitation:?}");
             }
-            let added = world.history.commands_since(began_us).filter(|sent| {
-                let host = sent.command.get(Attribute::Host);
-                sent.command.verb == Verb::PrdcrAdd && host == Some(world.host(&name(daemon)))
-            });
-            let collectors = if daemon == "sampler-1" { 2 } else { 1 };
-            assert_eq!(added.count(), collectors, "{daemon} on {imitation:?}");
         }
     }
 }
 
 #[test]
-fn a_host_that_aggregators_call_where_nobody_listens_is_told_with_the_cure_and_left_alone() {
-    let mut world = World::new(1, Imitation::Main, generated(6, 2, 1));
+fn a_host_that_has_moved_does_not_make_its_aggregator_depend_on_name_servers() {
+    let mut world = calm(1, read(TREE));
+    world.readdress(&name("node-2"));
+    world.run_for(30 * SECOND_US);
+    assert_restart_needs_no_name_server(&mut world);
+}
+
+/// The aggregator has connected to the new address before maestro notices the move.
+#[test]
+fn a_producer_that_already_has_the_new_address_is_not_re_created_at_a_later_restart() {
+    let mut world = calm(1, read(TREE));
+    world.cut(&name("node-2"), true);
+    world.readdress(&name("node-2"));
+    world.kill(&name("agg-1"));
+    world.restart(&name("agg-1"));
+    world.run_for(60 * SECOND_US);
+    world.heal(&name("node-2"));
+    world.run_for(120 * SECOND_US);
+    assert_restart_needs_no_name_server(&mut world);
+}
+
+#[test]
+fn a_host_that_has_moved_is_collected_when_the_resolver_cache_of_its_aggregator_expires() {
+    let mut world = calm(1, read(TREE));
+    world.network.cached_hosts.insert("h-2".to_owned());
+    world.readdress(&name("node-2"));
+    world.run_for(60 * SECOND_US);
+    world.network.cached_hosts.clear();
+    world.run_for(90 * SECOND_US);
+    let missing = world.samples_missing(world.now_us() - 10 * SECOND_US);
+    assert_eq!(missing, [""; 0]);
+}
+
+#[test]
+fn a_host_that_has_moved_is_collected_again_whatever_cache_ip_says() {
+    for (cache_ip, expected_additions) in [("true", 3), ("false", 0)] {
+        let mut world = calm(1, with_cache_ip(cache_ip));
+        let moved_us = world.now_us();
+        world.readdress(&name("node-2"));
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0], "cache_ip: {cache_ip}");
+        assert_eq!(additions(&world, "node-2", moved_us).len(), expected_additions, "cache_ip: {cache_ip}");
+    }
+}
+
+fn with_cache_ip(value: &str) -> Cluster {
+    let peers = r#"endpoints: "node-[1-6]-ep","#;
+    read(&TREE.replace(peers, &format!("{peers} cache_ip: {value},")))
+}
+
+/// Earlier releases added producers with `cache_ip=false` after a move, and recorded that like a configured value.
+#[test]
+fn a_cache_ip_that_is_not_configured_is_removed_as_soon_as_the_producer_is_not_connected() {
+    let mut world = calm(1, with_cache_ip("false"));
+    world.stop_maestro();
+    world.configure(read(TREE));
+    let upgraded_us = world.now_us();
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(sent(&world, upgraded_us, Verb::PrdcrStop), [].into(), "connected producers keep running");
+    assert_eq!(additions(&world, "node-2", upgraded_us).len(), 2, "the stopped producers are re-created");
+
+    world.kill(&name("node-2"));
+    world.run_for(5 * SECOND_US);
+    world.restart(&name("node-2"));
+    world.drain(&name("agg-3"));
+    world.run_for(30 * SECOND_US);
+    for node in ["node-2", "node-6"] {
+        let added = additions(&world, node, upgraded_us);
+        assert!(added.len() == 3 && added.iter().all(|add| add.get(Attribute::CacheIp).is_none()), "{added:?}");
+    }
+    assert_restart_needs_no_name_server(&mut world);
+}
+
+#[test]
+fn a_host_that_aggregators_cannot_reach_after_a_move_is_reported_and_retried_for_a_limited_time() {
+    let mut world = World::new(1, Imitation::Main, generated(2, 1, 0));
     world.network.deaf.insert("node-1".to_owned());
     world.start_maestro();
     world.run_for(20 * SECOND_US);
+    let moved_us = world.now_us();
     world.readdress(&name("sampler-1"));
-    world.run_for(20 * SECOND_US);
-    let begin_us = world.now_us();
-    world.run_for(300 * SECOND_US);
-    let changing = world.history.commands_since(begin_us).filter(|sent| !sent.command.verb.only_asks());
-    assert_eq!(changing.map(|sent| sent.command.to_string()).collect::<Vec<_>>(), [""; 0]);
+    world.run_for(320 * SECOND_US);
     let missing: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
     let is_told = missing.iter().all(|these| these.cause.contains("the first address that it finds"));
     assert!(missing.len() == 1 && is_told, "{missing:?}");
+    world.run_for(3_700 * SECOND_US);
+    assert_eq!(additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");
+    let begin_us = world.now_us();
+    world.run_for(2_000 * SECOND_US);
+    assert_eq!(world.sent_since(begin_us), [""; 0]);
 }
 
 #[test]

@@ -77,6 +77,10 @@ impl World {
             if is_silent || !self.history.undisturbed_since(&source, now_us - DEAD_CONNECTIONS_END_US) {
                 continue;
             }
+            // A producer that cannot connect delivers nothing, and is re-created to refresh its address.
+            if self.network.calls_in_vain(self.host(aggregator), producer, self.host(&source)) {
+                continue;
+            }
             // On the development line, the connections to a daemon that several groups collect from wear out.
             let collecting = self
                 .cluster

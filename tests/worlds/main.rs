@@ -22,6 +22,7 @@ mod forecasts;
 mod gaps;
 mod golden;
 mod history;
+mod hung_plugins;
 mod invariants;
 mod leaving;
 mod meddling;

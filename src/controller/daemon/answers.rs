@@ -29,9 +29,13 @@ impl Reconciler {
         };
         let updaters_told = observed.updaters.is_some();
         let samples = observed.newest.as_ref().map(|newest| self.sampling.take_in(newest, now.mono_us));
-        let newest_us = observed.newest.as_ref().map(|newest| newest.values().copied().max().unwrap_or_default());
+        let newest_us = observed
+            .newest
+            .as_ref()
+            .map(|newest| newest.values().map(|sample| sample.time_us).max().unwrap_or_default());
         let has_other_clock = newest_us.is_some_and(|newest_us| self.clock.take_in(newest_us, now));
-        let is_known = !observed.update(&mut self.observed) && !counts_more && !has_other_clock;
+        let may_release_changes = samples.is_some() && !self.withheld.is_empty();
+        let is_known = !observed.update(&mut self.observed) && !counts_more && !has_other_clock && !may_release_changes;
         let is_awaited = |name: &Name| self.assignment.as_ref().is_some_and(|plan| plan.awaited.contains(name));
         let mut has_changed = told.iter().any(is_awaited);
         let (mut has_other_sets, mut sets_gone, mut connected) = (false, 0, Vec::new());

@@ -52,6 +52,7 @@ impl Reconciler {
             let loss = Loss::NotStored { policy: policy.clone(), sets: 1 };
             Finding { loss, ..Finding::new(killing, ", and is left out there", cure) }
         }));
+        found.extend(self.withheld.findings());
         found.extend(self.find_options(site));
         found.extend(self.clock.finding(self.name()));
         found

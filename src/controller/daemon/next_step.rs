@@ -10,7 +10,7 @@ use super::meddling::stops_something;
 use super::questions::scope_of;
 use super::{Orders, PluginAmiss, Reconciler};
 use crate::agent::{Order, Scope};
-use crate::arrival::{Amiss, Habits};
+use crate::arrival::Habits;
 
 use crate::controller::calendar::{Calendar, FAR_FROM_A_TICK_US, calm_in_us, until_next_tick_us, until_ticked_us};
 use crate::controller::time::{Now, earlier};
@@ -79,7 +79,8 @@ impl Reconciler {
             // Nothing is asked meanwhile, and the checkpoint notes the daemon as not at rest.
             orders.is_noteworthy = Some(false);
         } else {
-            self.settle(site, due.is_postponed || is_paused, is_weighed, &mut orders);
+            let is_postponed = due.is_postponed || is_paused || self.withheld.is_undecided;
+            self.settle(site, is_postponed, is_weighed, &mut orders);
             orders.findings = config.is_calm.then(|| self.findings(site, &config));
             self.ask(site, &assignment, &mut orders, now);
         }
@@ -100,10 +101,17 @@ impl Reconciler {
             return Vec::new();
         }
         let mut wanted = changes(config, &self.observed, &self.last_applied, self.numbering);
-        for PluginAmiss { plugin, .. } in self.amiss(habits).into_iter().filter(|one| one.amiss == Amiss::Stopped) {
-            let is_new = wanted.iter().all(|change| change.subject != Subject::Plugin(plugin.clone()));
-            let is_anew = self.sampling.cure(&plugin, now.mono_us).filter(|_| is_new);
-            wanted.extend(is_anew.and_then(|is_anew| revival(config, &plugin, is_anew, self.numbering)));
+        self.withhold_from_hung_plugins(&mut wanted, now);
+        let start_is_safe = self.observed.start_is_safe();
+        for PluginAmiss { plugin, amiss, .. } in
+            self.amiss(habits).into_iter().filter(|one| one.amiss.is_interruption())
+        {
+            let is_anew = self.sampling.cure(&plugin, amiss, start_is_safe, now.mono_us);
+            if wanted.iter().all(|change| change.subject != Subject::Plugin(plugin.clone())) {
+                wanted.extend(
+                    is_anew.and_then(|is_anew| revival(config, &self.observed, &plugin, is_anew, self.numbering)),
+                );
+            }
         }
         wanted
     }

@@ -13,7 +13,6 @@ use crate::desired::{
 };
 use crate::facts::Fact;
 use crate::ldmsd::Numbering;
-use crate::ldmsd::observation::ProducerState;
 use crate::notation::Name;
 
 /// An aggregator that has taken a daemon's advertisement is known to be connected within this time.
@@ -31,7 +30,8 @@ impl Reconciler {
         let mut config = self.config(site, assignment, orders, now);
         self.leave_out_deadly(&mut config, habits, orders, now);
         review(&config, &self.observed, &mut self.last_applied, self.numbering);
-        self.look_up_anew(&mut config);
+        config.stale_addresses = self.moved.review(&config, &self.observed, now.mono_us);
+        orders.look_again(self.moved.next_review_us());
         self.tell_of_needed_restart(&config, orders);
         config
     }
@@ -136,18 +136,6 @@ impl Reconciler {
     fn do_otherwise(&mut self, what: &'static str, why: &str, orders: &mut Orders) {
         if self.otherwise.insert(what) {
             orders.facts.push(Fact::warning(format!("{} {what}", self.name())).because(why));
-        }
-    }
-
-    /// Has the hosts that have lost an address looked up for each connection from now on, which takes a producer that is made
-    /// anew. One that is connected goes on.
-    fn look_up_anew(&self, config: &mut DaemonConfig) {
-        for name in &self.moved {
-            let found = self.observed.producers.get(name);
-            let is_connected = found.is_some_and(|found| found.state == ProducerState::Connected);
-            if let Some(wanted) = config.producers.get_mut(name).filter(|_| !is_connected) {
-                Arc::make_mut(&mut wanted.definition).producer.cache_ip.get_or_insert(false);
-            }
         }
     }
 

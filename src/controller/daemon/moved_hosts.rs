@@ -1,0 +1,109 @@
+//! Decides when an aggregator's producers are re-created because their hosts have changed address.
+//!
+//! ldmsd resolves a producer's host in `prdcr_add` and caches the address. Each lookup can block the aggregator
+//! ([`crate::ldmsd::operations::blocking`]), so maestro causes one only right after a move, or while the producer cannot
+//! connect to a daemon that is up. The retries cover a resolver that still returns the previous address.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::desired::DaemonConfig;
+use crate::ldmsd::Observation;
+use crate::ldmsd::observation::ProducerState;
+use crate::notation::{Name, Patience};
+
+/// For this long after a move, a producer is re-created as soon as it is not connected. This includes the time that
+/// maestro needs to find a dead connection.
+const RECENT_US: u64 = 15_000_000;
+/// How long a producer may fail to connect, in addition to its `reconnect` interval, before it is re-created.
+const RETRIES: Patience = Patience { forgiven: 0, first_us: 15_000_000, longest_us: 1_920_000_000 };
+/// The retries take a little more than an hour, which is how long nscd caches a host by default.
+const MAX_RETRIES: u32 = 8;
+
+/// The producers of one aggregator that have not connected since their hosts moved.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct MovedHosts {
+    moves: BTreeMap<Name, Move>,
+    /// The producers among them whose daemons are down.
+    down: BTreeSet<Name>,
+}
+
+#[derive(Debug, Default)]
+struct Move {
+    /// The producer is to be re-created unless it is connected.
+    is_stale: bool,
+    /// A connected producer stops being stale at this time.
+    recent_until_us: Option<u64>,
+    /// The connection from before the move has ended, so the next connection proves that the address works.
+    was_disconnected: bool,
+    retries: u32,
+    retry_us: Option<u64>,
+}
+
+impl MovedHosts {
+    /// Records a move that was detected `age_us` ago. A previous leader has probably handled an old move already.
+    pub(in crate::controller) fn insert(&mut self, producer: Name, age_us: u64, now_us: u64) {
+        let is_stale = age_us < RECENT_US;
+        self.moves.insert(producer, Move { is_stale, recent_until_us: Some(now_us + RECENT_US), ..Move::default() });
+    }
+
+    pub(in crate::controller) fn producers(&self) -> impl Iterator<Item = &Name> {
+        self.moves.keys()
+    }
+
+    pub(in crate::controller) fn set_down(&mut self, down: BTreeSet<Name>) {
+        self.down = down;
+    }
+
+    pub(super) fn retain(&mut self, is_configured: impl Fn(&Name) -> bool) {
+        self.moves.retain(|producer, _| is_configured(producer));
+    }
+
+    /// Updates the moves from the states of the producers, and returns the producers with a stale address.
+    pub(super) fn review(&mut self, config: &DaemonConfig, observed: &Observation, now_us: u64) -> BTreeSet<Name> {
+        self.moves.retain(|name, entry| {
+            let Some(wanted) = config.producers.get(name) else { return false };
+            // With `cache_ip: false`, the aggregator resolves the host for each connection.
+            if wanted.producer.cache_ip == Some(false) {
+                return false;
+            }
+            let state = observed.producers.get(name).map(|found| found.state);
+            let reconnect_us = wanted.producer.reconnect.us().map_or(0, i64::unsigned_abs);
+            entry.advance(state, self.down.contains(name), reconnect_us, now_us)
+        });
+        self.moves.iter().filter(|(_, entry)| entry.is_stale).map(|(name, _)| name.clone()).collect()
+    }
+
+    pub(super) fn next_review_us(&self) -> Option<u64> {
+        self.moves.values().flat_map(|entry| [entry.recent_until_us, entry.retry_us]).flatten().min()
+    }
+}
+
+impl Move {
+    /// Takes in the state of the producer, `None` if it does not exist. Returns whether the move still needs watching.
+    fn advance(&mut self, state: Option<ProducerState>, is_down: bool, reconnect_us: u64, now_us: u64) -> bool {
+        let retry_us = self.retry_us.take();
+        let is_no_longer_recent = self.recent_until_us.take_if(|until_us| *until_us <= now_us).is_some();
+        match state {
+            Some(ProducerState::Connected) => {
+                self.is_stale &= !is_no_longer_recent;
+                return !self.was_disconnected;
+            }
+            // The next `prdcr_add` resolves the host.
+            None => self.is_stale = false,
+            Some(state) if state.is_started() && !self.is_stale && !is_down => {
+                if self.retries == MAX_RETRIES {
+                    return false;
+                }
+                let retry_us = retry_us.unwrap_or(now_us + reconnect_us + RETRIES.wait_us(self.retries + 1));
+                if now_us < retry_us {
+                    self.retry_us = Some(retry_us);
+                } else {
+                    (self.is_stale, self.retries) = (true, self.retries + 1);
+                }
+            }
+            Some(_) => {}
+        }
+        self.was_disconnected = true;
+        true
+    }
+}
