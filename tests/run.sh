@@ -28,8 +28,11 @@ need promtool prometheus
 need jq jq
 need curl curl
 need ip iproute2
+need zsh zsh
+need fish fish
 
 check cargo fmt --all --check
+check tests/lint.sh
 if ! need_cargo_deny; then
     echo "run.sh: dependencies were not checked: cargo-deny cannot be installed"
 else

@@ -123,8 +123,11 @@ fn chromium(directory: &Path, width: u32, height: u32) -> Command {
     // Chromium takes orders from the file 3 and answers to the file 4.
     let mut command = Command::new("sh");
     command.args(["-c", "exec chromium \"$@\" 3<orders 4>answers", "sh", "--headless", "--remote-debugging-pipe"]);
-    // It opens pages of the test only, and root may not use its sandbox.
-    command.args(["--no-sandbox", "--disable-gpu", "--no-first-run", "--user-data-dir=profile"]);
+    // Chromium refuses to start as root with its sandbox.
+    if nix::unistd::geteuid().is_root() {
+        command.arg("--no-sandbox");
+    }
+    command.args(["--disable-gpu", "--no-first-run", "--user-data-dir=profile"]);
     // By itself it would call its makers.
     command.args(["--disable-background-networking", "--disable-component-update", "--disable-sync"]);
     command.arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1");
