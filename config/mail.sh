@@ -9,15 +9,20 @@
 # The service lets no program gain rights, but the sendmail of Postfix and Exim needs them. Install one that hands mails
 # to a server, such as msmtp-mta, and name it in SENDMAIL if it is not the only one.
 mail=$(jq --raw-output --arg to "${MAIL_TO:-root}" '
+    # A control character could add a header, or act on the terminal of the reader.
+    def printable: explode | map(if . < 32 or (. >= 127 and . < 160) then 32 else . end) | implode;
     (if .event == "ends" then "OVER" else .tone | ascii_upcase end) as $word
     | "To: \($to)",
       "Subject: \($word): \(.what)",
       "Content-Type: text/plain; charset=UTF-8",
       "",
       "\($word): \(.what)",
-      .doing,
+      (.doing // "" | split("\n")[]),
       "",
       "Cluster: \(.cluster)",
       (select(.since) | "Since: \(.since)"),
-      (select(.names != "") | "Names: \(.names)")') || exit
+      (select(.names != "") | "Names: \(.names)")
+    | printable
+    # sendmail ends the message at a line with a single dot.
+    | if . == "." then " ." else . end') || exit
 printf '%s\n' "$mail" | "${SENDMAIL:-/usr/sbin/sendmail}" -t

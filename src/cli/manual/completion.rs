@@ -13,18 +13,39 @@ _maestro_ctrl_names() {
     case "$before" in -o | --output | --for | --reason | --since | --until | --tolerate | --address | --cluster | --prefix) return ;; esac
     case " ${COMP_WORDS[*]:1:COMP_CWORD-1} " in
         *" status "* | *" nodes "* | *" plan "* | *" events "* | *" drain "* | *" undrain "* | *" pause "* | *" resume "*)
-            [[ $word == -* ]] || COMPREPLY+=($(compgen -W "$(maestro_ctrl names 2> /dev/null)" -- "$word")) ;;
+            [[ $word == -* ]] || _maestro_ctrl_add_names "$word" ;;
     esac
+}
+
+# Names come from the network. `compgen -W` would expand them, and bash inserts a completion without quoting it.
+_maestro_ctrl_add_names() {
+    local word=$1 names name quoted
+    mapfile -t names <<< "$(maestro_ctrl names 2> /dev/null)"
+    for name in "${names[@]}"; do
+        [[ $name && $name != -* ]] || continue
+        case $word in
+            # After an opening quote, only names that need no escaping inside it are offered.
+            \'*) [[ $name == "${word:1}"* && $name != *[\'[:cntrl:]]* ]] && COMPREPLY+=("$name") ;;
+            \"*) [[ $name == "${word:1}"* && $name != *[\"\$\`\\!\'[:cntrl:]]* ]] && COMPREPLY+=("$name") ;;
+            *)
+                printf -v quoted %q "$name"
+                [[ $name == "$word"* || $quoted == "$word"* ]] && COMPREPLY+=("$quoted") ;;
+        esac
+    done
+    return 0
 }
 complete -F _maestro_ctrl_names -o nosort -o bashdefault -o default maestro_ctrl
 "#;
 
 const ZSH: &str = r#"
-_maestro_ctrl_names() { compadd -- $(maestro_ctrl names 2> /dev/null) }
+_maestro_ctrl_names() {
+    local -a names=(${(f)"$(maestro_ctrl names 2> /dev/null)"})
+    compadd -- "${(@)names:#-*}"
+}
 "#;
 
 const FISH: &str = r#"
-complete -c maestro_ctrl -n "__fish_seen_subcommand_from status nodes events drain undrain pause resume" -f -a "(maestro_ctrl names 2> /dev/null)"
+complete -c maestro_ctrl -n "__fish_seen_subcommand_from status nodes plan events drain undrain pause resume" -f -a "(maestro_ctrl names 2> /dev/null | string match -v -- '-*')"
 "#;
 
 /// The script of a shell that completes commands and options, with the names.
