@@ -10,6 +10,7 @@ use tracing::{Level, info, warn};
 
 use super::log::say;
 use crate::cluster::Cluster;
+use crate::notation::input::{self, SizeLimit};
 use crate::notation::secrets;
 use crate::spec;
 use crate::spec::etcd_file;
@@ -32,7 +33,7 @@ pub fn read_cluster(path: &Path) -> anyhow::Result<Cluster> {
 /// # Errors
 /// Those of [`read_cluster`].
 pub fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
-    let yaml = read(path)?;
+    let yaml = read(path, SizeLimit::CONFIGURATION)?;
     let (cluster, diagnostics) = spec::read_cluster(&path.display().to_string(), &yaml);
     match cluster {
         Some(cluster) => {
@@ -56,7 +57,7 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
         let options = EtcdOptions { endpoints: vec![DEFAULT_ETCD.to_owned()], ..EtcdOptions::default() };
         return Ok((options, Vec::new()));
     };
-    let (config, diagnostics) = etcd_file::read(&path.display().to_string(), &read(path)?);
+    let (config, diagnostics) = etcd_file::read(&path.display().to_string(), &read(path, SizeLimit::SETTINGS)?);
     let Some(config) = config else { bail!("{}", spec::report(&diagnostics)) };
     for warning in diagnostics {
         say(Level::WARN, warning);
@@ -78,7 +79,11 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
 
 /// Warns of an LDMS YAML with passwords that other users can read.
 pub fn warn_of_exposed_secrets(path: &Path) {
-    if closing_command(path).is_some() && std::fs::read_to_string(path).is_ok_and(|yaml| secrets::are_in(&yaml)) {
+    // A pipe cannot be read twice, and opening a named one again would block.
+    if path.is_file()
+        && closing_command(path).is_some()
+        && input::read_text(path, SizeLimit::CONFIGURATION).is_ok_and(|yaml| secrets::are_in(&yaml))
+    {
         warn_if_exposed(path, "passwords");
     }
 }
@@ -131,8 +136,8 @@ pub fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
     std::path::absolute(&directory).with_context(|| format!("cannot use {}", directory.display()))
 }
 
-fn read(path: &Path) -> anyhow::Result<String> {
-    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+fn read(path: &Path, limit: SizeLimit) -> anyhow::Result<String> {
+    let bytes = input::read_file(path, limit).with_context(|| format!("cannot read {}", path.display()))?;
     spec::decode(&path.display().to_string(), bytes).map_err(|error| anyhow!("{error}"))
 }
 

@@ -28,6 +28,11 @@ pub fn expand(text: &str) -> Result<Vec<String>, Mistake> {
     Hostlist::parse(text).map(|list| list.expand())
 }
 
+/// The number of names in a hostlist, even if it is above [`MAX_NAMES`]. `None` if the text is not a hostlist.
+pub fn count(text: &str) -> Option<u64> {
+    Some(parse_words(text).ok()?.iter().map(Word::count).fold(0, u64::saturating_add))
+}
+
 /// A hostlist that has been read, and whose names have not been made yet.
 pub struct Hostlist<'t> {
     words: Vec<Word<'t>>,
@@ -35,8 +40,7 @@ pub struct Hostlist<'t> {
 
 impl<'t> Hostlist<'t> {
     pub fn parse(text: &'t str) -> Result<Hostlist<'t>, Mistake> {
-        let words = split_words(text)?.into_iter().map(|(offset, word)| parse_word(offset, word));
-        let words = words.collect::<Result<Vec<Word<'_>>, _>>()?;
+        let words = parse_words(text)?;
         check_size(&words)?;
         Ok(Hostlist { words })
     }
@@ -159,6 +163,10 @@ impl Word<'_> {
     }
 }
 
+fn parse_words(text: &str) -> Result<Vec<Word<'_>>, Mistake> {
+    split_words(text)?.into_iter().map(|(offset, word)| parse_word(offset, word)).collect()
+}
+
 /// Splits at the commas outside brackets.
 fn split_words(text: &str) -> Result<Vec<(usize, &str)>, Mistake> {
     let mut words = Vec::new();
@@ -176,6 +184,7 @@ fn split_words(text: &str) -> Result<Vec<(usize, &str)>, Mistake> {
                 return Err(Mistake::at(offset, "this bracket was never opened", help));
             }
             (']', Some(_)) => opened = None,
+            (',', None) if words.len() as u64 >= MAX_NAMES => return Err(too_many(start)),
             (',', None) => {
                 words.push((start, &text[start..offset]));
                 start = offset + 1;

@@ -8,6 +8,7 @@ pub mod address;
 pub mod alternation;
 pub mod counted;
 pub mod hostlist;
+pub mod input;
 pub mod interval;
 mod mistake;
 pub mod name;

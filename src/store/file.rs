@@ -1,10 +1,14 @@
 //! Follows a configuration file, for running without etcd.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
+
+use crate::notation::input::{self, SizeLimit};
 
 /// How often the file is looked at. Each look reads it, since a configuration is small, and modification times are
 /// coarse on some file systems.
@@ -49,7 +53,9 @@ fn watch_file_every(period: Duration, path: PathBuf) -> mpsc::Receiver<FileEvent
 }
 
 pub async fn read_file(path: &Path) -> FileEvent {
-    match tokio::fs::read_to_string(path).await {
+    let file = path.to_owned();
+    let text = spawn_blocking(move || input::read_text(&file, SizeLimit::CONFIGURATION)).await;
+    match text.map_err(io::Error::other).flatten() {
         Ok(text) => FileEvent::Changed(text),
         Err(error) => FileEvent::Unreadable(format!("cannot read {}: {error}", path.display())),
     }

@@ -2,9 +2,11 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+use crate::notation::input::{self, SizeLimit};
 
 const LEAST_BYTES: usize = 8;
 const MOST_BYTES: usize = 513;
@@ -85,13 +87,12 @@ impl Secret {
             return Err(SecretFileError::Relative { path: path.to_owned() });
         }
         let cannot_read = |source| SecretFileError::Read { path: path.to_owned(), source };
-        let mut file = File::open(path).map_err(cannot_read)?;
+        let file = File::open(path).map_err(cannot_read)?;
         let mode = file.metadata().map_err(cannot_read)?.mode() & 0o777;
         if mode & 0o077 != 0 {
             return Err(SecretFileError::Mode { path: path.to_owned(), mode });
         }
-        let mut contents = Vec::new();
-        file.read_to_end(&mut contents).map_err(cannot_read)?;
+        let contents = input::read(file, SizeLimit::SETTINGS).map_err(cannot_read)?;
         Secret::parse(&contents).map_err(|source| SecretFileError::Content { path: path.to_owned(), source })
     }
 

@@ -13,6 +13,7 @@ use x509_cert::der::Decode;
 
 use super::TlsFiles;
 use super::errors::root_cause;
+use crate::notation::input::{self, SizeLimit};
 use crate::store::StoreError;
 
 /// The shortest time between two warnings that a certificate ends.
@@ -154,7 +155,7 @@ impl Contents {
 
 /// Reads a file in PEM format, which has to hold a `certificate` or a `private key`.
 fn read_pem(path: &Path, wanted: &str) -> Result<Vec<u8>, StoreError> {
-    let pem = std::fs::read(path).map_err(|error| unusable(path, error.to_string()))?;
+    let pem = input::read_file(path, SizeLimit::SETTINGS).map_err(|error| unusable(path, error.to_string()))?;
     let text = String::from_utf8_lossy(&pem);
     let mut headers = text.lines().filter(|line| line.starts_with("-----BEGIN ")).peekable();
     if headers.peek().is_none() {
