@@ -4,9 +4,11 @@
 pub(crate) mod diagnostic;
 pub(crate) mod fields;
 pub(crate) mod kinds;
+mod lines;
 pub(crate) mod places;
 pub(crate) mod position;
 pub(crate) mod record;
 mod syntax;
 pub(crate) mod text;
+mod typography;
 pub(crate) mod yaml;

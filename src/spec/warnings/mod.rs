@@ -1,12 +1,13 @@
 //! Warns of what a file may say, but hardly means: data that nobody fetches, daemons that nobody configures, updaters and
 //! stores that wait for something that does not come.
 //!
-//! All of it is found in the finished [`Cluster`]. Where the file leaves open what there will be, nothing is said.
+//! All but [`spelling`] is found in the finished [`Cluster`]. Where the file leaves open what there will be, nothing is said.
 
 mod configuration;
 mod data;
 mod instances;
 mod offsets;
+pub(super) mod spelling;
 mod stores;
 mod unstored;
 mod updaters;

@@ -3,12 +3,26 @@
 use std::collections::BTreeSet;
 
 use super::data::Data;
-use crate::cluster::{AggregatorGroup, Cluster, Daemon, Relations, StoragePolicy};
+use crate::cluster::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy};
 use crate::notation::address::is_loopback;
 use crate::notation::regex::matches_any;
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
 use crate::spec::places::Part;
+
+/// The store plugins of LDMS 4.5.3 that fail to open without a container.
+const NEED_CONTAINER: [&str; 10] = [
+    "store_amqp",
+    "store_csv",
+    "store_flatfile",
+    "store_function_csv",
+    "store_influx",
+    "store_papi",
+    "store_rabbitkw",
+    "store_rabbitv3",
+    "store_slurm",
+    "store_sos",
+];
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, report: &Report) {
     for (name, group) in &cluster.groups {
@@ -17,6 +31,13 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
             let Some(place) = report.place_of(&Part::Selection(name.clone(), policy.name.clone())) else { continue };
             if let Some(help) = from_nobody(cluster, relations, name, policy) {
                 report.warning(place, "no producer here is one of `producers`: this stores nothing", help);
+            }
+            if policy.container.is_none()
+                && let Some(Plugin { plugin, .. }) = cluster.plugins.get(&policy.plugin)
+                && NEED_CONTAINER.contains(&plugin.as_str())
+            {
+                let message = format!("store `{}` has no `container`, so `{plugin}` will store nothing", policy.name);
+                report.warning(place, message, "add `container: NAME` to the store");
             }
             if let Some(path) = common_path(cluster, group, policy) {
                 let message = format!("the aggregators of `{name}` write one file below `{path}`, and garble it");

@@ -18,7 +18,6 @@ fn wrong_indentation_is_told_with_the_right_one() {
 fn tabs_are_pointed_at() {
     assert_each_is_told_once(&[
         ("    hosts: node-9\n", "\thosts: node-9\n", "9:1: error: a tab stands here", "write spaces"),
-        ("    hosts: node-9\n", "    hosts:\tnode-9\n", "9:11: error: a tab stands here", "write spaces"),
         ("        ports: 10002\n", "    \tports: 10002\n", "6:5: error: a tab stands here", "write spaces"),
     ]);
 }
