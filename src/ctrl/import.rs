@@ -2,7 +2,8 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::io::Read;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,12 +14,13 @@ use super::printing::{print, warn_of_secrets};
 use crate::agent::Sections;
 use crate::agent::inquiry::{Inquiry, everything};
 use crate::cluster::AuthDomain;
-use crate::import::{ConfigurationFile, shown_daemon};
+use crate::import::{ConfigurationFile, Limit, MAX_DAEMONS, Remark, RemarkKind, shown_daemon};
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions, Observation};
 use crate::local::replace_private;
 use crate::notation::address::host_and_port;
-use crate::notation::{Gather, hostlist, words};
+use crate::notation::input::{self, SizeLimit};
+use crate::notation::{Gather, hostlist, printable, words};
 use crate::{import, spec};
 
 /// The arguments of `maestro_ctrl import`.
@@ -62,10 +64,24 @@ const ASK_HOSTS: &str = "What runs is surer than any script: with the configurat
 /// text lists, and has to be corrected by hand; or it cannot be written.
 pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     let files: Vec<ConfigurationFile> = arguments.files.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
-    let running = ask(arguments).await?;
+    let (running, unanswered) = ask(arguments).await?;
     let copies = RefCell::default();
-    let included = |pattern: &str, from: &str| included(pattern, from, &arguments.files, &copies);
-    let (cluster, remarks) = import::import(&files, &running, &included);
+    // A script can continue without a file that is missing, but a file that is too large ends the import.
+    let too_large = RefCell::new(None);
+    let included = |pattern: &str, from: &str| {
+        let paths = resolve(pattern, from, &arguments.files, &copies)?;
+        read_all(&paths).map_err(|error| {
+            let message = format!("{error:#}");
+            if error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::FileTooLarge) {
+                too_large.borrow_mut().get_or_insert(error.context(printable(from).into_owned()));
+            }
+            message
+        })
+    };
+    let (cluster, remarks) = import::import(&files, &running, &included)?;
+    if let Some(error) = too_large.into_inner() {
+        return Err(error);
+    }
     if cluster.daemons.is_empty() {
         remarks.iter().for_each(|remark| eprintln!("{remark}"));
         bail!("no ldmsd is found. {ASK_HOSTS}");
@@ -93,20 +109,25 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     }
     diagnostics.iter().for_each(|warning| eprintln!("{warning}"));
     eprintln!("{}: {}", words::many(files.len() + running.len(), "file"), words::many(cluster.daemons.len(), "daemon"));
-    if !remarks.iter().any(|remark| remark.is_missing) {
+    if unanswered == 0 && !remarks.iter().any(Remark::is_missing) {
         return Ok(());
     }
-    let is_unclear = remarks.iter().any(|remark| remark.text.starts_with("not followed"));
+    let is_unclear = remarks.iter().any(|remark| remark.kind == RemarkKind::NotFollowed);
     bail!(
         "incomplete: what is missing is named above{}",
         if is_unclear { format!(". {ASK_HOSTS}") } else { String::new() }
     )
 }
 
-/// The daemons of `--live`, as they show themselves. Standard error names those that cannot be asked.
-async fn ask(arguments: &ImportArguments) -> anyhow::Result<Vec<ConfigurationFile>> {
+/// The daemons of `--live`, as they show themselves, and the number of those that cannot be asked. Standard error names
+/// these.
+async fn ask(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFile>, usize)> {
     if arguments.live.is_empty() {
-        return Ok(Vec::new());
+        return Ok((Vec::new(), 0));
+    }
+    let count = arguments.live.iter().filter_map(|hosts| hostlist::count(hosts)).fold(0, u64::saturating_add);
+    if count > MAX_DAEMONS as u64 {
+        bail!("--live: {}", Limit::Daemons);
     }
     let options: BTreeMap<String, String> =
         arguments.conf.iter().map(|conf| ("conf".to_owned(), conf.clone())).gather();
@@ -125,48 +146,81 @@ async fn ask(arguments: &ImportArguments) -> anyhow::Result<Vec<ConfigurationFil
             anyhow::Ok(shown_daemon((&host, port), &auth, &observation))
         }));
     }
-    let mut running = Vec::new();
+    let (mut running, mut unanswered) = (Vec::new(), 0);
     for each in asked {
         match each.await.map_err(|error| anyhow!(error)).flatten() {
             Ok(daemon) => running.push(daemon),
-            Err(error) => eprintln!("{error:#}"),
+            Err(error) => {
+                eprintln!("{}", printable(&format!("{error:#}")));
+                unanswered += 1;
+            }
         }
     }
     if running.is_empty() && arguments.files.is_empty() {
         bail!("no daemon answers");
     }
-    Ok(running)
+    Ok((running, unanswered))
 }
 
+/// Reads a file or standard input. A systemd unit is followed by its drop-in files.
 fn read(path: &Path) -> anyhow::Result<ConfigurationFile> {
-    let (name, bytes) = match path == Path::new("-") {
-        true => {
-            let mut bytes = Vec::new();
-            let read = std::io::stdin().read_to_end(&mut bytes);
-            ("standard input".to_owned(), read.map(|_| bytes))
-        }
-        false => (path.display().to_string(), std::fs::read(path)),
-    };
-    let mut bytes = bytes.with_context(|| format!("cannot read {name}"))?;
+    let mut file = read_one(path)?;
     if path.extension().is_some_and(|extension| extension == "service") {
-        // systemd reads the changes of a unit after it, from the folder beside it.
-        for change in matching(Path::new(&format!("{name}.d/*.conf"))) {
-            bytes.push(b'\n');
-            bytes.extend(std::fs::read(&change).with_context(|| format!("cannot read {}", change.display()))?);
+        for drop_in in matching(Path::new(&format!("{}.d/*.conf", file.path))) {
+            file.text.extend(["\n", &read_one(&drop_in)?.text]);
+            SizeLimit::CONFIGURATION.check(file.text.len()).with_context(|| cannot_read(&file.path))?;
         }
     }
-    Ok(ConfigurationFile { path: name, text: String::from_utf8_lossy(&bytes).into_owned() })
+    Ok(file)
+}
+
+fn read_one(path: &Path) -> anyhow::Result<ConfigurationFile> {
+    let (name, bytes) = if path == Path::new("-") {
+        ("standard input".to_owned(), input::read(io::stdin(), SizeLimit::CONFIGURATION))
+    } else {
+        (path.display().to_string(), input::read_file(path, SizeLimit::CONFIGURATION))
+    };
+    let bytes = bytes.with_context(|| cannot_read(&name))?;
+    Ok(ConfigurationFile::decode(name, bytes))
+}
+
+/// Reads the files that one `include` or command names. The size limit applies to their sum.
+fn read_all(paths: &[PathBuf]) -> anyhow::Result<Vec<ConfigurationFile>> {
+    let mut files = Vec::new();
+    let mut bytes = 0;
+    for path in paths {
+        if is_executable_binary(path) {
+            bail!("{} is a compiled program", path.display());
+        }
+        let file = read(path)?;
+        bytes += file.text.len();
+        SizeLimit::CONFIGURATION
+            .check(bytes)
+            .with_context(|| format!("{} with the other files of its pattern", cannot_read(&file.path)))?;
+        files.push(file);
+    }
+    Ok(files)
+}
+
+/// Whether a file is in ELF format. Scripts name many such programs, and none of them is worth reading as a script.
+fn is_executable_binary(path: &Path) -> bool {
+    let mut magic = [0; 4];
+    path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && magic == *b"\x7fELF"
+}
+
+fn cannot_read(name: &str) -> String {
+    format!("cannot read {}", printable(name))
 }
 
 /// The files that an `include` or a script names: from the directory of the naming file, or from this one. They may
 /// have been copied from another machine, so a `given` file of that name is taken, too, or one beside the naming file.
 /// `copies` tells what each of these has been taken for. `*` and `?` may stand in the last part of the path.
-fn included(
+fn resolve(
     pattern: &str,
     from: &str,
     given: &[PathBuf],
     copies: &RefCell<BTreeMap<PathBuf, String>>,
-) -> Result<Vec<ConfigurationFile>, String> {
+) -> Result<Vec<PathBuf>, String> {
     let directory = Path::new(from).parent().unwrap_or(Path::new(""));
     let found = [directory.join(pattern), PathBuf::from(pattern)]
         .iter()
@@ -187,7 +241,13 @@ fn included(
     let paths = match found {
         Some(paths) => paths,
         None => {
-            let paths = copied().ok_or_else(|| format!("there is no file {pattern}"))?;
+            let paths = copied().ok_or_else(|| {
+                if directory.join(pattern).exists() {
+                    format!("{pattern} is not a regular file within the limit of {}", SizeLimit::CONFIGURATION)
+                } else {
+                    format!("there is no file {pattern}")
+                }
+            })?;
             for path in &paths {
                 let mut copies = copies.borrow_mut();
                 // The last part of the pattern may be for several files.
@@ -206,7 +266,7 @@ fn included(
     };
     // As the operator gave them, so that a file counts once.
     let paths = paths.into_iter().map(|path| given.iter().find(|given| is_same(given, &path)).cloned().unwrap_or(path));
-    paths.map(|path| read(&path).map_err(|error| format!("{error:#}"))).collect()
+    Ok(paths.collect())
 }
 
 fn is_same(one: &Path, other: &Path) -> bool {

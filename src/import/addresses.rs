@@ -8,7 +8,7 @@ use crate::cluster::{AuthDomain, Daemon, Endpoint, Producer, Service};
 use crate::notation::{Arrange, Gather, Name, address, hostlist};
 
 /// Where a daemon listens if nothing says it.
-const USUAL_PORT: u16 = 411;
+pub(super) const USUAL_PORT: u16 = 411;
 
 /// The daemons of the cluster, each with what its file says of it.
 pub(super) struct Addresses {
@@ -47,8 +47,15 @@ impl Addresses {
             nodes.iter().map(|(owner, node)| (owner.clone(), (node.name.clone(), node.endpoints.clone()))).collect();
         for (index, (of_daemon, stated)) in of_producers.iter().zip(&stated).enumerate() {
             let Some(node) = nodes.get_mut(&Owner::File(index)) else { continue };
+            let mut collected: HashMap<Name, &Name> = HashMap::new();
             for (owner, producer) in of_daemon.iter().zip(&stated.producers) {
                 let Some(found) = by_owner.get(owner).and_then(|of| complete(producer, of, remarks)) else { continue };
+                let name = &producer.producer.name;
+                let first = *collected.entry(found.name.clone()).or_insert(name);
+                if first != name {
+                    remarks.omit(&producer.place, format!("the producer `{name}` has the same address as `{first}`"));
+                    continue;
+                }
                 node.stands_by.extend((!producer.is_started).then(|| found.name.clone()));
                 node.collects.push(found);
             }

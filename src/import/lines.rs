@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::limits::{Budget, LimitExceeded};
 use super::remark::Remarks;
 use super::{ConfigurationFile, Included, Place};
 use crate::ldmsd::Verb;
@@ -29,34 +30,52 @@ pub(super) fn only_asks(text: &str) -> bool {
     verbs.map(Verb::from_word).all(|verb| verb.is_some_and(Verb::only_asks))
 }
 
-/// Adds the commands of a file. Those of an included file stand in place of its `include`.
-pub(super) fn read_into(
-    lines: &mut Vec<Line>,
-    file: &ConfigurationFile,
-    included: Included<'_>,
-    remarks: &mut Remarks,
-    depth: usize,
-) {
-    for line in lines_of(file) {
-        let path = match line.words.as_slice() {
-            [verb, path] if verb == "include" => path.strip_prefix("path=").unwrap_or(path),
-            _ => {
-                lines.push(line);
-                continue;
+/// Collects the commands of one daemon from its files.
+pub(super) struct LineReader<'r> {
+    pub(super) lines: Vec<Line>,
+    pub(super) included: Included<'r>,
+    pub(super) budget: &'r mut Budget,
+    pub(super) remarks: &'r mut Remarks,
+}
+
+impl LineReader<'_> {
+    /// Adds the commands of a file that is named at `place`. Those of an included file stand in place of its `include`.
+    pub(super) fn read(&mut self, file: &ConfigurationFile, place: &Place) -> Result<(), LimitExceeded> {
+        self.read_nested(file, place, 0)
+    }
+
+    fn read_nested(&mut self, file: &ConfigurationFile, place: &Place, depth: usize) -> Result<(), LimitExceeded> {
+        self.budget.add_file(file, place)?;
+        let (lines, unfinished) = lines_of(file);
+        if let Some(place) = unfinished {
+            self.remarks.omit(&place, "the last line ends in a backslash, so ldmsd ignores this command");
+        }
+        for line in lines {
+            let path = match line.words.as_slice() {
+                [verb, path] if verb == "include" => path.strip_prefix("path=").unwrap_or(path),
+                _ => {
+                    self.lines.push(line);
+                    continue;
+                }
+            };
+            match (self.included)(path, &file.path) {
+                Ok(files) if depth < MOST_INCLUDES => {
+                    files.iter().try_for_each(|file| self.read_nested(file, &line.place, depth + 1))?;
+                }
+                Ok(files) if files.iter().all(|file| self.budget.has_seen(file)) => {
+                    files.iter().try_for_each(|file| self.budget.add_file(file, &line.place))?;
+                    self.remarks.add(&line.place, "this file includes itself, or too many others in turn");
+                }
+                Ok(_) => self.remarks.omit(&line.place, format!("includes are nested more than {MOST_INCLUDES} deep")),
+                Err(error) => self.remarks.miss(&line.place, format!("this `include` is left out: {error}")),
             }
-        };
-        if depth == MOST_INCLUDES {
-            remarks.add(&line.place, "this file includes itself, or too many others in turn");
-            continue;
         }
-        match included(path, &file.path) {
-            Ok(files) => files.iter().for_each(|file| read_into(lines, file, included, remarks, depth + 1)),
-            Err(error) => remarks.miss(&line.place, format!("this `include` is left out: {error}")),
-        }
+        Ok(())
     }
 }
 
-pub(super) fn lines_of(file: &ConfigurationFile) -> Vec<Line> {
+/// The commands of a file, and the place of a last command that is continued beyond the end of the file.
+pub(super) fn lines_of(file: &ConfigurationFile) -> (Vec<Line>, Option<Place>) {
     let path: Arc<str> = file.path.as_str().into();
     let mut lines = Vec::new();
     // The beginning of a command that goes on in the next line, with the number of its first line.
@@ -78,7 +97,8 @@ pub(super) fn lines_of(file: &ConfigurationFile) -> Vec<Line> {
             }
         }
     }
-    lines
+    let unfinished = begun.filter(|(_, command)| !command.trim().is_empty());
+    (lines, unfinished.map(|(line, _)| Place { file: path, line }))
 }
 
 #[cfg(test)]
@@ -93,9 +113,10 @@ mod tests {
             _ => Err(format!("no {path} beside {from}")),
         };
         let mut remarks = Remarks::default();
-        let mut lines = Vec::new();
-        read_into(&mut lines, &file("f", text), &included, &mut remarks, 0);
-        let lines = lines.into_iter().map(|line| (line.place.line, line.words.join("|"))).collect();
+        let budget = &mut Budget::default();
+        let mut reader = LineReader { lines: Vec::new(), included: &included, budget, remarks: &mut remarks };
+        reader.read(&file("f", text), &Place::default()).unwrap();
+        let lines = reader.lines.into_iter().map(|line| (line.place.line, line.words.join("|"))).collect();
         (lines, remarks.into_list().iter().map(ToString::to_string).collect())
     }
 

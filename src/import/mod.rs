@@ -12,10 +12,12 @@
 
 mod addresses;
 mod aggregators;
+mod limits;
 mod lines;
 mod node_values;
 mod observed;
 mod own_names;
+mod passive;
 mod processes;
 mod remark;
 mod samplers;
@@ -24,18 +26,22 @@ mod sources;
 mod specifiers;
 mod stated;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use limits::{Limit, LimitExceeded, MAX_DAEMONS};
 pub use observed::shown_daemon;
-pub use remark::{Place, Remark};
+pub use remark::{Place, Remark, RemarkKind};
 
 use crate::cluster::Cluster;
+use crate::notation::input::with_line_feeds;
 use crate::notation::{Gather, Name, hostlist};
+use crate::spec;
 use crate::spec::plugins::PluginTable;
 use addresses::Addresses;
 use remark::Remarks;
 use sources::Source;
-use stated::Stated;
+use stated::{Expander, Stated};
 
 #[derive(Debug, Clone)]
 pub struct ConfigurationFile {
@@ -44,20 +50,45 @@ pub struct ConfigurationFile {
     pub text: String,
 }
 
+impl ConfigurationFile {
+    /// Decodes UTF-8, or UTF-16 with a byte order mark. Invalid bytes are replaced, and all lines end in a line feed.
+    pub fn decode(path: String, bytes: Vec<u8>) -> ConfigurationFile {
+        let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let mut text = if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+            spec::decode(&path, bytes.clone()).unwrap_or_else(|_| lossy(&bytes))
+        } else {
+            String::from_utf8(bytes).unwrap_or_else(|error| lossy(error.as_bytes()))
+        };
+        // Concatenated files have byte order marks in the middle, too.
+        if text.contains('\u{feff}') {
+            text = text.replace('\u{feff}', "");
+        }
+        if let Cow::Owned(converted) = with_line_feeds(&text) {
+            text = converted;
+        }
+        ConfigurationFile { path, text }
+    }
+}
+
 /// Finds the files that an `include` names, by the path or pattern in it and the path of the file that it is in.
 pub type Included<'i> = &'i dyn Fn(&str, &str) -> Result<Vec<ConfigurationFile>, String>;
 
 /// The cluster of files and of running daemons, and what of them is not in it.
+///
+/// # Errors
+/// A file is too large, or expands to too much.
 pub fn import(
     files: &[ConfigurationFile],
     running: &[ConfigurationFile],
     included: Included<'_>,
-) -> (Cluster, Vec<Remark>) {
+) -> Result<(Cluster, Vec<Remark>), LimitExceeded> {
     let mut remarks = Remarks::default();
-    let sources = sources::sources(files, included, &mut remarks);
-    let mut stated: Vec<Stated> = sources.into_iter().map(|source| Stated::read(source, &mut remarks)).collect();
+    let sources = sources::sources(files, included, &mut remarks)?;
+    let mut expander = Expander::default();
+    let stated = sources.into_iter().map(|source| Stated::read(source, &mut expander, &mut remarks));
+    let mut stated: Vec<Stated> = stated.collect::<Result<_, _>>()?;
     for shown in running {
-        let shown = Stated::read(Source::shown(shown), &mut remarks);
+        let shown = Stated::read(Source::shown(shown), &mut expander, &mut remarks)?;
         match stated.iter_mut().find(|stated| stated.is_at_address_of(&shown)) {
             Some(stated) => stated.complete(shown),
             None => stated.push(shown),
@@ -67,6 +98,7 @@ pub fn import(
         let text = "an ldmsd without configuration: if it gets one by hand, ask it with --live HOST:PORT";
         remarks.add(place, text);
     }
+    passive::fill_ports(&mut stated, &mut remarks);
     own_names::share(&mut stated);
     let addresses = Addresses::find(stated, &mut remarks);
     let mut cluster = Cluster { daemons: addresses.daemons().into(), ..Cluster::default() };
@@ -76,7 +108,7 @@ pub fn import(
     cluster.plugins = plugins.into_plugins();
     name_groups_of_daemons(&mut cluster);
     leave_out_options_of_one(&mut cluster, &addresses, &mut remarks);
-    (cluster, remarks.into_list())
+    Ok((cluster, remarks.into_list()))
 }
 
 /// Gives each daemon the hostlist that names it: that of its aggregators, that of samplers like it, or that of the

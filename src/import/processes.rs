@@ -15,7 +15,7 @@ pub(super) fn read(text: &str) -> Option<Script> {
             continue;
         }
         let started = Started { line: index + 1, arguments: words.collect(), ..Started::default() };
-        list.started.extend(started.on(hosts));
+        list.start(started, Some(hosts));
     }
     text.contains("ldmsd").then_some(list)
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use crate::notation::{Arrange, hostlist};
+use crate::notation::{Arrange, excerpt, hostlist, printable};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
@@ -17,10 +17,20 @@ pub struct Place {
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
-            0 => f.write_str(&self.file),
-            line => write!(f, "{}:{line}", self.file),
+            0 => f.write_str(&printable(&self.file)),
+            line => write!(f, "{}:{line}", printable(&self.file)),
         }
     }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RemarkKind {
+    /// A guess, or a detail that the YAML cannot express.
+    Note,
+    /// A daemon or a part of its configuration is not in the YAML.
+    Omitted,
+    /// A command may start or configure an ldmsd, but its effect is unknown.
+    NotFollowed,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,21 +39,27 @@ pub struct Remark {
     pub places: BTreeSet<Place>,
     /// What, and why.
     pub text: String,
-    /// Whether a daemon, or a part of its configuration, is missing therefore.
-    pub is_missing: bool,
+    pub kind: RemarkKind,
+}
+
+impl Remark {
+    /// Whether the YAML is incomplete, which makes the exit status 1.
+    pub fn is_missing(&self) -> bool {
+        self.kind != RemarkKind::Note
+    }
 }
 
 /// Prints the first place, since forty generated files have the same line forty times; but each where something is missing.
 impl fmt::Display for Remark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Remark { places, text, is_missing } = self;
-        if *is_missing {
+        let (places, text) = (&self.places, excerpt(&self.text));
+        if self.is_missing() {
             return write!(f, "{}: {text}", hostlist::fold(places.iter().map(Place::to_string)));
         }
         if let Some(first) = places.first() {
             write!(f, "{first}: ")?;
         }
-        f.write_str(text)?;
+        f.write_str(&text)?;
         match places.len() {
             0 | 1 => Ok(()),
             2 => f.write_str(" (and in one more place)"),
@@ -53,16 +69,29 @@ impl fmt::Display for Remark {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Remarks(BTreeMap<(String, bool), BTreeSet<Place>>);
+pub(super) struct Remarks(BTreeMap<(String, RemarkKind), BTreeSet<Place>>);
 
 impl Remarks {
     pub(super) fn add(&mut self, place: &Place, text: impl Into<String>) {
-        self.0.entry((text.into(), false)).or_default().insert(place.clone());
+        self.insert(place, RemarkKind::Note, text.into());
     }
 
     /// Tells what the cluster lacks.
     pub(super) fn miss(&mut self, place: &Place, text: impl Into<String>) {
-        self.0.entry((text.into(), true)).or_default().insert(place.clone());
+        self.insert(place, RemarkKind::Omitted, text.into());
+    }
+
+    /// Reports a command, or a part of one, that is not in the YAML.
+    pub(super) fn omit(&mut self, place: &Place, reason: impl fmt::Display) {
+        self.miss(place, format!("left out: {reason}"));
+    }
+
+    pub(super) fn not_followed(&mut self, place: &Place, reason: impl fmt::Display) {
+        self.insert(place, RemarkKind::NotFollowed, format!("not followed: {reason}"));
+    }
+
+    fn insert(&mut self, place: &Place, kind: RemarkKind, text: String) {
+        self.0.entry((text, kind)).or_default().insert(place.clone());
     }
 
     pub(super) fn extend(&mut self, others: Remarks) {
@@ -71,7 +100,7 @@ impl Remarks {
 
     /// The remarks in the order of the files and lines.
     pub(super) fn into_list(self) -> Vec<Remark> {
-        let remark = |((text, is_missing), places)| Remark { places, text, is_missing };
+        let remark = |((text, kind), places)| Remark { places, text, kind };
         let mut list: Vec<Remark> = self.0.into_iter().map(remark).collect();
         list.arrange_by(|a, b| a.places.cmp(&b.places));
         list

@@ -4,12 +4,15 @@
 //! Each line that looks like an ldmsd is open until something explains it. What is open in the end is named, so that only
 //! what is sure has to be followed. The file of a container is not followed at all.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use regex::Regex;
 
+use super::limits::{
+    Limit, MAX_DAEMONS, MAX_ITERATIONS, MAX_SCRIPT_WORDS, MAX_STARTED_BYTES, OVERHEAD_BYTES, fingerprint,
+};
 use super::lines::only_asks;
 use super::{ConfigurationFile, specifiers};
 use crate::notation::shell::{
@@ -61,8 +64,11 @@ static PROGRAM: LazyLock<Regex> = LazyLock::new(|| {
 /// How deeply scripts may call each other, and loops may stand in each other.
 const MOST_CALLS: usize = 8;
 
-/// How often loops are gone through and functions called, all together.
-const MOST_TURNS: usize = 10_000;
+/// Text of this length counts as one more word, since handling it takes about as long.
+const WORD_BYTES: usize = 32;
+
+/// The cost of a command in words, in addition to its own.
+const COMMAND_WORDS: usize = 4;
 
 /// An ldmsd that a script starts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -80,10 +86,10 @@ pub(super) struct Started {
 }
 
 impl Started {
-    /// The same on each of these hosts.
-    pub(super) fn on(self, hosts: &str) -> impl Iterator<Item = Started> {
-        let hosts = hostlist::expand(hosts).unwrap_or_else(|_| vec![hosts.to_owned()]);
-        hosts.into_iter().map(move |host| Started { host: Some(host), ..self.clone() })
+    /// The approximate memory that it takes.
+    pub(super) fn bytes(&self) -> usize {
+        let words = self.arguments.iter().chain(&self.environment).map(|word| word.len() + size_of::<String>());
+        OVERHEAD_BYTES + self.folder.as_os_str().len() + words.sum::<usize>()
     }
 
     /// The values of an option, which is given as `-c FILE`, `-cFILE`, `--config FILE` or `--config=FILE`.
@@ -108,6 +114,68 @@ pub(super) struct Script {
     pub(super) missing: Vec<(usize, String)>,
     /// What may start or configure an ldmsd and is not followed, each with its line.
     pub(super) not_followed: Vec<(usize, String)>,
+    /// The first limit that the script exceeds, with the line. The other fields are incomplete then.
+    pub(super) exceeded: Option<(usize, Limit)>,
+    /// The last index in `started` for each fingerprint of a host and a command line.
+    indexes: HashMap<u64, usize>,
+    started_bytes: usize,
+}
+
+impl Script {
+    fn exceed(&mut self, line: usize, limit: Limit) {
+        self.exceeded.get_or_insert((line, limit));
+    }
+
+    /// Adds an ldmsd on each host of a hostlist, or one on an unknown host.
+    pub(super) fn start(&mut self, ldmsd: Started, hosts: Option<&str>) {
+        let line = ldmsd.line;
+        let count = hosts.and_then(hostlist::count).map_or(1, |count| usize::try_from(count).unwrap_or(usize::MAX));
+        let bytes = ldmsd.bytes() + hosts.map_or(0, |hosts| hosts.split(',').map(str::len).max().unwrap_or(0));
+        self.started_bytes = self.started_bytes.saturating_add(count.saturating_mul(bytes));
+        if count.saturating_add(self.started.len()) > MAX_DAEMONS {
+            self.exceed(line, Limit::Daemons);
+        } else if self.started_bytes > MAX_STARTED_BYTES {
+            self.exceed(line, Limit::CommandLines);
+        }
+        if self.exceeded.is_some() {
+            return;
+        }
+        let hosts = match hosts {
+            Some(hosts) => {
+                hostlist::expand(hosts).unwrap_or_else(|_| vec![hosts.to_owned()]).into_iter().map(Some).collect()
+            }
+            None => vec![None],
+        };
+        let command_line = fingerprint(&(&ldmsd.folder, &ldmsd.arguments, &ldmsd.environment));
+        for host in hosts {
+            let key = fingerprint(&(command_line, &host));
+            let started = Started { host, ..ldmsd.clone() };
+            // Two branches may start the same one.
+            let earlier = self.indexes.get(&key).map(|index| Started { line, ..self.started[*index].clone() });
+            if earlier.as_ref() != Some(&started) {
+                self.indexes.insert(key, self.started.len());
+                self.started.push(started);
+            }
+        }
+    }
+}
+
+fn command_cost(command: &Command) -> usize {
+    let input = match &command.reads {
+        Some(Input::Text(_, text) | Input::File(text)) => Some(text),
+        None => None,
+    };
+    COMMAND_WORDS + cost(command.words.iter().chain(input))
+}
+
+/// The work of splitting a text into commands, in words.
+fn text_cost(text: &str) -> usize {
+    text.len() / WORD_BYTES + text.bytes().filter(|byte| b"\n;&|()".contains(byte)).count()
+}
+
+/// The work that these words take, in words of ordinary length.
+fn cost<'w>(words: impl IntoIterator<Item = &'w String>) -> usize {
+    words.into_iter().map(|word| 1 + word.len() / WORD_BYTES).sum()
 }
 
 /// Reads a file as a script. `find` gives the files that the script reads or calls.
@@ -125,6 +193,7 @@ pub(super) fn read(ConfigurationFile { path, text }: &ConfigurationFile, find: F
         branches: 0,
         before: String::new(),
         turns: 0,
+        words: 0,
     };
     if UNIT.is_match(text) {
         for text in specifiers::filled(path, text, find) {
@@ -165,11 +234,15 @@ struct Shell<'f> {
     before: String,
     /// How often loops have been gone through and functions called.
     turns: usize,
+    /// The work so far, for [`MAX_SCRIPT_WORDS`].
+    words: usize,
 }
 
 impl Shell<'_> {
     fn read(&mut self, text: &str, first_line: usize, depth: usize) {
-        self.go(&commands(text, first_line), depth);
+        if depth == 0 || self.charge(first_line, text_cost(text)) {
+            self.go(&commands(text, first_line), depth);
+        }
     }
 
     /// Names a command that is not followed, if an ldmsd may be in it.
@@ -178,9 +251,67 @@ impl Shell<'_> {
         self.script.not_followed.extend(may);
     }
 
+    /// Counts work against [`MAX_SCRIPT_WORDS`]. Returns `false` once the script has exceeded any limit.
+    fn charge(&mut self, line: usize, words: usize) -> bool {
+        self.words = self.words.saturating_add(words);
+        if self.variables.is_exhausted() {
+            self.script.exceed(line, Limit::ScriptVariables);
+        } else if self.words > MAX_SCRIPT_WORDS {
+            self.script.exceed(line, Limit::ScriptWords);
+        }
+        self.script.exceeded.is_none()
+    }
+
+    /// A copy of the variables, to restore after a subshell.
+    fn save_variables(&mut self, line: usize) -> BTreeMap<String, String> {
+        let values = &self.variables.values;
+        // Copying is much cheaper than interpreting.
+        self.charge(line, cost(values.values()) / 8);
+        self.variables.values.clone()
+    }
+
+    /// Runs the body of a `for` loop. A loop beyond [`MAX_ITERATIONS`] is cut short, or refused if it starts daemons.
+    fn repeat(&mut self, line: usize, variable: &str, over: &[String], body: &[Command], depth: usize) {
+        let mut values = Vec::new();
+        for word in over {
+            let words = self.variables.words(word);
+            if !self.charge(line, cost(&words)) {
+                return;
+            }
+            for word in words {
+                let room = (MAX_ITERATIONS + 1).saturating_sub(values.len());
+                for value in items(&word).take(room) {
+                    if !self.charge(line, cost([&value])) {
+                        return;
+                    }
+                    values.push(value);
+                }
+            }
+        }
+        let (is_too_long, started) = (values.len() > MAX_ITERATIONS, self.script.started.len());
+        for value in values {
+            self.variables.values.insert(variable.to_owned(), value);
+            self.go(body, depth + 1);
+            let is_cut = is_too_long || self.turns > MAX_ITERATIONS;
+            if is_cut && self.script.started.len() > started {
+                self.script.exceed(line, Limit::Iterations);
+            }
+            if is_cut || self.script.exceeded.is_some() {
+                return;
+            }
+        }
+    }
+
     fn go(&mut self, mut commands: &[Command], depth: usize) {
         self.turns += 1;
-        if depth > MOST_CALLS || self.turns > MOST_TURNS {
+        // The top level runs once, so its work is in proportion to the size of the file.
+        if depth > 0
+            && let Some(first) = commands.first()
+            && !self.charge(first.line, commands.iter().map(command_cost).sum())
+        {
+            return;
+        }
+        if depth > MOST_CALLS || self.turns > MAX_ITERATIONS {
             return commands.iter().for_each(|command| self.leave(command.line, &command.words.join(" ")));
         }
         // The variables outside of each subshell that is open.
@@ -190,17 +321,15 @@ impl Shell<'_> {
             let keywords = command.words.iter().take_while(|word| KEYWORD.is_match(word)).count();
             let (keywords, words) = command.words.split_at(keywords);
             let is_in = |word: &str| keywords.iter().any(|keyword| keyword == word);
-            outside.extend(is_in("(").then(|| self.variables.values.clone()));
+            if is_in("(") {
+                outside.push(self.save_variables(command.line));
+            }
             let ended = usize::from(is_in("fi") || is_in("esac"));
             self.branches = (self.branches + usize::from(is_in("if") || is_in("case"))).saturating_sub(ended);
             match words {
                 [variable, of, over @ ..] if is_in("for") && of == "in" => {
                     let Some(end) = end_of_block(rest, "do", "done") else { continue };
-                    let over = over.iter().flat_map(|word| self.variables.words(word));
-                    for item in over.flat_map(|word| items(word, MOST_TURNS)).collect::<Vec<_>>() {
-                        self.variables.values.insert(variable.clone(), item);
-                        self.go(&rest[..end], depth + 1);
-                    }
+                    self.repeat(command.line, variable, over, &rest[..end], depth);
                     commands = &rest[end..];
                 }
                 [name] if command.end == "(" && rest.first().is_some_and(|next| next.words[0] == "{") => {
@@ -217,6 +346,9 @@ impl Shell<'_> {
                 self.variables.values = values;
             }
             self.before.clone_from(&command.end);
+            if !self.charge(command.line, 0) {
+                return;
+            }
         }
     }
 
@@ -252,11 +384,16 @@ impl Shell<'_> {
                 0 => self.set(&value),
                 1 => {
                     let text = self.find(value.trim_start_matches('-'), line).unwrap_or_default();
-                    text.lines().for_each(|line| self.set(line));
+                    if self.charge(line, text_cost(&text)) {
+                        text.lines().for_each(|line| self.set(line));
+                    }
                     self.variables.are_all_known = self.script.missing.is_empty();
                 }
                 2 => self.read(&value.trim_start_matches(['-', '@', ':', '+', '!']).replace('\n', " "), line, 0),
                 _ => {}
+            }
+            if !self.charge(line, 0) {
+                return;
             }
         }
     }
@@ -301,7 +438,15 @@ impl Shell<'_> {
             self.read(inner.trim_matches(['$', '(', ')', '`']), line, depth + 1);
         }
         let given = raw.iter().take_while(|word| assignment(word).is_some()).count();
-        let words: Vec<String> = raw.iter().flat_map(|word| self.variables.words(word)).collect();
+        let mut words = Vec::new();
+        for word in raw {
+            let expanded = self.variables.words(word);
+            // The bytes of a value are limited separately.
+            if !self.charge(line, expanded.len().saturating_sub(1)) {
+                return;
+            }
+            words.extend(expanded);
+        }
         let Some((first, arguments)) = words.get(given..).and_then(<[String]>::split_first) else {
             return raw.iter().for_each(|word| self.assign(word));
         };
@@ -317,7 +462,10 @@ impl Shell<'_> {
                 }
             }
             "cd" => self.folder.extend(arguments.first()),
-            "shift" => self.variables.shift(arguments.first().and_then(|count| count.parse().ok()).unwrap_or(1)),
+            "shift" => {
+                self.charge(line, cost(self.variables.values.get("@")));
+                self.variables.shift(arguments.first().and_then(|count| count.parse().ok()).unwrap_or(1));
+            }
             "read" | "let" => self.variables.forget(arguments),
             sum if sum.starts_with("((") => self.variables.forget(&words),
             "." | "source" => {
@@ -359,6 +507,9 @@ impl Shell<'_> {
 
     /// Does what another script does, as if all of it stood in the line that calls it.
     fn call(&mut self, text: &str, line: usize, depth: usize) {
+        if !self.charge(line, text_cost(text)) {
+            return;
+        }
         let mut all = commands(text, 0);
         all.iter_mut().for_each(|command| command.line = line);
         self.go(&all, depth + 1);
@@ -401,7 +552,7 @@ impl Shell<'_> {
             let written = self.script.written.get(&program).cloned();
             let text = written.or_else(|| self.text_at(&program));
             is_followed = text.is_some();
-            let values = self.variables.values.clone();
+            let values = self.save_variables(line);
             self.variables.values.retain(|name, _| self.exported.contains(name));
             text.iter().for_each(|text| self.call(text, line, depth));
             self.variables.values = values;
@@ -435,12 +586,7 @@ impl Shell<'_> {
         let unknown = self.host.as_ref().filter(|_| hosts.is_none());
         let unknown = unknown.map(|hosts| (line, format!("an ldmsd on `{hosts}`, which is not known here")));
         self.script.not_followed.extend(unknown);
-        for started in hosts.map_or_else(|| vec![started.clone()], |hosts| started.clone().on(hosts).collect()) {
-            // Two branches may start the same one.
-            if !self.script.started.iter().any(|other| Started { line, ..other.clone() } == started) {
-                self.script.started.push(started);
-            }
-        }
+        self.script.start(started, hosts.map(String::as_str));
     }
 
     /// Takes what a controller sends to a running ldmsd for a part of its configuration; `false` if that is not known.

@@ -1,6 +1,7 @@
 //! Takes shell scripts and the lines of configuration files apart. The words of a script keep their quotes and variables
 //! until they are needed.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -151,6 +152,12 @@ fn protected(text: &str) -> String {
     text.replace('\\', r"\\").replace('$', r"\$")
 }
 
+/// The most text that variables add to one word or here-document. A list of 158,976 host names fits.
+pub const MAX_SUBSTITUTION_BYTES: usize = 4 << 20;
+
+/// The most text that variables add to one script.
+pub const MAX_TOTAL_SUBSTITUTION_BYTES: usize = 32 << 20;
+
 /// The variables of a script.
 #[derive(Debug, Default)]
 pub struct Variables {
@@ -159,9 +166,23 @@ pub struct Variables {
     pub are_all_known: bool,
     /// What else a variable may be: that depends on what the script finds where it runs.
     others: BTreeMap<String, String>,
+    /// The text that variables have added so far, in bytes.
+    substituted: Cell<usize>,
 }
 
 impl Variables {
+    /// Whether a limit on substitution is exceeded. All later results are incomplete.
+    pub fn is_exhausted(&self) -> bool {
+        self.substituted.get() > MAX_TOTAL_SUBSTITUTION_BYTES
+    }
+
+    /// Counts `bytes` for a word to which variables have added `earlier` bytes. Returns whether they are within the limits.
+    fn allow(&self, bytes: usize, earlier: usize) -> bool {
+        let is_too_long = bytes.saturating_add(earlier) > MAX_SUBSTITUTION_BYTES;
+        self.substituted.set(if is_too_long { usize::MAX } else { self.substituted.get().saturating_add(bytes) });
+        !self.is_exhausted()
+    }
+
     /// Takes over `NAME=value`, with its quotes. What is not sure is one more possible value.
     pub fn assign(&mut self, word: &str, is_sure: bool) {
         let Some((name, value)) = assignment(word) else { return };
@@ -169,15 +190,25 @@ impl Variables {
         let (mut text, own) = (self.text(list.unwrap_or(value)), name.trim_end_matches('+'));
         let before = self.values.get(own);
         if own != name {
+            if !self.allow(before.map_or(0, String::len), text.len()) {
+                return;
+            }
             text = [before.map_or("", String::as_str), if list.is_some() { " " } else { "" }, &text].concat();
         }
         if before.is_some_and(|before| !is_sure && !text.contains(before)) {
+            if !self.allow(self.others.get(own).map_or(0, String::len), text.len()) {
+                return;
+            }
             let others = self.others.entry(own.to_owned()).or_default();
             *others = if others.is_empty() { text } else { format!("{others}` or `{text}") };
             return;
         }
         // A value that is made of a doubtful one is doubtful, too.
-        let doubt = self.doubts(value).find_map(|(other, others)| Some(text.replace(self.values.get(other)?, others)));
+        let doubt = self.doubts(value).find_map(|(other, others)| {
+            let value = self.values.get(other)?;
+            let bytes = text.matches(value).count().saturating_mul(others.len());
+            self.allow(bytes, 0).then(|| text.replace(value, others))
+        });
         self.others.remove(own);
         self.others.extend(doubt.map(|doubt| (own.to_owned(), doubt)));
         self.values.insert(own.to_owned(), text);
@@ -209,9 +240,10 @@ impl Variables {
 
     /// A word without its quotes, with the values of variables in it.
     pub fn text(&self, word: &str) -> String {
+        let start = self.substituted.get();
         let part = |part: &Captures<'_>| match (part.get(1).or(part.get(4)), part.get(2).or(part.get(3))) {
             (Some(plain), _) => plain.as_str().to_owned(),
-            (None, filled) => filled.map_or_else(String::new, |text| self.fill(text.as_str())),
+            (None, filled) => filled.map_or_else(String::new, |text| self.substitute(text.as_str(), start)),
         };
         PART.replace_all(word, part).into_owned()
     }
@@ -224,10 +256,19 @@ impl Variables {
 
     /// A text with the values of variables in it. What is not known stays as it is.
     pub fn fill(&self, text: &str) -> String {
+        self.substitute(text, self.substituted.get())
+    }
+
+    /// Like [`Variables::fill`], for a part of a word. `start` is the value of `substituted` at the start of the word.
+    fn substitute(&self, text: &str, start: usize) -> String {
         let value = |found: &Captures<'_>| {
             let Some(name) = found.get(1).or(found.get(3)) else { return found[4].to_owned() };
             let otherwise = found.get(2).map(|text| self.fill(text.as_str()));
-            let value = self.values.get(name.as_str()).cloned().or(otherwise);
+            let value = self.values.get(name.as_str());
+            if !self.allow(value.map_or(0, String::len), self.substituted.get() - start) {
+                return String::new();
+            }
+            let value = value.cloned().or(otherwise);
             value.unwrap_or_else(|| if self.are_all_known { String::new() } else { format!("${{{}}}", name.as_str()) })
         };
         VARIABLE.replace_all(text, value).into_owned()
@@ -249,17 +290,16 @@ pub fn end_of_block(commands: &[Command], begin: &str, end: &str) -> Option<usiz
     })
 }
 
-/// The items that a loop goes over, at most so many.
-pub fn items(word: String, most: usize) -> Vec<String> {
-    let Some(found) = SERIES.captures(&word) else { return vec![word] };
+/// The items that a loop goes over. A range can be endless in practice.
+pub fn items(word: &str) -> Box<dyn Iterator<Item = String> + '_> {
+    let Some(found) = SERIES.captures(word) else { return Box::new(std::iter::once(word.to_owned())) };
     let [before, list, after] = [3, 6, 7].map(|group| found.get(group).map_or("", |part| part.as_str()));
+    // The groups match only digits, so parsing fails only for a huge number.
     let number =
-        |one, other| found.get(one).or(found.get(other)).and_then(|number| number.as_str().parse::<u64>().ok());
+        |one, other| found.get(one).or(found.get(other)).map(|number| number.as_str().parse().unwrap_or(u64::MAX));
     match number(2, 5) {
-        Some(last) => {
-            (number(1, 4).unwrap_or(1)..=last).take(most).map(|each| format!("{before}{each}{after}")).collect()
-        }
-        None => list.split(',').map(|each| format!("{before}{each}{after}")).collect(),
+        Some(last) => Box::new((number(1, 4).unwrap_or(1)..=last).map(move |each| format!("{before}{each}{after}"))),
+        None => Box::new(list.split(',').map(move |each| format!("{before}{each}{after}"))),
     }
 }
 

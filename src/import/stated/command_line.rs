@@ -51,7 +51,7 @@ impl Reader<'_> {
             match value.or_else(|| if is_known { words.next() } else { None }) {
                 Some(value) if is_known => options.push((option, value)),
                 _ if word.contains('$') => {
-                    self.remarks.miss(&self.place, format!("not followed: nothing here says what `{word}` is"));
+                    self.remarks.not_followed(&self.place, format!("nothing here says what `{word}` is"));
                 }
                 _ => self.tell(format!("the option `{word}` has no place in the YAML")),
             }
@@ -64,7 +64,7 @@ impl Reader<'_> {
     fn read_option(&mut self, option: &str, value: &str) {
         match option {
             "default_auth" if value.contains('$') => {
-                self.tell(format!("left out: it is not known here how `{value}` authenticates"));
+                self.omit(format!("it is not known here how `{value}` authenticates"));
             }
             "default_auth" => {
                 let mut options = std::mem::take(&mut self.stated.default_auth.options);

@@ -37,7 +37,7 @@ impl Reader<'_> {
     /// Adds an address: a transport, a port and perhaps a host.
     pub(super) fn add_listen(&mut self, (xprt, port, host): (&str, &str, Option<String>), endpoint: Endpoint) {
         let Ok(port) = port.parse::<u16>() else {
-            self.remarks.miss(&self.place, format!("left out: the port `{port}` is not known here"));
+            self.omit(format!("the port `{port}` is not known here"));
             return;
         };
         let host = host.filter(|host| !["0.0.0.0", "*", ""].contains(&host.as_str()) && !host.contains("${"));

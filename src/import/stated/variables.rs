@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
+use crate::import::limits::{Limit, MAX_EXPANSION_BYTES};
 use crate::notation::shell::expression;
 
 /// How deeply variables may refer to each other.
@@ -12,15 +13,43 @@ const MOST_REFERENCES: usize = 8;
 
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| expression(r"\$\{([^}]*)\}"));
 
-/// The text with the values of the variables that are known. The environment of the daemon has the others.
-pub(super) fn expand(text: &str, known: &BTreeMap<String, String>) -> String {
-    let value = |found: &Captures<'_>| known.get(&found[1]).map_or(&found[0], |value| value).to_owned();
-    (0..MOST_REFERENCES).fold(text.to_owned(), |text, _| VARIABLE.replace_all(&text, value).into_owned())
+/// How many bytes of expansion each byte of input allows.
+const EXPANSION_FACTOR: usize = 16;
+
+/// Expands variables within a budget that all daemons share. Input refills the budget, so a large site is not refused.
+#[derive(Debug, Default)]
+pub(in crate::import) struct Expander {
+    used_bytes: usize,
+}
+
+impl Expander {
+    pub(super) fn allow_for(&mut self, words: &[String]) {
+        let bytes: usize = words.iter().map(String::len).sum();
+        self.used_bytes = self.used_bytes.saturating_sub(EXPANSION_FACTOR * bytes);
+    }
+
+    /// The text with the values of the variables that are known. The environment of the daemon has the others.
+    pub(super) fn expand(&mut self, text: &str, known: &BTreeMap<String, String>) -> Result<String, Limit> {
+        let mut text = text.to_owned();
+        for _ in 0..MOST_REFERENCES {
+            let added: usize = names_in(&text).filter_map(|name| known.get(name)).map(|value| value.len().max(1)).sum();
+            if added == 0 {
+                break;
+            }
+            self.used_bytes += added;
+            if self.used_bytes > MAX_EXPANSION_BYTES {
+                return Err(Limit::Variables);
+            }
+            let value = |found: &Captures<'_>| known.get(&found[1]).map_or(&found[0], |value| value).to_owned();
+            text = VARIABLE.replace_all(&text, value).into_owned();
+        }
+        Ok(text)
+    }
 }
 
 /// The variables that a text refers to.
 pub(super) fn names_in(text: &str) -> impl Iterator<Item = &str> {
-    VARIABLE.captures_iter(text).map(|found| found.extract::<1>().1[0])
+    VARIABLE.find_iter(text).map(|found| &text[found.start() + 2..found.end() - 1])
 }
 
 #[cfg(test)]
@@ -31,6 +60,7 @@ mod tests {
     fn variables_may_refer_to_others_and_unknown_ones_stay() {
         let variables = [("A", "1"), ("B", "${A}0"), ("C", "${C}")].map(|(name, value)| (name.into(), value.into()));
         let variables = variables.into();
+        let expand = |text, variables| Expander::default().expand(text, variables).unwrap();
         assert_eq!(expand("x=${B}${A} ${HOSTNAME}/m ${", &variables), "x=101 ${HOSTNAME}/m ${");
         assert_eq!(expand("${C}", &variables), "${C}");
     }

@@ -42,7 +42,7 @@ impl Reader<'_> {
     /// started a producer.
     fn remark_on_what_stands_still(&mut self) {
         let Reader { stated, remarks, started, .. } = self;
-        let is_started = |verb, name: &str| started.iter().any(|(added, other)| *added == verb && other == name);
+        let is_started = |verb, name: &str| started.contains(&(verb, name.to_owned()));
         for stated in &mut stated.producers {
             stated.is_started = is_started(Verb::PrdcrAdd, &stated.producer.name);
         }
@@ -60,7 +60,7 @@ impl Reader<'_> {
         let Reader { stated, remarks, .. } = self;
         let is_used = |plugin: &StatedPlugin| stated.policies.iter().any(|policy| policy.plugin == plugin.instance);
         for plugin in stated.plugins.iter().filter(|plugin| plugin.is_store() && !is_used(plugin)) {
-            remarks.add(&stated.place, format!("left out: no storage policy uses the store `{}`", plugin.instance));
+            remarks.omit(&stated.place, format!("no storage policy uses the store `{}`", plugin.instance));
         }
     }
 
@@ -69,7 +69,7 @@ impl Reader<'_> {
         let Reader { stated, remarks, updaters, .. } = self;
         if stated.producers.is_empty() && stated.listeners.is_empty() {
             for (updater, place) in stated.updaters.drain(..).zip(updaters) {
-                remarks.add(place, format!("left out: no producer is here for the updater `{}`", updater.name));
+                remarks.omit(place, format!("no producer is here for the updater `{}`", updater.name));
             }
         }
     }

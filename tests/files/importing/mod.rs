@@ -41,7 +41,7 @@ fn imported_from(files: &[(&str, &str)], given: &[&str]) -> (String, Vec<String>
         if found.is_empty() { Err(format!("there is no file {path}")) } else { Ok(found) }
     };
     let given: Vec<ConfigurationFile> = files.iter().filter(|(path, _)| given.contains(path)).map(file).collect();
-    let (cluster, remarks) = import(&given, &[], &find);
+    let (cluster, remarks) = import(&given, &[], &find).unwrap();
     (spec::write(&cluster), remarks.iter().map(ToString::to_string).collect())
 }
 

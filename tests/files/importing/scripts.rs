@@ -21,8 +21,8 @@ fn started(script: &str) -> (Cluster, Vec<String>) {
         Ok(vec![ConfigurationFile { path: path.to_owned(), text }])
     };
     let file = ConfigurationFile { path: "start".into(), text: script.into() };
-    let (cluster, remarks) = import(&[file], &[], &find);
-    let missing = remarks.iter().filter(|remark| remark.is_missing).map(ToString::to_string);
+    let (cluster, remarks) = import(&[file], &[], &find).unwrap();
+    let missing = remarks.iter().filter(|remark| remark.is_missing()).map(ToString::to_string);
     (cluster, missing.collect())
 }
 

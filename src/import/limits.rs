@@ -1,0 +1,157 @@
+//! Limits on the size of an input, and on what its includes, variables, loops and ranges expand to.
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use super::{ConfigurationFile, Place};
+use crate::notation::shell::{MAX_SUBSTITUTION_BYTES, MAX_TOTAL_SUBSTITUTION_BYTES};
+
+/// Words and command separators in one file. An aggregator with 158,976 producers needs about 3,000,000.
+const MAX_TOKENS: usize = 10_000_000;
+
+/// A line can list 158,976 host names.
+const MAX_LINE_BYTES: usize = 8 << 20;
+
+/// Daemons that one script, unit or process list starts.
+pub const MAX_DAEMONS: usize = 400_000;
+
+/// The command lines and environments of these daemons: about 3 kB for each of 158,976.
+pub(super) const MAX_STARTED_BYTES: usize = 512 << 20;
+
+/// Loop iterations and function calls of one script.
+pub(super) const MAX_ITERATIONS: usize = 10_000;
+
+/// Words that the loops, calls and variables of one script add to it.
+pub(super) const MAX_SCRIPT_WORDS: usize = 500_000;
+
+/// Text that one daemon includes for a second or later time. The first inclusion is real input, not expansion.
+const MAX_REPEATED_BYTES: usize = 2 << 20;
+
+/// The configuration of all daemons of one file: about 13 kB for each of 158,976 samplers.
+const MAX_CONFIGURATION_BYTES: usize = 2 << 30;
+
+/// Text that the `${NAME}` variables of configuration files add, beyond a share in proportion to the input.
+pub(super) const MAX_EXPANSION_BYTES: usize = 4 << 20;
+
+/// The approximate memory of a line or a string in addition to its text.
+pub(super) const OVERHEAD_BYTES: usize = 128;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Limit {
+    #[error("the file exceeds the limit of {MAX_TOKENS} words and lines")]
+    Tokens,
+    #[error("this line exceeds the limit of {} MiB", MAX_LINE_BYTES >> 20)]
+    LineLength,
+    #[error("this exceeds the limit of {MAX_DAEMONS} daemons; check the host range")]
+    Daemons,
+    #[error("the arguments and environments of these daemons exceed the limit of {} MiB", MAX_STARTED_BYTES >> 20)]
+    CommandLines,
+    #[error("this loop starts ldmsd and exceeds the limit of {MAX_ITERATIONS} iterations; check its range")]
+    Iterations,
+    #[error("loops, calls and variables expand the script beyond the limit of {MAX_SCRIPT_WORDS} words")]
+    ScriptWords,
+    #[error(
+        "variables expand beyond the limit of {} MiB in one word or {} MiB in the script",
+        MAX_SUBSTITUTION_BYTES >> 20,
+        MAX_TOTAL_SUBSTITUTION_BYTES >> 20
+    )]
+    ScriptVariables,
+    #[error("variables expand beyond the limit of {} MiB; check whether they repeat each other", MAX_EXPANSION_BYTES >> 20)]
+    Variables,
+    #[error("repeated includes exceed the limit of {} MiB; check whether a file includes itself", MAX_REPEATED_BYTES >> 20)]
+    RepeatedIncludes,
+    #[error("the configuration of these daemons exceeds the limit of {} GiB in total", MAX_CONFIGURATION_BYTES >> 30)]
+    Configuration,
+}
+
+impl Limit {
+    pub(super) fn at(self, place: &Place) -> LimitExceeded {
+        LimitExceeded { place: place.clone(), limit: self }
+    }
+}
+
+/// The reason why an input is refused as a whole.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{place}: {limit}")]
+pub struct LimitExceeded {
+    pub place: Place,
+    pub limit: Limit,
+}
+
+/// Refuses a file that would take too much memory once it is split into commands and words.
+pub(super) fn check_file(file: &ConfigurationFile) -> Result<(), LimitExceeded> {
+    if file.text.len() <= MAX_LINE_BYTES {
+        return Ok(());
+    }
+    let mut tokens = 0;
+    for (line, text) in (1..).zip(file.text.lines()) {
+        let exceeded = |limit: Limit| Err(limit.at(&Place { file: file.path.as_str().into(), line }));
+        if text.len() > MAX_LINE_BYTES {
+            return exceeded(Limit::LineLength);
+        }
+        tokens += 1;
+        if !text.trim_start().starts_with('#') {
+            tokens += text.split_whitespace().count() + 2 * text.bytes().filter(|byte| b";&|()".contains(byte)).count();
+        }
+        if tokens > MAX_TOKENS {
+            return exceeded(Limit::Tokens);
+        }
+    }
+    Ok(())
+}
+
+/// Counts the configuration that is read for the daemons of one input file.
+#[derive(Debug, Default)]
+pub(super) struct Budget {
+    /// The files of the current daemon, by content, because one file can have many paths.
+    seen: HashSet<u64>,
+    repeated_bytes: usize,
+    total_bytes: usize,
+}
+
+impl Budget {
+    pub(super) fn start_daemon(&mut self) {
+        self.seen.clear();
+        self.repeated_bytes = 0;
+    }
+
+    pub(super) fn has_seen(&self, file: &ConfigurationFile) -> bool {
+        self.seen.contains(&fingerprint(&file.text))
+    }
+
+    /// Counts a file that the current daemon reads because of the line at `place`.
+    pub(super) fn add_file(&mut self, file: &ConfigurationFile, place: &Place) -> Result<(), LimitExceeded> {
+        check_file(file)?;
+        let bytes = file.text.len() + OVERHEAD_BYTES * file.text.lines().count().max(1);
+        if !self.seen.insert(fingerprint(&file.text)) {
+            self.repeated_bytes += bytes;
+        }
+        if self.repeated_bytes > MAX_REPEATED_BYTES {
+            return Err(Limit::RepeatedIncludes.at(place));
+        }
+        self.total_bytes += bytes;
+        self.check_room_for(0, place)
+    }
+
+    pub(super) fn total_bytes(&self) -> usize {
+        self.total_bytes
+    }
+
+    pub(super) fn check_room_for(&self, bytes: usize, place: &Place) -> Result<(), LimitExceeded> {
+        if self.total_bytes.saturating_add(bytes) > MAX_CONFIGURATION_BYTES {
+            return Err(Limit::Configuration.at(place));
+        }
+        Ok(())
+    }
+
+    /// Counts text that is not in a file, such as a command line.
+    pub(super) fn add_bytes(&mut self, bytes: usize) {
+        self.total_bytes = self.total_bytes.saturating_add(bytes);
+    }
+}
+
+pub(super) fn fingerprint(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
