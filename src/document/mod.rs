@@ -10,5 +10,4 @@ pub(crate) mod position;
 pub(crate) mod record;
 mod syntax;
 pub(crate) mod text;
-mod typography;
 pub(crate) mod yaml;

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use super::USUAL_PORT;
 use super::remark::Remarks;
 use super::stated::{Stated, StatedProducer, as_name};
 use crate::cluster::{AuthDomain, Daemon, Endpoint, Producer, Service};
 use crate::notation::{Arrange, Gather, Name, address, hostlist};
-
-/// Where a daemon listens if nothing says it.
-pub(super) const USUAL_PORT: u16 = 411;
 
 /// The daemons of the cluster, each with what its file says of it.
 pub(super) struct Addresses {

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use super::{ConfigurationFile, Place};
 use crate::notation::shell::{MAX_SUBSTITUTION_BYTES, MAX_TOTAL_SUBSTITUTION_BYTES};
 
-/// Words and command separators in one file. An aggregator with 158,976 producers needs about 3,000,000.
+/// Words and command separators in one file. An aggregator with 158,976 producers needs about 2,000,000.
 const MAX_TOKENS: usize = 10_000_000;
 
 /// A line can list 158,976 host names.

@@ -43,6 +43,9 @@ use remark::Remarks;
 use sources::Source;
 use stated::{Expander, Stated};
 
+/// Where a daemon listens if nothing says it.
+const USUAL_PORT: u16 = 411;
+
 #[derive(Debug, Clone)]
 pub struct ConfigurationFile {
     /// Its path as the operator gave it.

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::addresses::USUAL_PORT;
+use super::USUAL_PORT;
 use super::remark::Remarks;
 use super::stated::{Stated, StatedProducer};
 use crate::notation::address;

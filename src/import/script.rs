@@ -118,6 +118,8 @@ pub(super) struct Script {
     pub(super) exceeded: Option<(usize, Limit)>,
     /// The last index in `started` for each fingerprint of a host and a command line.
     indexes: HashMap<u64, usize>,
+    /// The number of daemons that the script starts, and their memory. Both include repetitions.
+    starts: usize,
     started_bytes: usize,
 }
 
@@ -132,7 +134,8 @@ impl Script {
         let count = hosts.and_then(hostlist::count).map_or(1, |count| usize::try_from(count).unwrap_or(usize::MAX));
         let bytes = ldmsd.bytes() + hosts.map_or(0, |hosts| hosts.split(',').map(str::len).max().unwrap_or(0));
         self.started_bytes = self.started_bytes.saturating_add(count.saturating_mul(bytes));
-        if count.saturating_add(self.started.len()) > MAX_DAEMONS {
+        self.starts = self.starts.saturating_add(count);
+        if self.starts > MAX_DAEMONS {
             self.exceed(line, Limit::Daemons);
         } else if self.started_bytes > MAX_STARTED_BYTES {
             self.exceed(line, Limit::CommandLines);

@@ -25,6 +25,7 @@ pub mod size;
 mod sorting;
 pub mod spread;
 pub mod truth;
+pub mod typography;
 pub mod updater_mode;
 pub mod words;
 

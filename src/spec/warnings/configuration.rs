@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::{Cluster, Endpoint, Relations};
+use crate::cluster::{Cluster, Endpoint, ProducerKind, Relations};
 use crate::notation::address::is_loopback;
 use crate::notation::{Gather, Name, hostlist};
 use crate::spec::diagnostic::Report;
@@ -36,7 +36,8 @@ fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report
     }
     for (name, group) in &cluster.groups {
         let fetches = !group.updaters.is_empty() || !group.subscriptions.is_empty();
-        if !fetches && !group.producers.is_empty() {
+        // A bridge only provides the connection over which the other daemon collects.
+        if !fetches && group.producers.values().any(|producer| producer.kind != ProducerKind::Bridge) {
             let message = format!("`{name}` connects to its producers, but fetches nothing from them");
             report.warn_of(
                 &Part::Peers(name.clone()),

@@ -1,0 +1,116 @@
+//! `--check` on YAML that went through a word processor, or uses the notation of another tool.
+
+use crate::{CLUSTER, Outcome, Sandbox, assert_no_control_characters};
+
+#[track_caller]
+fn check_with(old: &str, new: &str) -> Outcome {
+    assert!(CLUSTER.contains(old), "{old}");
+    Sandbox::new().check(&CLUSTER.replacen(old, new, 1))
+}
+
+/// Each case replaces a text, and expects a warning at `LINE:COLUMN` with a fix. The file must still load.
+#[track_caller]
+fn assert_warnings(cases: &[(&str, &str, &str, &str)]) {
+    for (old, new, position, fix) in cases {
+        check_with(old, new).assert(0, &[&format!("c.yaml:{position}: warning: "), fix]);
+    }
+}
+
+#[test]
+fn typographic_characters_get_a_warning() {
+    assert_warnings(&[
+        ("/data", "“/data”", "14:45", "write \" instead"),
+        ("container: site", "container: ‘site’", "16:51", "write ' or \" instead"),
+        ("node-[1-4]", "„node-[1-4]“", "2:19", "write \" instead"),
+        ("RACK: r1", "“RACK”: r1", "6:7", "write \" instead"),
+        ("{ path: /data }", "'path=«/data»'", "14:43", "write \" instead"),
+        ("{ path: /data }", "'path=/data\u{a0}buffer=0'", "14:48", "write an ordinary space"),
+        ("/data", "/da\u{200b}ta", "14:48", "U+200B"),
+        ("node-[1-4]", "node–[1-4]", "2:23", "write `-` instead"),
+    ]);
+}
+
+#[test]
+fn a_warning_does_not_show_a_password() {
+    let outcome = check_with("path: /data", "password: “hunter2”");
+    outcome.assert(0, &["typographic quote"]);
+    assert!(!outcome.stderr.contains("hunter2"), "{}", outcome.stderr);
+}
+
+#[test]
+fn ranges_of_other_tools_get_a_warning() {
+    assert_warnings(&[
+        ("node-[1-4]", "node-[1-4]!node-3", "2:29", "`node-[1-2,4]`"),
+        ("r1", "'[2-8/2]'", "6:14", "[2,4,6,8]"),
+        ("r1", "r{1..4}", "6:14", "[1-4]"),
+        ("r1", "r[4-1]", "6:14", "ascending"),
+        ("meminfo: { interval: 1s", "meminfo: { interval: 1s, config: { component_id: '[1:4]' }", "13:53", "[1-4]"),
+    ]);
+}
+
+#[test]
+fn names_that_no_host_has_get_a_warning() {
+    assert_warnings(&[
+        ("node-[1-4]", "n$(id)[1-4]", "2:20", "use only letters"),
+        ("node-[1-4]", "n[1-3],*", "2:26", "contains `*`"),
+        ("node-[1-4]", "n[1-3],-rf", "2:26", "starts with `-`"),
+        ("node-[1-4]", "<!channel>[1-4]", "2:19", "contains `<`"),
+        ("node-[1-4]", r#""n\e[1-4]""#, "2:12", r"contains `\u{1b}`"),
+    ]);
+}
+
+#[test]
+fn a_store_without_a_required_container_gets_a_warning() {
+    assert_warnings(&[("container: site, ", "", "16:48", "add `container: NAME`")]);
+}
+
+#[test]
+fn ordinary_values_get_no_warning() {
+    for (old, new) in [
+        ("r1", "l’étage"),
+        ("r1", "'[2001:470::1]:80'"),
+        ("r1", "cpu[a-z]+"),
+        ("r1", "r[1-2]"),
+        ("RACK: r1", "RACK:\tr1"),
+        ("node-[1-4]", "nœud_[1-4].site/x"),
+        ("daemons:", "x-notes: “unused”\ndaemons:"),
+    ] {
+        let outcome = check_with(old, new);
+        assert_eq!((outcome.code, outcome.stderr.as_str()), (Some(0), ""), "{new}");
+    }
+}
+
+#[test]
+fn many_warnings_do_not_hide_an_error() {
+    let unknown_keys: String = (0..1_100).map(|number| format!("unknown_{number}: 1\n")).collect();
+    let yaml = CLUSTER.replace("interval: 1s }\n", "interval: soon }\n") + &unknown_keys;
+    Sandbox::new().check(&yaml).assert(1, &["c.yaml:13:24: error: "]);
+}
+
+#[test]
+fn syntax_errors_name_the_fix() {
+    for (old, new, error, fix) in [
+        ("[ meminfo ] }", "[ meminfo }", "11:33: error: this `[` is never closed", "write `]`"),
+        ("[ meminfo ] }", "&p [ meminfo }", "11:36: error: this `[` is never closed", "write `]`"),
+        ("411, maestro_comm: true }", "411, maestro_comm: true", "4:18: error: this `{` is never closed", "write `}`"),
+        ("ports: 411", "ports: [411-414]", "4:27: error: ", "put the range in quotes: \"[411-414]\""),
+        ("names: agg,", "names: “agg-[1-2]”,", "7:", "typographic quotes; write \" instead"),
+    ] {
+        check_with(old, new).assert(1, &[&format!("c.yaml:{error}"), fix]);
+    }
+}
+
+#[test]
+fn an_error_shows_its_line_in_a_file_with_carriage_returns() {
+    let yaml = CLUSTER.replace("ports: 411", "ports: none").replace('\n', "\r");
+    Sandbox::new().check(&yaml).assert(1, &["c.yaml:4:27: error: ", " 4 |     endpoints: [ { ports: none"]);
+}
+
+#[test]
+fn diagnostics_escape_control_characters() {
+    for (old, new) in [("plugin: csv", r#"plugin: "\e]0;x\a""#), ("schema: meminfo", r#"schema: x, "a\u009b\r": 1"#)] {
+        let outcome = check_with(old, new);
+        assert!(outcome.stderr.contains(r"\u{"), "{}", outcome.stderr);
+        assert_no_control_characters(&outcome.stderr);
+    }
+}
