@@ -4,6 +4,7 @@
 pub(crate) mod diagnostic;
 pub(crate) mod fields;
 pub(crate) mod kinds;
+mod lines;
 pub(crate) mod places;
 pub(crate) mod position;
 pub(crate) mod record;

@@ -8,6 +8,7 @@ pub mod address;
 pub mod alternation;
 pub mod counted;
 pub mod hostlist;
+pub mod input;
 pub mod interval;
 mod mistake;
 pub mod name;
@@ -24,6 +25,7 @@ pub mod size;
 mod sorting;
 pub mod spread;
 pub mod truth;
+pub mod typography;
 pub mod updater_mode;
 pub mod words;
 
