@@ -11,6 +11,7 @@ use tracing::{Level, info, warn};
 use super::log::say;
 use crate::cluster::Cluster;
 use crate::notation::input::{self, SizeLimit};
+use crate::notation::printable::shell_quoted;
 use crate::notation::secrets;
 use crate::spec;
 use crate::spec::etcd_file;
@@ -101,7 +102,7 @@ fn warn_if_exposed(path: &Path, secret: &str) {
 /// The command that keeps others from reading a file; `None` if they cannot read it.
 fn closing_command(path: &Path) -> Option<String> {
     let metadata = std::fs::metadata(path).ok()?;
-    let (us, path) = (geteuid(), path.display());
+    let (us, path) = (geteuid(), shell_quoted(path.display()));
     if metadata.uid() == us.as_raw() {
         // The group of a service may read a file that belongs to root.
         let others = if us.is_root() { 0o004 } else { 0o044 };
@@ -125,7 +126,7 @@ pub fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
     // In a directory with the sticky bit, such as /tmp, nobody can remove the files of others.
     let is_open = |metadata: std::fs::Metadata| metadata.mode() & 0o1002 == 0o002;
     if std::fs::metadata(&directory).is_ok_and(is_open) {
-        let directory = directory.display();
+        let directory = shell_quoted(directory.display());
         say(
             Level::WARN,
             format_args!(

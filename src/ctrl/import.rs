@@ -13,6 +13,7 @@ use clap::Args;
 use super::printing::{print, warn_of_secrets};
 use crate::agent::Sections;
 use crate::agent::inquiry::{Inquiry, everything};
+use crate::cli::output::errln;
 use crate::cluster::AuthDomain;
 use crate::import::{ConfigurationFile, Limit, MAX_DAEMONS, Remark, RemarkKind, shown_daemon};
 use crate::ldmsd::auth::{Auth, AuthMethod};
@@ -26,29 +27,29 @@ use crate::{import, spec};
 /// The arguments of `maestro_ctrl import`.
 #[derive(Debug, Clone, Args)]
 pub struct ImportArguments {
-    /// The configuration files, one for each ldmsd, or one for all samplers, if they share it; scripts and units that
-    /// start ldmsds; or a list of running ones, `HOST: ARGUMENTS` in each line; `-` for standard input
+    /// The files to import; `-` reads standard input. A file can be an ldmsd configuration file, a script or systemd
+    /// unit that starts ldmsd, or a list of running daemons with `HOST: ARGUMENTS` on each line
     #[arg(value_name = "FILE", required_unless_present = "live")]
     files: Vec<PathBuf>,
 
-    /// Ask these running ldmsds, such as node-[1-40]:411, for what the files do not say. None tells how its plugins were
-    /// configured
+    /// Also query these running daemons, such as node-[1-40]:411. A running ldmsd does not report the options of its
+    /// plugins
     #[arg(long, value_name = "HOST:PORT", num_args = 1..)]
     live: Vec<String>,
 
-    /// With --live: how these daemons authenticate: none, naive, ovis or munge
+    /// With --live, the authentication method of the daemons: none, naive, ovis or munge
     #[arg(long, value_name = "PLUGIN", default_value = "none", requires = "live")]
     auth: String,
 
-    /// With --live: the file with the secret for `ovis`
+    /// With --live, the secret file for `ovis` authentication
     #[arg(long, value_name = "FILE", requires = "live")]
     conf: Option<String>,
 
-    /// Write the YAML into this file, instead of printing it
+    /// Write the YAML to this file instead of standard output
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
 
-    /// With --output: replace the file if it is there
+    /// With --output, overwrite an existing file
     #[arg(long, requires = "output")]
     force: bool,
 }
@@ -83,7 +84,7 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
         return Err(error);
     }
     if cluster.daemons.is_empty() {
-        remarks.iter().for_each(|remark| eprintln!("{remark}"));
+        remarks.iter().for_each(|remark| errln!("{remark}"));
         bail!("no ldmsd is found. {ASK_HOSTS}");
     }
     let yaml = spec::write(&cluster);
@@ -94,9 +95,9 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
         }
         Some(path) => _ = replace_private(path, &yaml).with_context(|| format!("cannot write {}", path.display()))?,
     }
-    remarks.iter().for_each(|remark| eprintln!("{remark}"));
+    remarks.iter().for_each(|remark| errln!("{remark}"));
     if !arguments.live.is_empty() {
-        eprintln!(
+        errln!(
             "no running ldmsd tells its environment, options, subscriptions and permissions, nor how its plugins were \
              configured: complete what is missing, such as the paths of stores"
         );
@@ -107,8 +108,8 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     if read.is_none() {
         bail!("{}\nthe YAML has to be corrected by hand", spec::report(&diagnostics));
     }
-    diagnostics.iter().for_each(|warning| eprintln!("{warning}"));
-    eprintln!("{}: {}", words::many(files.len() + running.len(), "file"), words::many(cluster.daemons.len(), "daemon"));
+    diagnostics.iter().for_each(|warning| errln!("{warning}"));
+    errln!("{}: {}", words::many(files.len() + running.len(), "file"), words::many(cluster.daemons.len(), "daemon"));
     if unanswered == 0 && !remarks.iter().any(Remark::is_missing) {
         return Ok(());
     }
@@ -151,7 +152,7 @@ async fn ask(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFi
         match each.await.map_err(|error| anyhow!(error)).flatten() {
             Ok(daemon) => running.push(daemon),
             Err(error) => {
-                eprintln!("{}", printable(&format!("{error:#}")));
+                errln!("{}", printable(&format!("{error:#}")));
                 unanswered += 1;
             }
         }

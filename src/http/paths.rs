@@ -44,7 +44,18 @@ struct Sources {
     /// The event log with what other instances have noted.
     renewed: Fresh<()>,
     /// Held by the search that is going on.
-    searching: Arc<Mutex<()>>,
+    searching: Arc<Mutex<RelationsCache>>,
+}
+
+/// The relations of the most recent configuration. Computing them costs more than answering a request for a few names.
+#[derive(Default)]
+struct RelationsCache(Option<(Arc<Cluster>, Relations)>);
+
+impl RelationsCache {
+    fn of(&mut self, cluster: &Arc<Cluster>) -> &Relations {
+        self.0.take_if(|(cached, _)| !Arc::ptr_eq(cached, cluster));
+        &self.0.get_or_insert_with(|| (Arc::clone(cluster), Relations::of(cluster))).1
+    }
 }
 
 type Shared = State<Arc<Sources>>;
@@ -152,8 +163,8 @@ async fn nodes(State(sources): Shared, Query(wanted): Query<Wanted>) -> Result<R
     let cluster = Arc::clone(&overview.cluster);
     let Wanted { name, down, late, alike: is_glance } = wanted;
     let name = spelled(name, &cluster).await;
-    let listing = move || {
-        let mut nodes = crate::status::nodes(&cluster, &Relations::of(&cluster), &status, name.as_deref())?;
+    let listing = move |relations: &mut RelationsCache| {
+        let mut nodes = crate::status::nodes(&cluster, relations.of(&cluster), &status, name.as_deref())?;
         nodes.retain(|node| Only { down, late }.has(node));
         Ok::<_, UnknownNames>(if is_glance { (Vec::new(), alike(&nodes)) } else { (nodes, Vec::new()) })
     };
@@ -180,7 +191,7 @@ async fn story(State(sources): Shared, Query(named): Query<Named>) -> Result<Res
     let (overview, status) = sources.all().await?;
     let cluster = Arc::clone(&overview.cluster);
     let name = with_names(named.name, &cluster).await;
-    let telling = move || stories(&cluster, &Relations::of(&cluster), &status, &name);
+    let telling = move |relations: &mut RelationsCache| stories(&cluster, relations.of(&cluster), &status, &name);
     found(&overview, sources.search(telling).await?, StatusCode::NOT_FOUND).await
 }
 
@@ -202,7 +213,7 @@ async fn events(State(sources): Shared, Query(Since { since_s, name }): Query<Si
     let since = since_s.map_or(Duration::MAX, Duration::from_secs);
     let (facts, cluster) = (sources.facts.clone(), Arc::clone(&overview.cluster));
     let name = spelled(name, &cluster).await;
-    let telling = move || {
+    let telling = move |_: &mut RelationsCache| {
         let asked = name.map(|name| Asked::of(&cluster, &[name])).transpose();
         asked.map(|asked| facts.since(since, asked.as_ref()))
     };
@@ -219,13 +230,13 @@ impl Sources {
 
     /// Looks for names beside the control loop, which may take a while. There is one search at a time, so that many clients
     /// cost no more than one.
-    async fn search<T: Send + 'static>(&self, search: impl FnOnce() -> T + Send + 'static) -> Result<T, Unanswered> {
-        let turn = Arc::clone(&self.searching).lock_owned().await;
-        let searching = spawn_blocking(move || {
-            // The search goes on to its end, also if the client has gone.
-            let _turn = turn;
-            search()
-        });
+    async fn search<T: Send + 'static>(
+        &self,
+        search: impl FnOnce(&mut RelationsCache) -> T + Send + 'static,
+    ) -> Result<T, Unanswered> {
+        let mut turn = Arc::clone(&self.searching).lock_owned().await;
+        // The search keeps the lock until it ends, even if the client has gone.
+        let searching = spawn_blocking(move || search(&mut turn));
         searching.await.map_err(|_| Unanswered)
     }
 }

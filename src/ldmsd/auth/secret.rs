@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use crate::notation::input::{self, SizeLimit};
+use crate::notation::printable::shell_quoted;
 
 const LEAST_BYTES: usize = 8;
 const MOST_BYTES: usize = 513;
@@ -44,7 +45,7 @@ pub enum SecretFileError {
     #[error("the path of the secret file, {}, is not absolute", path.display())]
     Relative { path: PathBuf },
     /// Others may read the file. LDMS refuses such a file.
-    #[error("the secret file {} has mode {mode:03o}, which lets others at it: chmod 600 {}", path.display(), path.display())]
+    #[error("the secret file {} has mode {mode:03o}, which lets others at it: chmod 600 {}", path.display(), shell_quoted(path.display()))]
     Mode { path: PathBuf, mode: u32 },
     /// The file holds no usable secret.
     #[error("the secret file {} is of no use: {source}", path.display())]
