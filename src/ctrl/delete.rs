@@ -46,7 +46,7 @@ pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyho
         (Some(name), _) => selection.prefix = Some(name.clone()),
         // A forgotten variable alone must not select a cluster for deletion.
         (None, Some(_)) if selection.prefix_is_from_environment && selection.etcd_file.is_none() => {
-            selection.prefix = None
+            selection.prefix = None;
         }
         (None, _) => {}
     }
