@@ -18,6 +18,9 @@ static SLURM_DURATION: LazyLock<Regex> = LazyLock::new(|| {
 /// A number with the unit `M`, which means minutes in the cluster YAML and months in many other tools.
 static CAPITAL_M: LazyLock<Regex> = LazyLock::new(|| expression(r"[0-9.]\s*M(?:[^A-Za-z]|$)"));
 
+/// A number with its unit, or whatever else the text holds. An empty text is one empty term.
+static TERM: LazyLock<Regex> = LazyLock::new(|| expression(r"\P{L}*\p{L}+|\P{L}+|^$"));
+
 static TWO_NUMBERS: LazyLock<Regex> = LazyLock::new(|| expression(r"^[0-9]+:[0-9]+$"));
 
 /// A day, a time of day, or both, with an optional zone. Covers every form of `date -I` and `date --rfc-3339`.
@@ -72,9 +75,12 @@ pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
     if TWO_NUMBERS.is_match(text) {
         return Err(TimeError::AmbiguousFields);
     }
-    humantime::parse_duration(&text.to_ascii_lowercase()).map_err(|error| match error {
-        humantime::DurationError::NumberOverflow => TimeError::TooFar,
-        _ => TimeError::NotADuration,
+    // humantime panics if the sum of several terms overflows, so it gets one term at a time.
+    let text = text.to_ascii_lowercase();
+    TERM.find_iter(&text).try_fold(Duration::ZERO, |sum, term| match humantime::parse_duration(term.as_str()) {
+        Ok(term) => sum.checked_add(term).ok_or(TimeError::TooFar),
+        Err(humantime::DurationError::NumberOverflow) => Err(TimeError::TooFar),
+        Err(_) => Err(TimeError::NotADuration),
     })
 }
 
@@ -222,6 +228,7 @@ mod tests {
             ("30Min", 0.5),
             ("1.5h", 1.5),
             ("7D", 168.0),
+            ("1 day 2h30m", 26.5),
             ("1 week", 168.0),
             ("7-00:00:00", 168.0),
             ("1-12", 36.0),
@@ -245,7 +252,10 @@ mod tests {
             ("90", TimeError::NotADuration),
             ("0s", TimeError::NotInTheFuture),
             ("2026-02-28", TimeError::NotInTheFuture),
+            ("", TimeError::NotADuration),
+            ("2h30", TimeError::NotADuration),
             ("9999y", TimeError::TooFar),
+            ("18446744073709551615s 1000ms", TimeError::TooFar),
             ("100000000h", TimeError::TooFar),
             ("99999999999999999999-00:00:00", TimeError::TooFar),
             ("9999-12-31T23:59:59-01:00", TimeError::TooFar),

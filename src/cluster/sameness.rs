@@ -1,9 +1,10 @@
 //! Recognizes daemons and clusters by their addresses, which survive a change of name.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{Cluster, Daemon};
-use crate::notation::Name;
+use crate::notation::{Name, NameSet};
 
 impl Cluster {
     /// Whether more than half of the daemons of the smaller cluster are also in the other cluster.
@@ -24,6 +25,22 @@ impl Cluster {
             Some((daemon.name.clone(), new_name.clone()))
         };
         removed.filter_map(renamed).collect()
+    }
+
+    /// Those of `names` that both clusters have, but whose previous address now belongs to a daemon with another name.
+    pub fn renumbered_since<'n>(&self, previous: &Cluster, names: impl Iterator<Item = &'n Name>) -> NameSet {
+        let owners = LazyCell::new(|| {
+            let all = self.daemons.values().flat_map(|daemon| addresses(daemon).map(|address| (address, &daemon.name)));
+            all.collect::<HashMap<_, _>>()
+        });
+        let is_renumbered = |name: &&Name| {
+            let (Some(before), Some(now)) = (previous.daemons.get(*name), self.daemons.get(*name)) else {
+                return false;
+            };
+            !addresses(before).eq(addresses(now))
+                && addresses(before).any(|address| owners.get(&address).is_some_and(|owner| owner != name))
+        };
+        names.filter(is_renumbered).cloned().collect()
     }
 }
 

@@ -138,7 +138,9 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
                 outln!("the drain ends at {}", utc(until_ms));
             }
         }
-        changed.replacements().iter().for_each(|line| outln!("{line}"));
+        for line in changed.replacements().into_iter().chain(changed.remaining_ends(&done.unchanged)) {
+            outln!("{line}");
+        }
     }
     if arguments.wait && !aggregators.is_empty() {
         errln!("waiting until nothing is left there; the drain stays in force if you end this command");

@@ -13,12 +13,12 @@ use crate::cli;
 use crate::cli::output::errln;
 use crate::cluster::{EVERY_DAEMON, Exemption, ExemptionMap, daemons_named};
 use crate::facts::now_ms;
-use crate::http::with_names;
+use crate::http::{AskError, with_names};
 use crate::notation::hostlist::{self, Hostlist};
 use crate::notation::printable::shell_quoted;
 use crate::notation::words::fitted;
 use crate::notation::{Name, NameSet};
-use crate::runtime::{Typed, Update};
+use crate::runtime::{ExemptionStore, Typed, Update};
 use crate::status::Status;
 use crate::status::exempted::terms;
 use crate::store::{ExemptionChanges, StateKind, UnreadableFile};
@@ -135,6 +135,10 @@ impl ExemptionTarget {
                     maestro = maestro.at(answer.address);
                     answer.said
                 }
+                // A spare instance without etcd may have a state directory of its own.
+                Err(error) if self.is_in_files() && matches!(error.downcast_ref(), Some(AskError::Waiting { .. })) => {
+                    bail!("the active maestro may not see this change: {error}");
+                }
                 Err(error) => {
                     errln!("warning: {error:#}\nmaestro will follow this when it runs");
                     return Ok(());
@@ -160,6 +164,10 @@ impl ExemptionTarget {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    fn is_in_files(&self) -> bool {
+        matches!(self.store, ExemptionStore::Files { .. })
     }
 
     /// The daemons whose change the status should show, and does not.
@@ -188,6 +196,16 @@ impl ExemptionTarget {
 }
 
 impl Changed {
+    /// A line for each existing entry of `names` that the command has left unchanged and that ends automatically.
+    pub(super) fn remaining_ends(&self, names: &NameSet) -> Vec<String> {
+        let unchanged = names.iter().filter(|name| !self.changes.contains_key(*name));
+        let entries = unchanged.filter_map(|name| Some((self.before.get(name)?, name)));
+        let ending = entries.filter(|(entry, _)| entry.until_ms.is_some() || entry.until_up);
+        let now_ms = now_ms();
+        let line = |(entry, names): (_, NameSet)| format!("unchanged for {}: {}", names.folded(), terms(entry, now_ms));
+        grouped(ending).into_iter().map(line).collect()
+    }
+
     /// A line for each existing entry that the command has replaced, with the terms before and after.
     pub(super) fn replacements(&self) -> Vec<String> {
         let replaced =

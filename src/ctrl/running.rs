@@ -73,11 +73,22 @@ impl Running {
         }
         // The same etcd may have other addresses on the host of maestro.
         let instances = store.instances(prefix).await?;
-        if self.is_earlier_release {
-            // An etcd that was set up again has neither an instance nor the cluster, and needs a load.
-            return Ok(!instances.is_empty() || store.editions(prefix).await?.is_empty());
+        if instances.iter().any(|instance| self.is_earlier_release || instance.process_id == self.identity.process_id) {
+            return Ok(true);
         }
-        Ok(instances.iter().any(|instance| instance.process_id == self.identity.process_id))
+        // After etcd has lost its data, maestro runs from its copy and is not registered until the cluster is loaded again.
+        Ok(store.editions(prefix).await?.is_empty() && self.has_trouble_with_configuration().await)
+    }
+
+    async fn has_trouble_with_configuration(&self) -> bool {
+        let answer = ask_any::<Status>(std::slice::from_ref(&self.address), "/status", None).await;
+        answer.is_ok_and(|answer| answer.said.configuration.trouble.is_some())
+    }
+
+    /// Whether two instances on one host run the same cluster from the same etcd.
+    pub(super) fn shares_cluster_with(&self, other: &Running) -> bool {
+        let shares_etcd = self.identity.etcd_members.iter().any(|member| other.identity.etcd_members.contains(member));
+        shares_etcd && self.cluster().is_some() && self.cluster() == other.cluster()
     }
 
     /// The path and content of the copy of the configuration, if this process sees the state directory of maestro.

@@ -44,8 +44,14 @@ pub enum LocalSource {
 
 /// Discovery finds several clusters, and no setting chooses between them.
 #[derive(Debug, thiserror::Error)]
-#[error("maestro runs several clusters on this host; select one with these options:{0}")]
-pub(super) struct SeveralClusters(String);
+pub(super) struct SeveralClusters(pub(super) Vec<LocalCluster>);
+
+impl fmt::Display for SeveralClusters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("maestro runs several clusters on this host; select one with these options:")?;
+        self.0.iter().try_for_each(|local| write!(f, "\n  {local}"))
+    }
+}
 
 impl Selection {
     pub(super) fn yaml(&self) -> anyhow::Result<&Path> {
@@ -77,7 +83,7 @@ impl Selection {
         match candidates[..] {
             [] => Ok(None),
             [only] => Ok(Some(only)),
-            _ => Err(SeveralClusters(candidates.iter().map(|local| format!("\n  {local}")).collect())),
+            _ => Err(SeveralClusters(candidates.into_iter().cloned().collect())),
         }
     }
 

@@ -3,14 +3,14 @@
 //! An address, an etcd file, a prefix and a YAML file can each name a cluster. A command that writes gets its target
 //! only if all of them agree, so that a forgotten environment variable cannot redirect it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 
 use super::finder::{Finder, NOT_LISTENING, Route};
 use super::new_prefix::{check_for_twin, check_yaml_is_not_for_another};
 use super::running::Running;
-use super::selection::{LocalCluster, LocalSource, Selection};
+use super::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
 use crate::cluster::Cluster;
 use crate::http::AskError;
@@ -83,7 +83,7 @@ pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> any
         if selection.address.is_none() && local.is_some() {
             target.check_default_etcd_has_no_namesake().await?;
         }
-        target.check_maestro().await
+        target.check_maestro(selection).await
     };
     checks.await.context(NOTHING_WRITTEN)?;
     Ok(target)
@@ -110,9 +110,18 @@ pub(super) async fn for_discarding(selection: &Selection) -> anyhow::Result<Etcd
         let names = if there.is_empty() { "none".to_owned() } else { there.join(", ") };
         bail!("nothing was done: say which cluster with --prefix NAME; the etcd of this machine holds {names}");
     }
-    let prefix = cluster_name(&store, selection.prefix.clone()).await?;
+    let prefix = match &selection.prefix {
+        Some(prefix) => prefix.clone(),
+        None => prefix_in_etcd(selection, &store).await?,
+    };
     let target = EtcdTarget::new(store, prefix, finder);
-    target.check_maestro().await.context(NOTHING_WRITTEN)?;
+    let checks = async {
+        if let Some(yaml) = &selection.ldms_config {
+            check_yaml_describes(yaml, &target.prefix, &target.read().await?)?;
+        }
+        target.check_maestro(selection).await
+    };
+    checks.await.context(NOTHING_WRITTEN)?;
     Ok(target)
 }
 
@@ -137,23 +146,44 @@ pub(super) async fn for_exempting(selection: &Selection) -> anyhow::Result<Exemp
         };
         if let Some(yaml) = &selection.ldms_config
             && !is_yaml_of_maestro
-            && !cli::read_cluster(yaml)?.is_mostly_the_same_as(&target.cluster)
         {
-            bail!(
-                "{} describes other daemons than the cluster `{}`. Select its cluster with --address, --cluster or \
-                 --prefix",
-                yaml.display(),
-                target.name
-            );
+            check_yaml_describes(yaml, &target.name, &target.cluster)?;
         }
-        Ok(target)
+        anyhow::Ok(target)
     };
     resolve.await.context(NOTHING_WRITTEN)
 }
 
+fn check_yaml_describes(yaml: &Path, name: &str, cluster: &Cluster) -> anyhow::Result<()> {
+    if !cli::read_cluster(yaml)?.is_mostly_the_same_as(cluster) {
+        bail!(
+            "{} describes other daemons than the cluster `{name}`. Select its cluster with --address, --cluster or --prefix",
+            yaml.display()
+        );
+    }
+    Ok(())
+}
+
+/// Like [`Selection::discovered`], but instances whose options differ count as one if they report the same cluster.
+async fn discovered(selection: &Selection) -> Result<Option<LocalCluster>, SeveralClusters> {
+    let candidates = match selection.discovered() {
+        Ok(local) => return Ok(local.cloned()),
+        Err(SeveralClusters(candidates)) => candidates,
+    };
+    let mut instances = Vec::new();
+    for local in &candidates {
+        instances.extend(Running::find(&selection.finder_with(Some(local))).await.ok());
+    }
+    if instances.len() < candidates.len() || !instances.iter().all(|other| instances[0].shares_cluster_with(other)) {
+        return Err(SeveralClusters(candidates));
+    }
+    let addresses = instances.into_iter().map(|running| running.address).collect();
+    Ok(Some(LocalCluster { source: candidates[0].source.clone(), addresses }))
+}
+
 /// The store that the selected maestro reads or, if no maestro is running, will read.
 async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
-    let finder = selection.finder_with(selection.discovered()?);
+    let finder = selection.finder_with(discovered(selection).await?.as_ref());
     let is_search = matches!(finder.route, Route::Search);
     let running = if is_search && selection.names_etcd() {
         None
@@ -184,7 +214,7 @@ async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
         },
     };
     let target = EtcdTarget::new(store, prefix, finder);
-    target.check_against(running.as_ref()).await?;
+    target.check_against(selection, running.as_ref()).await?;
     Ok(Target::Etcd(target))
 }
 
@@ -217,14 +247,14 @@ async fn local_cluster_for_loading(selection: &Selection, prefix: &str) -> anyho
         }
     }
     let narrowed = Selection { local: matching, ..Selection::default() };
-    match narrowed.discovered()? {
+    match discovered(&narrowed).await? {
         Some(LocalCluster { source: LocalSource::File(path), .. }) => bail!(
             "maestro reads {} directly and does not use etcd, so it needs no load. To load the file into etcd anyway, \
              add --prefix {}",
             path.display(),
             shell_quoted(prefix)
         ),
-        local => Ok(local.cloned()),
+        local => Ok(local),
     }
 }
 
@@ -263,20 +293,35 @@ impl EtcdTarget {
         Ok(read_from_etcd(&self.store, Some(self.prefix.clone())).await?.1)
     }
 
-    /// Checks that the maestro at a given or discovered address runs this cluster.
-    async fn check_maestro(&self) -> anyhow::Result<()> {
-        if matches!(self.maestro.route, Route::Search) {
-            return Ok(());
-        }
-        self.check_against(Running::find(&self.maestro).await.ok().as_ref()).await
+    /// Checks that the maestro that the settings select runs this cluster.
+    async fn check_maestro(&self, selection: &Selection) -> anyhow::Result<()> {
+        let is_search = matches!(self.maestro.route, Route::Search);
+        let running = if is_search { None } else { Running::find(&self.maestro).await.ok() };
+        self.check_against(selection, running.as_ref()).await
     }
 
-    async fn check_against(&self, running: Option<&Running>) -> anyhow::Result<()> {
+    async fn check_against(&self, selection: &Selection, running: Option<&Running>) -> anyhow::Result<()> {
         match (running, &self.maestro.route) {
             (Some(running), _) => running.check_runs(&self.store, &self.prefix).await,
             (None, Route::Given(address)) => self.check_silent_address(address).await,
+            (None, Route::Search) if selection.etcd_file.is_none() => self.check_local_namesakes(selection).await,
             (None, _) => Ok(()),
         }
+    }
+
+    /// A prefix alone means the default etcd, but a local maestro may run a cluster of that name from another etcd.
+    async fn check_local_namesakes(&self, selection: &Selection) -> anyhow::Result<()> {
+        for local in &selection.local {
+            let LocalSource::Etcd { etcd_file: Some(_), prefix } = &local.source else { continue };
+            if prefix.as_ref().is_none_or(|prefix| *prefix == self.prefix)
+                && let Ok(running) = Running::find(&Selection::default().finder_with(Some(local))).await
+                && running.cluster().as_ref() == Some(&self.prefix)
+            {
+                let checked = running.check_runs(&self.store, &self.prefix).await;
+                checked.map_err(|error| anyhow!("{error:#}. To select that maestro, use {local}"))?;
+            }
+        }
+        Ok(())
     }
 
     /// An address that does not respond may be that of another cluster's maestro during a restart. The address is

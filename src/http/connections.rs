@@ -14,6 +14,7 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
@@ -21,6 +22,9 @@ use tracing::debug;
 
 /// The most connections that are open at once. Each takes an open file, and memory for its response.
 const MAX_CONNECTIONS: usize = 32;
+
+/// The most clients that wait for a place. The kernel limits this to `net.core.somaxconn`; the default would be 128.
+const LISTEN_QUEUE: i32 = 4_096;
 
 /// How long a client may stall while other clients are waiting for its place.
 const GRACE: Duration = Duration::from_secs(1);
@@ -88,6 +92,9 @@ impl Connections {
 
 /// Serves the routes until the future is dropped.
 pub(super) async fn serve(listener: TcpListener, router: Router) {
+    if let Err(error) = SockRef::from(&listener).listen(LISTEN_QUEUE) {
+        debug!("the listen queue keeps its default length: {error}");
+    }
     let mut connections = Connections::default();
     loop {
         match listener.accept().await {
@@ -161,6 +168,16 @@ mod tests {
         let address = server().await;
         let clients: JoinSet<bool> = (0..200).map(|_| is_answered(address)).collect();
         assert_eq!(clients.join_all().await, [true; 200]);
+    }
+
+    #[tokio::test]
+    async fn hundreds_of_clients_can_connect_while_the_server_is_busy() {
+        let address = server().await;
+        assert!(is_answered(address).await);
+        // These calls block the only thread of the runtime, so the server accepts no connection meanwhile.
+        let connect = |_| std::net::TcpStream::connect_timeout(&address, Duration::from_secs(2));
+        let clients: Result<Vec<_>, _> = (0..300).map(connect).collect();
+        assert_eq!(clients.unwrap().len(), 300);
     }
 
     #[tokio::test]

@@ -158,6 +158,13 @@ enum Command {
     },
 }
 
+impl Command {
+    fn writes(&self) -> bool {
+        use Command::{Delete, Drain, Pause, Resume, Rollback, Undrain};
+        matches!(self, Delete(_) | Drain(_) | Pause(_) | Resume(_) | Rollback(_) | Undrain(_))
+    }
+}
+
 /// The commands and options of `maestro_ctrl`.
 pub fn maestro_ctrl_definition() -> clap::Command {
     Arguments::command()
@@ -229,6 +236,11 @@ async fn discover_and_run(
     mut selection: Selection,
     started: Instant,
 ) -> anyhow::Result<ExitCode> {
+    if arguments.command.as_ref().is_some_and(Command::writes) && (arguments.diff || arguments.check) {
+        bail!(
+            "nothing was done: --diff, --dry-run and --check apply only to a load. For a rollback, use `rollback --diff`"
+        );
+    }
     let is_offline = match &arguments.command {
         Some(command) => matches!(command, Command::Import(_) | Command::OfOthers { .. }),
         None => arguments.check || arguments.generate_config_path.is_some() || arguments.daemon_name.is_some(),

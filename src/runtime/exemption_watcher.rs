@@ -71,9 +71,8 @@ impl ExemptionWatcher {
         watcher
     }
 
-    /// Whether any entry names a daemon that `cluster` does not have.
-    pub(super) fn has_entries_outside(&self, cluster: &Cluster) -> bool {
-        !names_outside(&self.stored, cluster).is_empty()
+    pub(super) fn has_entries(&self) -> bool {
+        self.stored != Exemptions::default()
     }
 
     /// Forwards the events of a source, with [`ConfigEvent::Exempted`] before the first configuration and after each
@@ -185,6 +184,9 @@ impl ExemptionWatcher {
             (Some(sent), Some(previous)) => names_outside(sent, previous),
             _ => NameSet::default(),
         };
+        if let Some(previous) = &previous {
+            self.warn_of_renumbering(previous, cluster);
+        }
         // A rollback may bring a previous name back.
         self.renames.retain(|previous_name, _| !cluster.daemons.contains_key(previous_name));
         if let Some(previous) = previous
@@ -204,6 +206,18 @@ impl ExemptionWatcher {
             let advice = "a drain or pause is kept under each of these names, and applies if the name returns. End it \
                           with `maestro_ctrl undrain` or `maestro_ctrl resume`";
             self.facts.happened(Fact::news(what).because(advice).of(&absent));
+        }
+    }
+
+    /// If names move between addresses, it is unknown whether a drain was meant for the name or for the machine.
+    fn warn_of_renumbering(&self, previous: &Cluster, cluster: &Cluster) {
+        let Exemptions { drained, paused } = self.current();
+        let renumbered = cluster.renumbered_since(previous, drained.keys().chain(paused.keys()));
+        if !renumbered.is_empty() {
+            let what = format!("the drain or pause of {} now applies to another address", renumbered.excerpt());
+            let advice = "the previous address belongs to a daemon with another name. If you meant that machine, drain or \
+                          pause it under its new name";
+            self.facts.happened(Fact::warning(what).because(advice).of(&renumbered));
         }
     }
 

@@ -10,51 +10,52 @@ use crate::cluster::Cluster;
 use crate::facts::{Fact, Facts};
 use crate::store::{ExemptionFile, LocalCopies, StateKind, layout};
 
-/// Moves the drains and pauses of another path to `path`, whose files are called `name`, unless it has its own.
-/// The other path must have described
-/// mostly the same daemons, and no maestro may be using it.
+/// If the cluster last ran from another path, moves its drains and pauses to `path`, whose files are called `name`.
 pub(super) fn adopt_exemptions(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster, facts: &Facts) {
+    let Some(previous_name) = previous_run(copies, name, path, cluster) else { return };
+    let previous_path = path_of(&previous_name);
+    let (previous_path, path) = (previous_path.display(), path.display());
     for (kind, noun) in [(StateKind::Drained, "drains"), (StateKind::Paused, "pauses")] {
         let own = ExemptionFile::of(copies, name, kind);
-        let Ok(_lock) = own.lock() else { return };
-        if own.path().exists() {
+        let previous = ExemptionFile::of(copies, &previous_name, kind);
+        let _lock = own.lock();
+        if is_empty(&previous) {
             continue;
         }
-        let Some((previous_path, previous)) = newest_file_of_cluster(copies, kind, path, cluster) else { continue };
-        let has_entries = !previous.read().is_ok_and(|entries| entries.is_empty());
-        let previous_path = previous_path.display();
-        match fs::rename(previous.path(), own.path()) {
-            Ok(()) if has_entries => {
-                let what = format!("the {noun} of {previous_path} now apply to {}", path.display());
-                facts.happened(Fact::news(what).because("both files describe the same daemons"));
-            }
-            Err(error) if has_entries => {
-                let what = format!("the {noun} of {previous_path} do not apply to {}", path.display());
-                let advice = format!("cannot move {}: {error}. Repeat the commands", previous.path().display());
-                facts.happened(Fact::warning(what).because(advice));
-            }
-            _ => {}
-        }
+        let moved = if is_empty(&own) {
+            fs::rename(previous.path(), own.path()).map_err(|error| format!("their file cannot be moved: {error}"))
+        } else {
+            Err(format!("{path} has {noun} of its own"))
+        };
+        facts.happened(match moved {
+            Ok(()) => Fact::news(format!("the {noun} of {previous_path} now apply to {path}"))
+                .because("both files describe the same daemons"),
+            Err(reason) => Fact::warning(format!("the {noun} of {previous_path} do not apply to {path}"))
+                .because(format!("{reason}. Repeat the commands that you still need")),
+        });
     }
 }
 
-/// The most recently written file of a kind that belongs to the same cluster, with the path of its YAML file.
-fn newest_file_of_cluster(
-    copies: &LocalCopies,
-    kind: StateKind,
-    path: &Path,
-    cluster: &Cluster,
-) -> Option<(PathBuf, ExemptionFile)> {
-    let candidate = |name: String| {
-        let file = ExemptionFile::of(copies, &name, kind);
-        let modified = fs::metadata(file.path()).and_then(|metadata| metadata.modified()).ok()?;
-        let other_path = PathBuf::from(name.replace("%2F", "/").replace("%25", "%"));
+fn is_empty(file: &ExemptionFile) -> bool {
+    file.read().is_ok_and(|entries| entries.is_empty())
+}
+
+fn path_of(name: &str) -> PathBuf {
+    PathBuf::from(name.replace("%2F", "/").replace("%25", "%"))
+}
+
+/// The name of the files of the cluster's most recent run, unless that run used `name` or is still going on. maestro
+/// writes the copy of the configuration at every start, so the time of the copy orders the runs.
+fn previous_run(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster) -> Option<String> {
+    let written = |name: &str| fs::metadata(copies.path_of(name)).and_then(|metadata| metadata.modified()).ok();
+    let is_same_cluster = |other: &String| {
+        let other_path = path_of(other);
         // This process holds the claim on every path that leads to its own file.
         let is_unused =
             other_path.canonicalize().ok() == path.canonicalize().ok() || FileClaim::on(&other_path).is_ok();
-        let is_same = is_unused && layout::read(&copies.read(&name)?).ok()?.is_mostly_the_same_as(cluster);
-        is_same.then_some((modified, other_path, file))
+        let read = || layout::read(&copies.read(other)?).ok();
+        is_unused && read().is_some_and(|other| other.is_mostly_the_same_as(cluster))
     };
-    let newest = copies.clusters().into_iter().filter_map(candidate).max_by_key(|(modified, ..)| *modified);
-    newest.map(|(_, other_path, file)| (other_path, file))
+    let newer = copies.clusters().into_iter().filter(|other| written(other) > written(name));
+    newer.filter(is_same_cluster).max_by_key(|other| written(other))
 }

@@ -1,8 +1,8 @@
 //! A command writes only to the cluster that its flags, its variables and discovery agree on.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 
-use maestro::simulation::site::{Etcd, FreePort, eventually};
+use maestro::simulation::site::{Etcd, FreePort, Process, eventually};
 
 use crate::site::{Maestro, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, ran_in_own_network, store};
 
@@ -90,6 +90,9 @@ async fn delete_never_removes_another_cluster_than_the_one_that_is_named() {
     for command in ["delete --prefix test --yes", "delete --yes", "delete test --yes"] {
         assert_refused(&site, &format!("MAESTRO_PREFIX=test --cluster etcd.yaml {command}"), "no cluster `test`");
     }
+    site.write("test.yaml", &OTHER_PORTS);
+    assert_refused(&site, "--cluster etcd.yaml --ldms_config test.yaml delete --yes", "describes other daemons");
+    assert_refused(&site, "--cluster etcd.yaml --dry-run delete cluster --yes", "nothing was done");
     assert_eq!(store(&etcd).clusters().await.unwrap(), ["cluster"]);
     site.ctrl_ok("MAESTRO_PREFIX=test --cluster etcd.yaml delete cluster --yes");
     assert!(store(&etcd).clusters().await.unwrap().is_empty());
@@ -125,6 +128,48 @@ async fn a_load_reaches_the_etcd_of_the_local_maestro_that_runs_the_cluster() {
     assert_refused(&site, "--ldms_config test.yaml", "etcd at 127.0.0.1:2379");
     assert_eq!(store(&etcd).clusters().await.unwrap(), ["cluster"]);
     assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn a_stale_namesake_in_the_default_etcd_is_not_written_instead_of_the_running_cluster() {
+    if ran_in_own_network() {
+        return;
+    }
+    let site = Site::without_daemons();
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let mut default_etcd = site.command("etcd");
+    default_etcd.args(["--data-dir", "default-etcd"]).stdout(Stdio::null()).stderr(Stdio::null());
+    let _default_etcd = Process::start(&mut default_etcd, "install etcd");
+    let load = async || (site.ctrl("--ldms_config cluster.yaml").code == Some(0)).then_some(());
+    eventually("the default etcd has the cluster", PATIENCE, load).await;
+    let maestro = site.configured_maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]).await;
+    for command in ["--ldms_config cluster.yaml", "drain agg-1", "delete --yes"] {
+        assert_refused(&site, &format!("--prefix cluster {command}"), "does not use the etcd at 127.0.0.1:2379");
+    }
+    assert_refused(&site, "--ldms_config cluster.yaml", "Choose one with --cluster");
+
+    // A spare instance with other options is not a second cluster.
+    let spare = site.maestro(&WITH_ETCD);
+    spare.until_waiting().await;
+    site.ctrl_ok("pause");
+    assert!(is_paused(&maestro).await);
+}
+
+#[tokio::test]
+async fn a_cluster_that_etcd_has_lost_can_be_loaded_through_another_address_of_that_etcd() {
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.load();
+    let first = site.configured_maestro(&WITH_ETCD).await;
+    let copy = site.path("state/maestro/cluster.json");
+    eventually("maestro has a copy", PATIENCE, async || copy.exists().then_some(())).await;
+    assert_eq!(first.end("TERM").await, Some(0));
+    site.ctrl_ok("--cluster etcd.yaml delete cluster --yes");
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until("it runs from its copy", |status| status.configuration.trouble.is_some()).await;
+    site.write_etcd_yaml("alias.yaml", &[etcd.endpoint().replace("127.0.0.1", "localhost")], "");
+    site.ctrl_ok(&format!("--cluster alias.yaml --address {} --ldms_config cluster.yaml", maestro.address));
 }
 
 #[tokio::test]

@@ -32,7 +32,7 @@ async fn a_second_drain_keeps_the_reason_and_the_end_that_it_does_not_replace() 
     let repair = drain_of(&maestro.status().await.unwrap(), "sampler-2").unwrap();
     assert_eq!(repair.until_ms.unwrap() - repair.since_ms.unwrap(), 7 * 24 * 3_600_000);
 
-    ctrl(&site, &maestro, "drain sampler-[1-4] --until-up");
+    assert!(ctrl(&site, &maestro, "drain sampler-[1-4] --until-up").contains("unchanged for sampler-2: DIMM"));
     assert_eq!(drain_of(&maestro.status().await.unwrap(), "sampler-2"), Some(repair.clone()));
 
     assert!(ctrl(&site, &maestro, "drain sampler-2 --reason CPU").contains("(before: DIMM"));
@@ -98,6 +98,29 @@ async fn drains_follow_a_yaml_file_to_another_path_but_not_to_another_cluster() 
         assert_eq!(drain_of(&maestro.status().await.unwrap(), "sampler-1").is_some(), is_drained, "{file}");
         assert_eq!(maestro.end("TERM").await, Some(0));
     }
+}
+
+#[tokio::test]
+async fn a_drain_of_a_path_that_was_used_before_the_last_run_does_not_return() {
+    let site = Site::without_daemons();
+    let maestro = site.configured_maestro(&WITH_FILE).await;
+    assert_eq!(maestro.end("TERM").await, Some(0));
+    let stale = site.state_file("json").with_extension("drained");
+    site.write("moved.yaml", &[]);
+    assert_eq!(site.configured_maestro(&["--ldms_config", "moved.yaml"]).await.end("TERM").await, Some(0));
+    // An earlier release left drains behind when the path changed.
+    fs::write(stale, r#"{"sampler-1":{}}"#).unwrap();
+    let maestro = site.configured_maestro(&["--ldms_config", "moved.yaml"]).await;
+    assert_eq!(drain_of(&maestro.status().await.unwrap(), "sampler-1"), None);
+}
+
+#[tokio::test]
+async fn renumbering_a_drained_daemon_is_reported() {
+    let site = Site::without_daemons();
+    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    ctrl(&site, &maestro, "drain sampler-2");
+    site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[0-7]")]);
+    maestro.until_event("the drain or pause of sampler-2 now applies to another address").await;
 }
 
 #[tokio::test]

@@ -45,9 +45,10 @@ impl Patience {
         recovery: Duration::from_secs(10),
     };
 
-    /// For a command of `maestro_ctrl`. Hundreds of commands that start together make etcd slow to accept connections.
+    /// For a command of `maestro_ctrl`. When hundreds of commands read a large cluster together, etcd is slow, and
+    /// repeating a request would add to its load. Pings still detect a member that hangs.
     pub(super) const OF_COMMANDS: Patience =
-        Patience { connect: Duration::from_secs(5), late: CONNECT_DEADLINE, ..Patience::USUAL };
+        Patience { connect: Duration::from_secs(5), request: Duration::from_mins(1), ..Patience::USUAL };
 
     /// For an instance among others, which has to be heard through a slow etcd as long as its lease holds.
     pub(super) const OF_INSTANCES: Patience =
