@@ -182,7 +182,8 @@ groups:
             etcd is rejecting all writes, so no configuration can be loaded. Failover still works. However, maestro
             cannot save its state, and an instance that starts now cannot join the other instances.
 
-            Free space and clear the alarm: run `etcdctl compact REVISION`, `etcdctl defrag` and `etcdctl alarm disarm`.
+            Get the current REVISION from `etcdctl endpoint status -w json`. Then free space and clear the alarm:
+            run `etcdctl compact REVISION`, `etcdctl defrag` and `etcdctl alarm disarm`.
 
       - alert: EtcdFullSoon
         # 80% of etcd's default quota. Adjust this if etcd runs with --quota-backend-bytes.
@@ -194,7 +195,8 @@ groups:
           description: >-
             The etcd database has reached 80% of the default quota of 2 GiB. When it is full, etcd rejects all writes.
 
-            Run `etcdctl compact REVISION` and `etcdctl defrag`. Alternatively, raise etcd's `--quota-backend-bytes` and
+            Get the current REVISION from `etcdctl endpoint status -w json`.
+            Then run `etcdctl compact REVISION` and `etcdctl defrag`. Alternatively, raise etcd's `--quota-backend-bytes` and
             the threshold of this rule.
 
       - alert: EtcdUnreachable
@@ -205,7 +207,8 @@ groups:
           summary: "A maestro instance of {{ $labels.job }} cannot reach etcd"
           description: >-
             Collection continues, but the instance receives no configuration changes. A single instance still performs
-            failover. With several instances, an instance that cannot reach etcd suspends its work.
+            failover. With `maestro_members`, an instance that cannot reach etcd is suspended
+            and sends no commands.
 
             Check the etcd members with `etcdctl endpoint status --cluster`. Run `maestro_ctrl status` to see whether
             there is still a leader.

@@ -23,7 +23,7 @@ daemons:
         # auth:                                         # Default: no authentication
         #   name: orion                                 # A name of your choice for the authentication domain
         #   plugin: ovis                                # ovis (a shared secret), munge or naive
-        #   conf: /etc/ldms/secret.conf                 # For ovis: the file that contains the secret
+        #   conf: /etc/ldms/secret                      # For ovis: the file that contains the secret
     environment:                                        # Environment variables of the daemons
       LDMS_COMPONENT_ID: "[1-8]"                        # A hostlist gives each daemon its own value.
     # Any other key is passed to ldmsd as an option. For example:
