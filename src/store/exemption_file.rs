@@ -136,11 +136,10 @@ mod tests {
     proptest! {
         #[test]
         fn any_stored_drain_loads_and_can_be_printed_by_every_release(
-            since in "-?[0-9]{1,22}|null|1e300|\"soon\"",
+            since in "-?[1-9][0-9]{0,21}|null|1e300|\"soon\"",
             until in "-?[1-9][0-9]{0,21}|18446744073709551615|null|\\[\\]",
             reason in any::<String>(),
         ) {
-            let since = since.replace('0', "9");
             let entry = format!(r#"{{"since_ms":{since},"until_ms":{until},"by":{0},"reason":{0}}}"#, Value::from(reason));
             let mut entries = ExemptionMap::new();
             parse_into(&mut entries, format!(r#"{{"n1":{entry},"n2":{since}}}"#).as_bytes()).unwrap();
