@@ -109,9 +109,9 @@ fn are_one_host(one: &str, other: &str) -> bool {
 /// The hostlist that is meant by `n09-n12`, or by `n09-12`.
 fn range_in(name: &str) -> Option<String> {
     let (first, last) = name.rsplit_once('-')?;
-    let (prefix, first) = first.split_at(first.rfind(|letter: char| !letter.is_ascii_digit())? + 1);
+    let (prefix, first) = first.split_at(first.trim_end_matches(|letter: char| letter.is_ascii_digit()).len());
     let last = last.strip_prefix(prefix).unwrap_or(last);
-    let are_numbers = [first, last].iter().all(|text| text.parse::<u64>().is_ok());
+    let are_numbers = !prefix.is_empty() && [first, last].iter().all(|text| text.parse::<u64>().is_ok());
     are_numbers.then(|| format!("{prefix}[{first}-{last}]"))
 }
 
@@ -157,6 +157,13 @@ mod tests {
             assert!(named(&[range]).unwrap_err().0.ends_with("; write `n[09-12]` for several"), "{range}");
         }
         assert_eq!(named(&["sampler-[7"]).unwrap_err().to_string(), "this bracket is never closed");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_name_is_found_or_refused_with_a_reason(name in r"[aé€ß1 .:,\[\]-]{0,8}") {
+            assert!(named(&[&name]).is_err_and(|reason| !reason.0.is_empty()), "{name}");
+        }
     }
 
     #[test]

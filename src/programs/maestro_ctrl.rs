@@ -245,7 +245,10 @@ async fn discover_and_run(
         Some(command) => matches!(command, Command::Import(_) | Command::OfOthers { .. }),
         None => arguments.check || arguments.generate_config_path.is_some() || arguments.daemon_name.is_some(),
     };
-    if !is_offline && selection.etcd_file.is_none() {
+    let only_queries_maestro =
+        matches!(arguments.command, Some(Command::Status(_) | Command::Nodes(_) | Command::Plan(_) | Command::Names));
+    let is_complete = selection.etcd_file.is_some() || (only_queries_maestro && selection.address.is_some());
+    if !is_offline && !is_complete {
         selection.local = local_clusters().await;
     }
     match run(arguments, &selection, started).await {

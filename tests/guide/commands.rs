@@ -80,7 +80,11 @@ fn configuration_changes() {
 fn migrate_from_files() {
     let files = "maestro_ctrl --ldms_config orion.yaml --generate-config-path . && rm *.yaml";
     let hosts = r#"pdsh() { for f in *.conf; do echo "${f%.conf}: ldmsd -x sock:411 -c /etc/ldms/$f"; done; }"#;
-    paste("migrate_from_files", &format!("{files}\n{hosts}"), "");
+    // The hosts of `--live` do not exist here, so a local daemon stands in for them.
+    let live = r#"ldmsd -x sock:411:127.0.0.1 -m 16M &
+        until (: </dev/tcp/127.0.0.1/411) 2>/dev/null; do sleep 0.1; done
+        maestro_ctrl() { command maestro_ctrl "${@/#agg-*:411/127.0.0.1:411}"; }"#;
+    paste("migrate_from_files", &format!("{files}\n{hosts}\n{live}"), "");
 }
 
 #[test]

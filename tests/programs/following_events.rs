@@ -11,7 +11,7 @@ async fn what_happens_is_shown_once_while_it_happens() {
     let (site, maestro) = Site::at_work().await;
     let mut follow = site.command(env!("CARGO_BIN_EXE_maestro_ctrl"));
     // The address comes from the environment, as an operator sets it once.
-    follow.env("MAESTRO_ADDRESS", &maestro.address).args(["events", "--follow", "--since", "0s", "--warnings"]);
+    follow.env("MAESTRO_ADDRESS", &maestro.address).args(["events", "--follow", "--warnings"]);
     follow.stdout(File::create(site.path("shown")).unwrap());
     let _following = Process::start(&mut follow, "cargo builds it for this test");
     for lost in ["agg-1", "top"] {
