@@ -108,7 +108,7 @@
 //! 1. [`Session::heard`] turns a daemon's responses into a [`Report`], and the loop passes it to [`Controller::hear`].
 //!    [`Reconciler::take_in`] stores the contents in a [`DaemonView`]. [`Controller::take_collected`] adds a [`Flow`] to
 //!    each producer in that view. **⇒** The path continues when a client requests the status.
-//! 2. In `maestro_ctrl`, [`picture`] calls [`Finder::find`], which requests `/status` from the running `maestro` over HTTP.
+//! 2. In `maestro_ctrl`, [`picture`] calls `Finder::find`, which requests `/status` from the running `maestro` over HTTP.
 //! 3. In `maestro`, [`status`] handles the request. [`ControlLoop::overview`] forwards it to the loop, at most once a
 //!    second. **⇒** Between two events, [`run`] calls [`overview::of`] to build the response.
 //! 4. [`Controller::status`] builds a [`Status`] from everything that this instance knows.
@@ -154,7 +154,6 @@
 //! [`flow`]: ../../controller/ledger/fn.flow.html
 //! [`Follower::hear`]: ../../runtime/etcd_source/struct.Follower.html#method.hear
 //! [`GroupPlanner::plan`]: ../../controller/group/struct.GroupPlanner.html#method.plan
-//! [`Finder::find`]: crate::ctrl::finder::Finder::find
 //! [`Producer`]: crate::cluster::Producer
 //! [`Reader::add_producers`]: ../../spec/aggregators/struct.Reader.html#method.add_producers
 //! [`Reader::read_entry`]: ../../spec/aggregators/struct.Reader.html#method.read_entry
