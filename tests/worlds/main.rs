@@ -13,6 +13,7 @@ mod by_sets;
 mod clusters;
 mod consequences;
 mod deletions;
+mod digest;
 mod edits;
 mod ending;
 mod exempted;

@@ -26,6 +26,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::agent::Agent;
+use super::digest::Digest;
 use super::faults::Fault;
 use super::history::History;
 use super::peers::board::{Board, Call};
@@ -84,6 +85,7 @@ pub(crate) struct World {
     at_this_moment: (u64, usize),
     pub(crate) has_ended: bool,
     pub(crate) history: History,
+    digest: Option<Digest>,
 }
 
 /// Something that will happen.
@@ -191,6 +193,7 @@ impl World {
             at_this_moment: (0, 0),
             has_ended: false,
             history: History::default(),
+            digest: Digest::from_env(),
         }
     }
 

@@ -80,6 +80,9 @@ impl World {
         let owners_before = lost.is_some().then(|| self.owners());
         let Some(controller) = &mut self.controller else { return };
         let actions = controller.handle(event, now);
+        if let Some(digest) = &mut self.digest {
+            digest.record_step(controller, &actions, now);
+        }
         if let (Some(lost), Some(before)) = (lost, owners_before) {
             self.expect_takeover(&lost, &before);
         }

@@ -29,6 +29,9 @@ impl World {
         let Some(agent) = self.agents.get(daemon) else { return };
         let (connection, process) = (agent.connection, agent.process);
         let (instance, sent_us) = (self.instance, self.now_us());
+        if let Some(digest) = &mut self.digest {
+            digest.record_batch(daemon, &batch, sent_us);
+        }
         let exchange = Exchange { instance, daemon: daemon.clone(), connection, process, batch, sent_us };
         let latency_us = self.latency_us();
         self.at(self.now_us() + latency_us, Happening::Arrival(exchange));

@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Prints a digest of what maestro does in each simulated world: the hash, the number of events, and the test.
+# A change that keeps the behavior keeps the first two columns. Hashes are comparable only within one Rust version.
+#
+#     tests/digest.sh [OPTIONS OF cargo test] > before.txt
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+digests="$(mktemp)"
+trap 'rm -f "$digests"' EXIT
+MAESTRO_SIMULATION_DIGESTS="$digests" cargo test --locked --test worlds "$@" >&2
+LC_ALL=C sort "$digests"
