@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Copies;
 use crate::facts::Fact;
 use crate::ldmsd::status::SetMemory;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 pub(super) const MORE_MEMORY: &str = "Start it again with `-m 1G`; what is not used costs nothing";
 
@@ -26,7 +26,7 @@ pub fn most_producers(copies: &[(&Name, &Copies)], all: usize) -> BTreeMap<Name,
     }
     let each_kb = used_kb / producers.max(1) as f64;
     let most = memories().map(|(name, _, memory)| (name, (memory.total_kb * FILLED_PERCENT / 100.0 / each_kb) as u32));
-    most.filter(|(_, most)| each_kb > 0.0 && (*most as usize) < all).map(|(name, most)| (name.clone(), most)).gather()
+    most.filter(|(_, most)| each_kb > 0.0 && (*most as usize) < all).map(|(name, most)| (name.clone(), most)).collect()
 }
 
 /// Told before an aggregator is lost whose sets would find no room.

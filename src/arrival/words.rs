@@ -7,7 +7,7 @@ use super::memory::MORE_MEMORY;
 use super::{Amiss, Cause, Copies, Missing, StoreFault};
 use crate::facts::{Fact, Tone};
 use crate::notation::words::{NAMES_WIDTH, are, capital, fitted, many};
-use crate::notation::{Gather, Name, NameSet};
+use crate::notation::{Name, NameSet};
 
 /// Metric sets that are missing for the same cause.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub fn lacks(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &Copies)]) -
             let mut arrived = BTreeSet::new();
             sets.retain(|one| !arrived.insert(Arc::clone(&one.set)));
         }
-        let lost = sets.iter().map(|one| (&one.set, &one.sampler)).gather::<BTreeSet<_>>().len();
+        let lost = sets.iter().map(|one| (&one.set, &one.sampler)).collect::<BTreeSet<_>>().len();
         let place = match &cause {
             Cause::NoMemory { aggregator }
             | Cause::NotReady { aggregator }

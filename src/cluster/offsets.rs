@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
-use crate::notation::{Arrange, Gather, Interval, Name};
+use crate::notation::{Interval, Name};
 
 /// How long after the level below an updater fetches, if its interval leaves room for that.
 const APART_US: u64 = 150_000;
@@ -79,7 +79,7 @@ impl Pass {
     fn through(cluster: &Cluster) -> Pass {
         let relations = Relations::of(cluster);
         let mut groups: Vec<(&Name, &AggregatorGroup)> = cluster.groups.iter().collect();
-        groups.arrange_by_key(|(name, _)| relations.level_of(name));
+        groups.sort_by_key(|(name, _)| relations.level_of(name));
         let levels = groups.last().map_or(0, |(name, _)| relations.level_of(name));
         let mut pass = Pass::default();
         let mut ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
@@ -102,7 +102,7 @@ impl Pass {
         let late = |ticks: &Ticks, us: u64| Ticks { offset_us: (ticks.offset_us + us) % ticks.interval_us, ..*ticks };
         match updater.mode {
             UpdaterMode::Push | UpdaterMode::OnChange => return below.clone(),
-            UpdaterMode::Auto => return below.iter().map(|ticks| late(ticks, AFTER_HINT_US)).gather(),
+            UpdaterMode::Auto => return below.iter().map(|ticks| late(ticks, AFTER_HINT_US)).collect(),
             UpdaterMode::Pull => {}
         }
         let Some(mut ticks) = Ticks::of(Some(&updater.interval), updater.offset.as_ref()) else {
@@ -120,7 +120,7 @@ impl Pass {
 
 fn plugin_ticks<'c>(cluster: &'c Cluster, keys: impl IntoIterator<Item = &'c Name>) -> BTreeSet<Ticks> {
     let plugins = keys.into_iter().filter_map(|key| cluster.plugins.get(key));
-    plugins.filter_map(|plugin| Ticks::of(plugin.interval.as_ref(), plugin.offset.as_ref())).gather()
+    plugins.filter_map(|plugin| Ticks::of(plugin.interval.as_ref(), plugin.offset.as_ref())).collect()
 }
 
 /// The offset at which an updater fetches some time after all that is `below`. No daemon takes an offset of more than

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Advertiser, Cluster, Service, Subscription};
+use crate::notation::Name;
 use crate::notation::shared::Dense;
-use crate::notation::{Gather, Name};
 
 /// Cross references of a [`Cluster`], made once for each configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl Relations {
             }
         }
         let mut below: BTreeMap<Name, BTreeSet<Name>> =
-            cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).gather();
+            cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).collect();
         for (aggregator, group) in &relations.group_of {
             for above in relations.groups_above(aggregator) {
                 below.entry(above.clone()).or_default().insert(group.clone());
@@ -131,7 +131,7 @@ impl Relations {
         let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
         let is_needed = |service: Service| subscriptions.iter().any(|one| service.carries(one));
         let is_wanted = |service: &Service| daemon.switches(*service).unwrap_or_else(|| is_needed(*service));
-        Service::ALL.into_iter().filter(is_wanted).gather()
+        Service::ALL.into_iter().filter(is_wanted).collect()
     }
 
     /// The subscriptions that a daemon takes part in, as subscriber or as source.
@@ -145,7 +145,7 @@ impl Relations {
 /// themselves do not count. Where some collect from each other in a circle, one of them is taken for the lowest.
 pub fn levels(sources: &BTreeMap<Name, BTreeSet<Name>>) -> BTreeMap<Name, u32> {
     let mut levels = BTreeMap::new();
-    let mut left: BTreeMap<&Name, &BTreeSet<Name>> = sources.iter().gather();
+    let mut left: BTreeMap<&Name, &BTreeSet<Name>> = sources.iter().collect();
     let mut level = 1;
     while let Some((first, _)) = left.first_key_value() {
         let has_none_below = |below: &BTreeSet<Name>| below.iter().all(|source| !left.contains_key(source));

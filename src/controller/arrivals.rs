@@ -15,7 +15,7 @@ use crate::arrival::{
 };
 use crate::facts::Fact;
 use crate::ldmsd::Observation;
-use crate::notation::{Arrange, Name};
+use crate::notation::Name;
 
 /// The time between two looks: so many sets a second, within these bounds. A look at 3 000 sets costs an aggregator 5 ms.
 const SETS_A_SECOND: u64 = 500;
@@ -145,7 +145,7 @@ impl Controller {
             self.groups.insert(name, planner);
         }
         let mut groups: Vec<_> = self.groups.iter().collect();
-        groups.arrange_by_key(|(name, _)| self.site.relations.level_of(name));
+        groups.sort_by_key(|(name, _)| self.site.relations.level_of(name));
         let mut arrived: BTreeMap<&Name, BTreeMap<Arc<str>, Arrived>> = BTreeMap::new();
         let (mut suspected, mut stated) = (BTreeSet::new(), BTreeMap::new());
         let (mut stuck, mut told) = (BTreeSet::new(), Vec::new());

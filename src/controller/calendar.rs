@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{Relations, Ticks, Updater, UpdaterMode};
 use crate::desired::Site;
-use crate::notation::{Gather, Interval, Name};
+use crate::notation::{Interval, Name};
 
 /// Sets are deleted at least so far from the ticks of updaters, or a quarter of the interval if that is less. A fetch
 /// may be outstanding for some 45 ms.
@@ -38,9 +38,9 @@ impl Calendar {
                 level.extend(collecting.map(|(group, _)| group).filter(|group| above.insert(group)));
             }
             let groups = above.into_iter().filter_map(|name| cluster.groups.get(name));
-            (name.clone(), groups.flat_map(|group| &group.updaters).filter_map(ticks).gather())
+            (name.clone(), groups.flat_map(|group| &group.updaters).filter_map(ticks).collect())
         });
-        Calendar { groups: groups.gather() }
+        Calendar { groups: groups.collect() }
     }
 
     /// The ticks of the updaters that fetch sets of a daemon, on its level and on all above. The sets may be deleted only
@@ -49,7 +49,7 @@ impl Calendar {
     pub(super) fn of_sets(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
         let own = relations.group_of(daemon).into_iter();
         let groups = own.chain(relations.collected_by(daemon).iter().map(|(group, _)| group));
-        groups.filter_map(|group| self.groups.get(group)).flatten().copied().gather()
+        groups.filter_map(|group| self.groups.get(group)).flatten().copied().collect()
     }
 
     /// How long sets may be deleted from a moment on that is far enough from all ticks: so much of the distance is spare.

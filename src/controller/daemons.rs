@@ -6,7 +6,7 @@ use super::daemon::Reconciler;
 use super::view::{DaemonView, Health, SourceView, Views};
 use crate::desired::{Site, note_what_left};
 use crate::ldmsd::Observation;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 /// All daemons that something is known of.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ impl Daemons {
     /// The sets that an aggregator has shown of some producers, by name, each with its schema.
     pub(super) fn sets_on(&self, aggregator: &Name, producers: &BTreeSet<Name>) -> BTreeMap<String, String> {
         let found = producers.iter().filter_map(|producer| self.observed(aggregator)?.producers.get(producer));
-        found.flat_map(|found| &found.sets).map(|set| (set.instance.clone(), set.schema.to_string())).gather()
+        found.flat_map(|found| &found.sets).map(|set| (set.instance.clone(), set.schema.to_string())).collect()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::time::Now;
 use crate::cluster::{Cluster, Exemption, Exemptions};
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 /// Why an aggregator is to have no work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +79,7 @@ impl Drains {
         let configured = configured.filter(|name| cluster.is_drained(name));
         let configured = configured.map(|name| (name, DrainedBy::Configuration));
         let leaving = leaving.iter().map(|name| (name, DrainedBy::Removal));
-        self.configured = configured.chain(leaving).map(drain).gather();
+        self.configured = configured.chain(leaving).map(drain).collect();
     }
 
     /// Takes those that cannot store now. Returns the aggregators for which that has changed anything.

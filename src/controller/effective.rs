@@ -11,8 +11,8 @@ use regex::RegexSet;
 
 use crate::cluster::{AggregatorGroup, Cluster, Updater};
 use crate::desired::Site;
+use crate::notation::Name;
 use crate::notation::regex::escape;
-use crate::notation::{Gather, Name};
 
 /// The cluster in force when `configured` becomes the configuration and `before` was in force, with the aggregators that
 /// have left the configuration: they stay as long as `has_work` is true of them.
@@ -71,7 +71,7 @@ pub fn formers<'a>(
 ) -> BTreeMap<&'a Name, &'a Name> {
     let (same, gone): (Vec<_>, Vec<_>) = before.partition(|(name, _)| cluster.groups.contains_key(*name));
     let renamed = gone.into_iter().filter_map(|(name, aggregators)| Some((successor(cluster, aggregators)?, name)));
-    renamed.chain(same.into_iter().map(|(name, _)| (name, name))).gather()
+    renamed.chain(same.into_iter().map(|(name, _)| (name, name))).collect()
 }
 
 /// The group of a cluster that goes on with the work of a former group: the one that has most of its aggregators. A

@@ -8,7 +8,7 @@ use super::{Controller, circumstances};
 use crate::cluster::StoragePolicy;
 use crate::desired::Subject;
 use crate::facts::TOGETHER_MS;
-use crate::notation::{Arrange, Name, NameSet};
+use crate::notation::{Name, NameSet};
 use crate::status::{Configuration, Down, Group, Refusal, Samplers, Status};
 
 impl Controller {
@@ -53,7 +53,7 @@ impl Controller {
 
     fn status_of_groups(&self, now: Now) -> Vec<Group> {
         let mut groups: Vec<&Name> = self.groups.keys().collect();
-        groups.arrange_by_key(|name| self.site.relations.level_of(name));
+        groups.sort_by_key(|name| self.site.relations.level_of(name));
         let told = groups.into_iter().filter_map(|name| {
             let (planner, group) = (self.groups.get(name)?, self.site.cluster.groups.get(name)?);
             Some(planner.status(circumstances(self, name, group, now), &self.groups, &self.silences))

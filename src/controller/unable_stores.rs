@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Controller;
 use super::time::Now;
 use super::view::Views;
-use crate::notation::{Gather, Name, NameSet};
+use crate::notation::{Name, NameSet};
 
 /// How long an aggregator must have refused a storage policy.
 const REFUSED_FOR_MS: u64 = 60_000;
@@ -30,7 +30,7 @@ impl Controller {
                     true => (name, group.stores.keys().cloned().collect()),
                     false => (name, self.refused_stores(name, now_ms)),
                 })
-                .gather();
+                .collect();
             refusing.extend(outdone(&up).cloned());
         }
         for aggregator in self.drains.spare(refusing, now_ms) {

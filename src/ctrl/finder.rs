@@ -11,7 +11,6 @@ use tokio::time::{sleep, timeout};
 
 use super::known_instances::KnownInstances;
 use crate::http::AskError;
-use crate::notation::Arrange;
 use crate::notation::address::{host_and_port, is_loopback};
 use crate::runtime::cluster_name;
 use crate::store::{EtcdStore, Instance, StoreError};
@@ -215,7 +214,7 @@ impl Finder {
     async fn instances(&self, store: &EtcdStore) -> anyhow::Result<(String, Vec<Instance>)> {
         let cluster = cluster_name(store, self.prefix.clone()).await?;
         let mut instances = store.instances(&cluster).await?;
-        instances.arrange_by_key(|instance| !instance.is_here);
+        instances.sort_by_key(|instance| !instance.is_here);
         Ok((cluster, instances))
     }
 }

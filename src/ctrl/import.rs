@@ -21,7 +21,7 @@ use crate::ldmsd::{Client, ConnectOptions, Observation};
 use crate::local::replace_private;
 use crate::notation::address::host_and_port;
 use crate::notation::input::{self, SizeLimit};
-use crate::notation::{Gather, hostlist, printable, words};
+use crate::notation::{hostlist, printable, words};
 use crate::{import, spec};
 
 /// The arguments of `maestro_ctrl import`.
@@ -131,7 +131,7 @@ async fn ask(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFi
         bail!("--live: {}", Limit::Daemons);
     }
     let options: BTreeMap<String, String> =
-        arguments.conf.iter().map(|conf| ("conf".to_owned(), conf.clone())).gather();
+        arguments.conf.iter().map(|conf| ("conf".to_owned(), conf.clone())).collect();
     let auth = AuthDomain { name: arguments.auth.as_str().into(), plugin: arguments.auth.clone(), options };
     let method = AuthMethod::from_options(&auth.plugin, &auth.options)?;
     let mut asked = Vec::new();

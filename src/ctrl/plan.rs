@@ -15,7 +15,7 @@ use crate::cli::output::errln;
 use crate::forecast::{AggregatorForecast, Assumed, Collected, Forecast, Move, State, Why, configured};
 use crate::notation::printable::printable_lines;
 use crate::notation::words::many;
-use crate::notation::{Gather, Name, hostlist};
+use crate::notation::{Name, hostlist};
 use crate::placement::Situation;
 use crate::spec::diagnostic::nearest;
 
@@ -57,7 +57,7 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
     let waiting: BTreeSet<Name> = waiting.map(|each| each.name.clone()).collect();
     let mut groups: BTreeMap<Name, Assumed> = match &cluster {
         Some(cluster) => configured(&now, cluster),
-        None => now.into_iter().map(|(name, situation)| (name, situation.into())).gather(),
+        None => now.into_iter().map(|(name, situation)| (name, situation.into())).collect(),
     };
     let known = || groups.values().flat_map(|group| &group.situation.candidates).map(|each| &each.name);
     let (drained, lost) = (named(&arguments.drain, known())?, named(&arguments.down, known())?);
@@ -76,7 +76,7 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
         bail!("no group has a plan yet");
     }
     let forecasts: BTreeMap<Name, Forecast> =
-        planned.iter().map(|(name, group)| (name.clone(), group.forecast())).gather();
+        planned.iter().map(|(name, group)| (name.clone(), group.forecast())).collect();
     if arguments.json {
         print(&json(&forecasts)?)?;
     } else {

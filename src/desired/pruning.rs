@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::inventory::{GivenPlugin, Inventory};
 use super::site::Site;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 impl Inventory {
     /// The objects that a configuration gives to a daemon, apart from producers.
@@ -27,7 +27,7 @@ impl Inventory {
             policies: group.into_iter().flat_map(|group| group.stores.keys()).cloned().collect(),
             advertisers: site.advertisers.get(daemon).into_iter().flat_map(BTreeMap::keys).cloned().collect(),
             listeners: group.into_iter().flat_map(|group| group.listeners.keys()).cloned().collect(),
-            plugins: plugins.gather(),
+            plugins: plugins.collect(),
         }
     }
 }

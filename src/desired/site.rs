@@ -7,8 +7,8 @@ use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::plugin_config::ByNode;
 use crate::cluster::{AggregatorGroup, AuthDomain, Cluster, Relations};
+use crate::notation::Name;
 use crate::notation::shared::Dense;
-use crate::notation::{Gather, Name};
 
 /// A cluster, its cross references, and what all aggregators of a group have in common.
 #[derive(Debug, Clone, Default)]
@@ -35,7 +35,7 @@ impl Site {
         let relations = Relations::of(&cluster);
         let advertisers = advertisers_to_all(&cluster, &relations);
         let groups =
-            cluster.groups.iter().map(|(name, group)| (name.clone(), GroupProducers::of(&cluster, group))).gather();
+            cluster.groups.iter().map(|(name, group)| (name.clone(), GroupProducers::of(&cluster, group))).collect();
         let by_node = ByNode::of(&cluster);
         let mut aggregators_below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
         let aggregators = cluster.groups.values().flat_map(|group| &group.aggregators);

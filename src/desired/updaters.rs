@@ -32,7 +32,7 @@ use crate::cluster::{AggregatorGroup, MatchField, SetMatch, Share, Updater, Upda
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
 use crate::notation::alternation::alternations;
-use crate::notation::{Gather, Interval, Name};
+use crate::notation::{Interval, Name};
 
 const ALL: &str = ".*";
 /// An expression that matches no set, since no set has an empty name.
@@ -75,7 +75,7 @@ fn one_updater(
     changes: &mut Vec<Change>,
 ) {
     let mut ours: BTreeMap<&Name, &ObservedUpdater> =
-        observed.updaters.iter().filter(|(on_daemon, _)| belongs_to(on_daemon, name)).gather();
+        observed.updaters.iter().filter(|(on_daemon, _)| belongs_to(on_daemon, name)).collect();
     let mut missing: Vec<Cow<'_, UpdaterWanted>> = Vec::new();
     for wanted in parts {
         let given = Unshown::of_updater(wanted);
@@ -127,7 +127,7 @@ fn one_updater(
             Some(producers) if parts.len() > 1 => !producers.is_disjoint(&found.producers),
             _ => true,
         };
-        let replaced: BTreeMap<&Name, &ObservedUpdater> = ours.extract_if(.., |_, found| replaced(found)).gather();
+        let replaced: BTreeMap<&Name, &ObservedUpdater> = ours.extract_if(.., |_, found| replaced(found)).collect();
         let mut going_on: Vec<&ObservedUpdater> = Vec::new();
         for (name, found) in replaced {
             let unites = |other: &&ObservedUpdater| {
@@ -259,7 +259,7 @@ fn offset(wanted: &Updater) -> Option<&Interval> {
 
 /// A match list in a form that can be compared: an entry that matches every set means the same as no list.
 fn in_effect<'a>(matches: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeSet<(&'a str, &'a str)> {
-    let matches: BTreeSet<_> = matches.gather();
+    let matches: BTreeSet<_> = matches.collect();
     if matches.iter().any(|(_, regex)| *regex == ALL) { BTreeSet::new() } else { matches }
 }
 

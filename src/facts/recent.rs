@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::LoggedEvent;
+use crate::notation::Name;
 use crate::notation::words::many;
-use crate::notation::{Arrange, Gather, Name};
 
 /// The most events that are kept.
 const KEPT: usize = 1000;
@@ -97,7 +97,7 @@ impl Recent {
         if self.entries.len() >= KEPT {
             self.entries.pop_front();
         }
-        let used: BTreeSet<u16> = self.entries.iter().map(|entry| entry.number).gather();
+        let used: BTreeSet<u16> = self.entries.iter().map(|entry| entry.number).collect();
         let number = (0..).find(|number| !used.contains(number)).unwrap_or_default();
         self.entries.push_back(Entry { number, ..entry });
     }
@@ -108,7 +108,7 @@ impl Recent {
 
     pub(super) fn all(&self) -> Vec<Joint> {
         let mut all: Vec<Joint> = self.entries.iter().map(|entry| &entry.joint).chain(&self.others).cloned().collect();
-        all.arrange_by_key(|joint| joint.event.at_ms);
+        all.sort_by_key(|joint| joint.event.at_ms);
         all
     }
 
@@ -145,7 +145,7 @@ impl Recent {
             let entry = entry.unwrap_or_else(|| self.entry(event, number, true));
             self.entries.push_back(entry);
         }
-        self.entries.make_contiguous().arrange_by_key(Entry::at_ms);
+        self.entries.make_contiguous().sort_by_key(Entry::at_ms);
         own.into_iter().filter(|entry| !entry.is_written).for_each(|entry| self.push(entry));
     }
 }

@@ -12,7 +12,7 @@ use super::asked::selected;
 use super::event::now_ms;
 use super::recent::{Joint, Noted, Recent};
 use super::{Asked, Fact, LOG_ONLY, LoggedEvent};
-use crate::notation::{Arrange, excerpt};
+use crate::notation::excerpt;
 
 /// If the same happens to more daemons than this at about the same time, the log has one line for the rest.
 const TOLD_SINGLY: usize = 5;
@@ -116,7 +116,7 @@ impl Facts {
     pub fn lasting(&self) -> Vec<Fact> {
         let mut all: Vec<Fact> = lock(&self.0.lasting).values().cloned().collect();
         all.extend(lock(&self.0.in_cluster).values().cloned());
-        all.arrange_by_key(|fact| fact.since_ms);
+        all.sort_by_key(|fact| fact.since_ms);
         all
     }
 

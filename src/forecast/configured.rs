@@ -6,7 +6,7 @@ use super::Assumed;
 use crate::cluster::whole_of;
 use crate::cluster::{AggregatorGroup, Cluster};
 use crate::controller::formers;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 use crate::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
 
 /// The groups of a cluster, where producers that stay are where they are `now`. Groups that the cluster no longer has
@@ -14,10 +14,10 @@ use crate::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
 pub fn configured(now: &BTreeMap<Name, Situation>, cluster: &Cluster) -> BTreeMap<Name, Assumed> {
     let aggregators = |situation: &Situation| situation.candidates.iter().map(|each| each.name.clone()).collect();
     let before: BTreeMap<&Name, Vec<Name>> =
-        now.iter().map(|(name, situation)| (name, aggregators(situation))).gather();
+        now.iter().map(|(name, situation)| (name, aggregators(situation))).collect();
     let formers = formers(cluster, before.iter().map(|(name, aggregators)| (*name, aggregators.as_slice())));
     let known: BTreeMap<&Name, &Candidate> =
-        now.values().flat_map(|situation| &situation.candidates).map(|each| (&each.name, each)).gather();
+        now.values().flat_map(|situation| &situation.candidates).map(|each| (&each.name, each)).collect();
     let is_elsewhere = |name: &Name| cluster.groups.values().any(|group| group.aggregators.contains(name));
     let nothing = Situation::default();
     let goes_on = |(name, group): (&Name, &AggregatorGroup)| {
@@ -29,7 +29,7 @@ pub fn configured(now: &BTreeMap<Name, Situation>, cluster: &Cluster) -> BTreeMa
     let ended = ended.map(|(name, former)| {
         (name.clone(), go_on(former, &AggregatorGroup::default(), cluster, &known, &is_elsewhere))
     });
-    ended.chain(cluster.groups.iter().map(goes_on)).gather()
+    ended.chain(cluster.groups.iter().map(goes_on)).collect()
 }
 
 /// A group that goes on with the work of a former one.
@@ -52,7 +52,7 @@ fn go_on(
         None => Candidate { is_up: true, ..Candidate::named(name) }.with(cluster.workload_of(name)),
     };
     let candidates: Vec<Candidate> = before.union(&after).map(candidate).collect();
-    let numbers: BTreeMap<&Name, u16> = candidates.iter().map(|each| &each.name).zip(0..).gather();
+    let numbers: BTreeMap<&Name, u16> = candidates.iter().map(|each| &each.name).zip(0..).collect();
     let number = |before: Option<u16>| numbers.get(former.name_of(before)?).copied();
     // A producer that has been cut into shares stays so.
     let mut placed: BTreeMap<Name, Vec<(&Name, &Unit)>> = BTreeMap::new();
@@ -74,9 +74,9 @@ fn go_on(
     let unlisted = former.advertised.iter().filter(|(name, _)| !group.producers.contains_key(*name));
     let advertised = unlisted.map(|(name, each)| {
         let connected_to = each.connected_to.iter().filter_map(|before| number(Some(*before)));
-        (name.clone(), Advertised { owner: number(each.owner), connected_to: connected_to.gather() })
+        (name.clone(), Advertised { owner: number(each.owner), connected_to: connected_to.collect() })
     });
-    let advertised = advertised.gather();
+    let advertised = advertised.collect();
     let (producers, units) = units.into_iter().unzip();
     Assumed {
         lost: gone.iter().filter(|name| is_lost(name)).cloned().collect(),

@@ -6,7 +6,7 @@ use super::USUAL_PORT;
 use super::remark::Remarks;
 use super::stated::{Stated, StatedProducer, as_name};
 use crate::cluster::{AuthDomain, Daemon, Endpoint, Producer, Service};
-use crate::notation::{Arrange, Gather, Name, address, hostlist};
+use crate::notation::{Name, address, hostlist};
 
 /// The daemons of the cluster, each with what its file says of it.
 pub(super) struct Addresses {
@@ -27,7 +27,7 @@ impl Addresses {
             }
             of_producers.push(of_daemon);
         }
-        let seen: BTreeSet<usize> = found.keys().filter_map(Owner::file).gather();
+        let seen: BTreeSet<usize> = found.keys().filter_map(Owner::file).collect();
         found.extend(
             (0..stated.len()).filter(|index| !seen.contains(index)).map(|index| (Owner::File(index), Vec::new())),
         );
@@ -66,7 +66,7 @@ impl Addresses {
         let daemon = |node: &Node| {
             let (name, host, endpoints) = (node.name.clone(), node.host.clone(), node.endpoints.clone());
             let mut daemon = Daemon { group: name.clone(), name, host, endpoints, ..Daemon::default() };
-            daemon.endpoints.arrange_by(|a, b| a.name.cmp(&b.name));
+            daemon.endpoints.sort_by(|a, b| a.name.cmp(&b.name));
             if let Some(stated) = &node.stated {
                 daemon.environment.clone_from(&stated.environment);
                 let is_on = |service| stated.services.contains(&service).then_some(true);
@@ -75,7 +75,7 @@ impl Addresses {
             }
             (node.name.clone(), daemon)
         };
-        self.nodes.iter().map(daemon).gather()
+        self.nodes.iter().map(daemon).collect()
     }
 }
 
@@ -303,7 +303,7 @@ impl<'s> Owners<'s> {
                 && daemon.listens.iter().all(|listen| listen.host.is_none())
         };
         let producers = || stated.iter().enumerate().flat_map(|(at, from)| from.producers.iter().map(move |p| (at, p)));
-        let seen: BTreeSet<usize> = producers().filter_map(|(at, producer)| owners.file_at(at, producer)).gather();
+        let seen: BTreeSet<usize> = producers().filter_map(|(at, producer)| owners.file_at(at, producer)).collect();
         owners.shared = stated
             .iter()
             .enumerate()

@@ -8,7 +8,7 @@ use super::stated::Stated;
 use crate::cluster::{
     AggregatorGroup, Plugin, PluginConfig, Producer, ProducerListener, StoragePolicy, Subscription, Updater, levels,
 };
-use crate::notation::{Arrange, Gather, Name, hostlist};
+use crate::notation::{Name, hostlist};
 use crate::spec::plugins::PluginTable;
 
 /// An expression that matches all producers.
@@ -113,16 +113,16 @@ pub(super) fn groups(
 ) -> BTreeMap<Name, AggregatorGroup> {
     let collecting = addresses.nodes.iter().filter(|node| !node.collects.is_empty());
     let sources = |node: &Node| node.collects.iter().map(|producer| producer.daemon.clone()).collect();
-    let levels = levels(&collecting.map(|node| (node.name.clone(), sources(node))).gather());
+    let levels = levels(&collecting.map(|node| (node.name.clone(), sources(node))).collect());
     let mut found: Vec<Members<'_>> = Vec::new();
     let mut nodes: Vec<(&Node, &Stated)> =
         addresses.nodes.iter().filter_map(|node| Some((node, node.stated.as_ref()?))).collect();
     nodes.retain(|(_, stated)| stated.is_aggregator() || !stated.subscriptions.is_empty());
-    nodes.arrange_by_key(|(node, _)| (node.collects.is_empty(), &node.name));
+    nodes.sort_by_key(|(node, _)| (node.collects.is_empty(), &node.name));
     for (node, stated) in nodes {
         let kind = Kind::of(node, stated, levels.get(&node.name).copied(), remarks);
         let producers: BTreeMap<Name, Producer> =
-            node.collects.iter().map(|producer| (producer.name.clone(), producer.clone())).gather();
+            node.collects.iter().map(|producer| (producer.name.clone(), producer.clone())).collect();
         // An aggregator that has not started a producer that it knows takes over from the one that has.
         let started = producers.keys().filter(|name| !node.stands_by.contains(*name)).cloned().collect();
         let alike = found.iter_mut().filter(|members| members.kind.fits(&kind));
@@ -146,9 +146,9 @@ pub(super) fn groups(
     }
     remark_on_idle(&found, remarks);
     remark_on_lonely(&found, remarks);
-    found.arrange_by(|a, b| order(a).cmp(&order(b)));
+    found.sort_by(|a, b| order(a).cmp(&order(b)));
     let mut updaters = 0;
-    found.into_iter().map(|members| group(members, &mut updaters, plugins)).gather()
+    found.into_iter().map(|members| group(members, &mut updaters, plugins)).collect()
 }
 
 /// Says which producers no aggregator has started, since maestro starts them.
@@ -201,7 +201,7 @@ fn group(members: Members<'_>, updaters: &mut usize, plugins: &mut PluginTable) 
         let plugin = plugins.add_inline(plugin, &aggregators);
         group.stores.insert(policy.name.clone(), StoragePolicy { plugin, ..policy });
     }
-    group.listeners = kind.listeners.into_iter().map(|listener| (listener.name.clone(), listener)).gather();
+    group.listeners = kind.listeners.into_iter().map(|listener| (listener.name.clone(), listener)).collect();
     let name = Name::from(hostlist::fold(&aggregators));
     (name, AggregatorGroup { aggregators, producers: producers.into(), ..group })
 }

@@ -35,7 +35,7 @@ pub use remark::{Place, Remark, RemarkKind};
 
 use crate::cluster::Cluster;
 use crate::notation::input::with_line_feeds;
-use crate::notation::{Gather, Name, hostlist};
+use crate::notation::{Name, hostlist};
 use crate::spec;
 use crate::spec::plugins::PluginTable;
 use addresses::Addresses;
@@ -154,7 +154,7 @@ fn leave_out_options_of_one(cluster: &mut Cluster, addresses: &Addresses, remark
     }
     values.retain(|_, values| values.len() > 1 && values.iter().collect::<BTreeSet<_>>().len() == values.len());
     let own: BTreeSet<(Name, String)> =
-        values.into_keys().map(|(group, option)| (group.clone(), option.to_owned())).gather();
+        values.into_keys().map(|(group, option)| (group.clone(), option.to_owned())).collect();
     for node in &addresses.nodes {
         let (Some(daemon), Some(stated)) = (cluster.daemons.get_mut(&node.name), &node.stated) else { continue };
         let group = daemon.group.clone();

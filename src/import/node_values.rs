@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::stated::{PluginOption, StatedPlugin};
 use crate::cluster::{Plugin, PluginConfig};
 use crate::notation::spread::series;
-use crate::notation::{Gather, Interval, Name};
+use crate::notation::{Interval, Name};
 
 /// The variable that maestro gives every sampler as its `component_id`.
 const COMPONENT_ID: &str = "LDMS_COMPONENT_ID";
@@ -119,7 +119,7 @@ fn by_values(samplers: Vec<Sampler<'_>>) -> Vec<Alike<'_>> {
             for option in 0..options.len() {
                 let at = (plugin, config, option);
                 let kinds: BTreeSet<Option<String>> =
-                    samplers.iter().map(|sampler| value_at(sampler, at).map(series)).gather();
+                    samplers.iter().map(|sampler| value_at(sampler, at).map(series)).collect();
                 if kinds.len() > 1 {
                     let mut parts: BTreeMap<Option<String>, Vec<Sampler<'_>>> = BTreeMap::new();
                     for sampler in samplers {
@@ -162,7 +162,7 @@ fn with_variables<'s>(samplers: &[Sampler<'s>], counting: &[At]) -> Alike<'s> {
     }
     let of_sampler = |(index, sampler): (usize, &Sampler<'s>)| {
         let own = variables.iter().filter_map(|(name, values)| Some((name.clone(), values.get(index)?.clone())));
-        (sampler.name, own.gather())
+        (sampler.name, own.collect())
     };
     Alike {
         samplers: samplers.iter().enumerate().map(of_sampler).collect(),

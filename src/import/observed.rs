@@ -10,7 +10,7 @@ use super::ConfigurationFile;
 use crate::cluster::AuthDomain;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater};
-use crate::notation::{Gather, Name, UpdaterMode, regex};
+use crate::notation::{Name, UpdaterMode, regex};
 
 /// The domain that a daemon shows where none was given.
 const DEFAULT_DOMAIN: &str = "DEFAULT";
@@ -23,7 +23,7 @@ pub fn shown_daemon((host, port): (&str, u16), auth: &AuthDomain, observed: &Obs
     let AuthDomain { plugin, options, .. } = auth;
     let options: String = options.iter().map(|(option, value)| format!(" {option}={value}")).collect();
     // Which plugin a domain has is not shown. Most sites have one for all.
-    let domains: BTreeSet<&String> = observed.producers.values().filter_map(|producer| domain_of(producer)).gather();
+    let domains: BTreeSet<&String> = observed.producers.values().filter_map(|producer| domain_of(producer)).collect();
     let domains = domains.into_iter().map(|domain| format!("auth_add name={domain} plugin={plugin}{options}\n"));
     let listeners = observed.listeners.iter().map(|(name, listener)| {
         let (regex, ip) = (given("regex", listener.regex.as_ref()), given("ip", listener.ip.as_ref()));

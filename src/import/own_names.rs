@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::stated::Stated;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 /// Gives such things the name that is left without the host, if several daemons have it.
 pub(super) fn share(stated: &mut [Stated]) {
@@ -18,7 +18,7 @@ pub(super) fn share(stated: &mut [Stated]) {
             let left = hosts.iter().find_map(|host| without_host(name, host)).map(Name::from)?;
             Some((name.clone(), left)).filter(|(_, left)| !names.contains(left))
         };
-        let renamed: BTreeMap<Name, Name> = names.iter().filter_map(without).gather();
+        let renamed: BTreeMap<Name, Name> = names.iter().filter_map(without).collect();
         for left in renamed.values().collect::<BTreeSet<_>>() {
             *daemons.entry(left.clone()).or_default() += 1;
         }

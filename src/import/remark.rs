@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use crate::notation::{Arrange, excerpt, hostlist, printable};
+use crate::notation::{excerpt, hostlist, printable};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
@@ -102,7 +102,7 @@ impl Remarks {
     pub(super) fn into_list(self) -> Vec<Remark> {
         let remark = |((text, kind), places)| Remark { places, text, kind };
         let mut list: Vec<Remark> = self.0.into_iter().map(remark).collect();
-        list.arrange_by(|a, b| a.places.cmp(&b.places));
+        list.sort_by(|a, b| a.places.cmp(&b.places));
         list
     }
 }

@@ -15,10 +15,10 @@ use super::limits::{
 };
 use super::lines::only_asks;
 use super::{ConfigurationFile, specifiers};
+use crate::notation::hostlist;
 use crate::notation::shell::{
     Command, Input, Variables, assignment, command_in, commands, end_of_block, expression, items, without_comment,
 };
-use crate::notation::{Arrange, hostlist};
 
 /// A line that may well start or configure an ldmsd.
 static NEAR: LazyLock<Regex> = LazyLock::new(|| {
@@ -381,7 +381,7 @@ impl Shell<'_> {
             }
             line += 1 + text.matches('\u{1}').count();
         }
-        settings.arrange_by_key(|(order, ..)| *order);
+        settings.sort_by_key(|(order, ..)| *order);
         for (order, line, value) in settings {
             match order {
                 0 => self.set(&value),

@@ -11,7 +11,7 @@ use super::remark::Remarks;
 use super::script::{self, Script, Started};
 use super::{ConfigurationFile, Included, Place, processes};
 use crate::desired::startup::StartupFiles;
-use crate::notation::{Arrange, Name};
+use crate::notation::Name;
 use crate::spec::{self, Severity};
 
 /// The commands of one daemon.
@@ -57,14 +57,14 @@ pub(super) fn sources(
     };
     // A file that reads another one has read more files than that. Of two that read each other, the first one counts.
     let mut all: Vec<_> = files.iter().enumerate().map(read).collect::<Result<_, _>>()?;
-    all.arrange_by_key(|(_, reads, ..)| Reverse(reads.len()));
+    all.sort_by_key(|(_, reads, ..)| Reverse(reads.len()));
     let mut read = BTreeSet::new();
     all.retain(|(index, reads, ..)| {
         let counts = !read.contains(&files[*index].path);
         read.extend(reads.iter().filter(|_| counts).cloned());
         counts
     });
-    all.arrange_by_key(|(index, ..)| *index);
+    all.sort_by_key(|(index, ..)| *index);
     let sources = all.into_iter().flat_map(|(_, _, sources, own)| {
         remarks.extend(own);
         sources

@@ -7,7 +7,6 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 
 use super::ConfigurationFile;
-use crate::notation::Gather;
 use crate::notation::shell::expression;
 
 /// A path whose last part is another one for each instance or host.
@@ -39,7 +38,7 @@ pub(super) fn filled(path: &str, text: &str, find: &dyn Fn(&str) -> Vec<Configur
             let name = file.path.rsplit('/').next()?;
             name.strip_prefix(begins)?.strip_suffix(after)
         });
-        let texts: Vec<String> = names.map(|name| fill(&text, &BTreeMap::from([(specifier, name)]))).gather();
+        let texts: Vec<String> = names.map(|name| fill(&text, &BTreeMap::from([(specifier, name)]))).collect();
         Some(texts).filter(|texts| !texts.is_empty())
     });
     instances.unwrap_or_else(|| vec![text.clone()])

@@ -13,7 +13,7 @@ use super::status::field::{flag, given, is_running, number, number_or_zero};
 use super::status::{SetInfo, SetOrigin};
 pub use super::status::{SetState, UpdateHint};
 use crate::notation::shared::Dense;
-use crate::notation::{Gather, Name, UpdaterMode};
+use crate::notation::{Name, UpdaterMode};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observation {
@@ -383,7 +383,7 @@ impl Observation {
     }
 
     pub fn listeners_from(entries: Vec<ObservedListener>) -> BTreeMap<Name, ObservedListener> {
-        entries.into_iter().map(|entry| (entry.name.clone(), entry)).gather()
+        entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
     }
 
     /// Updaters by name, with their match lists.
@@ -392,7 +392,7 @@ impl Observation {
         matches: Vec<UpdaterMatches>,
     ) -> BTreeMap<Name, ObservedUpdater> {
         let mut updaters: BTreeMap<Name, ObservedUpdater> =
-            entries.into_iter().map(|entry| (entry.name.clone(), entry)).gather();
+            entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         for UpdaterMatches { name, matches } in matches {
             if let Some(updater) = updaters.get_mut(&name) {
                 updater.matches = matches.into_iter().map(|entry| (entry.selector, entry.regex)).collect();
@@ -402,7 +402,7 @@ impl Observation {
     }
 
     pub fn policies_from(entries: Vec<ObservedPolicy>) -> BTreeMap<Name, ObservedPolicy> {
-        entries.into_iter().map(|entry| (entry.name.clone(), entry)).gather()
+        entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
     }
 
     /// Plugins by name, with what the directory tells of their sets.
@@ -412,7 +412,7 @@ impl Observation {
         directory: Vec<SetInfo>,
     ) -> LiteMap<Name, ObservedPlugin> {
         let mut directory: BTreeMap<String, SetInfo> =
-            directory.into_iter().map(|set| (set.name.clone(), set)).gather();
+            directory.into_iter().map(|set| (set.name.clone(), set)).collect();
         let mut plugins: LiteMap<Name, ObservedPlugin> =
             entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         for PluginSets { plugin, sets } in sets {

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 
 use crate::cluster::Daemon;
-use crate::notation::{Gather, Name, hostlist};
+use crate::notation::{Name, hostlist};
 
 /// How the process of a daemon is started.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,7 +69,7 @@ const INJECTING: [&str; 2] = ["LD_AUDIT", "LD_PRELOAD"];
 fn environment(daemon: &Daemon) -> BTreeMap<String, String> {
     let literal = daemon.environment.iter().filter(|(_, value)| !value.contains("${"));
     let harmless = literal.filter(|(variable, _)| !INJECTING.contains(&variable.as_str()));
-    harmless.map(|(variable, value)| (variable.clone(), value.clone())).gather()
+    harmless.map(|(variable, value)| (variable.clone(), value.clone())).collect()
 }
 
 /// Tells of variables of the configuration that the processes of these daemons do not get; `None` if they get all.

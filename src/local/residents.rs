@@ -13,7 +13,6 @@ use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
 use crate::cluster::Daemon;
-use crate::notation::Gather;
 
 /// The hosts of a configuration, as seen from one machine. Each is in one of the lists, or known to be elsewhere.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -198,7 +197,7 @@ impl ThisHost {
                 v4.or_else(|| address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))
             })
             .filter(|address| !address.is_loopback());
-        Ok(ThisHost { name, addresses: addresses.gather() })
+        Ok(ThisHost { name, addresses: addresses.collect() })
     }
 
     /// Whether this machine has the address. Every loopback address is its own, 127.9.0.2 as well as 127.0.0.1.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::notation::{Arrange, Name};
+use crate::notation::Name;
 use crate::store::LiveMember;
 
 /// The role of a member. It is displayed as the word that scripts look for in the log.
@@ -46,7 +46,7 @@ pub fn role(members: &[Name], live: &[LiveMember], blind: &BTreeSet<Name>, me: &
 /// The members in `live` that are configured, the one that has been alive for longest first.
 pub(super) fn configured<'l>(members: &[Name], live: &'l [LiveMember]) -> Vec<&'l LiveMember> {
     let mut configured: Vec<&LiveMember> = live.iter().filter(|member| members.contains(&member.name)).collect();
-    configured.arrange_by_key(|member| member.since_revision);
+    configured.sort_by_key(|member| member.since_revision);
     configured
 }
 

@@ -15,7 +15,7 @@ use crate::controller::CheckpointEntries;
 use crate::facts::{Fact, Facts};
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions};
-use crate::notation::{Gather, Name, excerpt, hostlist};
+use crate::notation::{Name, excerpt, hostlist};
 
 /// How long a daemon may take to accept maestro.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
@@ -66,7 +66,7 @@ impl Addresses {
                 && (known.port, &known.auth) == (control.port, &control.auth);
             (!is_same).then(|| (name.clone(), known))
         };
-        self.former = daemons.iter().filter_map(known).gather();
+        self.former = daemons.iter().filter_map(known).collect();
         if !self.former.is_empty() {
             // Another daemon may have the address now.
             let taken: HashSet<(&str, u16)> = daemons

@@ -10,7 +10,6 @@ use tracing::debug;
 
 use super::source::cluster_name;
 use crate::facts::{Facts, LoggedEvent};
-use crate::notation::{Arrange, Gather};
 use crate::store::{EtcdStore, State, StateChanges, StateKey, StateKind, StateStore, StoreError};
 
 /// The longest text of an event in etcd. A longer one is kept without names, which cannot be folded then.
@@ -45,7 +44,7 @@ impl EventLogWriter {
     /// Takes in what happened before this maestro began.
     pub(super) async fn recall(&self, state: &mut StateStore) -> Result<(), StoreError> {
         let own = understood(state.read(StateKind::EventLog).await?).filter(|(key, _)| key.name == self.instance);
-        self.facts.recall(own.filter_map(|(key, event)| Some((key.part?, event))).gather());
+        self.facts.recall(own.filter_map(|(key, event)| Some((key.part?, event))).collect());
         Ok(())
     }
 
@@ -66,7 +65,7 @@ impl EventLogWriter {
     /// Takes back what could not be written.
     pub(super) fn take_back(&self, changes: &mut StateChanges) {
         let own = changes.extract_if(.., |key, _| key.kind == StateKind::EventLog);
-        self.facts.not_written(&own.filter_map(|(key, _)| key.part).gather());
+        self.facts.not_written(&own.filter_map(|(key, _)| key.part).collect());
     }
 }
 
@@ -85,7 +84,7 @@ pub async fn read_event_log(store: &EtcdStore, prefix: Option<String>) -> anyhow
     let prefix = cluster_name(store, prefix).await?;
     let state = store.state(&prefix)?.read(StateKind::EventLog).await?;
     let mut events: Vec<LoggedEvent> = understood(state).map(|(_, event)| event).collect();
-    events.arrange_by_key(|event| event.at_ms);
+    events.sort_by_key(|event| event.at_ms);
     Ok(events)
 }
 

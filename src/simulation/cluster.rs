@@ -10,7 +10,7 @@ use super::journal::Journal;
 use super::net::{Fault, ListenAddress, Node, NodeConfig, Overview, now_us};
 use crate::cluster::Relations;
 use crate::ldmsd::auth::AuthMethod;
-use crate::notation::{Arrange, Name, hostlist};
+use crate::notation::{Name, hostlist};
 use crate::spec::read_cluster;
 
 /// The process id that the first daemon claims to have; each start takes the next, as a restarted process has another.
@@ -180,7 +180,7 @@ pub fn configs_of_file(path: &Path, imitation: Imitation) -> anyhow::Result<Vec<
     for daemon in cluster.daemons.values() {
         let mut endpoints: Vec<_> = daemon.endpoints.iter().filter(|endpoint| endpoint.xprt == "sock").collect();
         // A daemon advertises its first endpoint, and authenticates as that endpoint says unless told otherwise.
-        endpoints.arrange_by_key(|endpoint| !endpoint.maestro_comm);
+        endpoints.sort_by_key(|endpoint| !endpoint.maestro_comm);
         let mut addresses = Vec::new();
         for endpoint in endpoints {
             let auth = AuthMethod::from_options(&endpoint.auth.plugin, &endpoint.auth.options)

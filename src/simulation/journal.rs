@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::daemon::last_multiple_us;
 use crate::cluster::levels;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 /// How many samples are remembered for each set and each daemon that collects it: some hours at one a second.
 const SAMPLES_MAX: usize = 20_000;
@@ -154,7 +154,7 @@ impl Journal {
             latest_us: entries.latest_us.get(node).copied(),
             level: levels.get(node).copied().unwrap_or(0),
         };
-        entries.counts.keys().map(|node| (node.clone(), collection(node))).gather()
+        entries.counts.keys().map(|node| (node.clone(), collection(node))).collect()
     }
 
     /// For each set and each level, what became of the samples that were taken from `since_us` on. The youngest ones,
@@ -167,17 +167,17 @@ impl Journal {
     ) -> Vec<SetGaps> {
         let entries = self.entries();
         let levels = entries.levels(node_at);
-        let all_levels: BTreeSet<u32> = levels.values().copied().gather();
+        let all_levels: BTreeSet<u32> = levels.values().copied().collect();
         let mut collected_by: BTreeMap<&str, Vec<(&Name, &VecDeque<u64>)>> = BTreeMap::new();
         for ((node, instance), collected) in &entries.collected {
             collected_by.entry(instance).or_default().push((node, collected));
         }
         let mut gaps = Vec::new();
         for (instance, periods) in &entries.sampled {
-            let samples: BTreeSet<u64> = periods.iter().flat_map(|period| period.samples(since_us, until_us)).gather();
+            let samples: BTreeSet<u64> = periods.iter().flat_map(|period| period.samples(since_us, until_us)).collect();
             let Some(sampler) = periods.last().map(|period| period.node.to_string()) else { continue };
             for level in &all_levels {
-                let mut times: BTreeMap<u64, usize> = samples.iter().map(|sampled_us| (*sampled_us, 0)).gather();
+                let mut times: BTreeMap<u64, usize> = samples.iter().map(|sampled_us| (*sampled_us, 0)).collect();
                 let mut collectors = Vec::new();
                 for (node, collected) in collected_by.get(instance.as_str()).into_iter().flatten() {
                     if levels.get(*node) != Some(level) {
@@ -231,7 +231,7 @@ impl Entries {
         let below = |sources: &BTreeMap<String, (String, u16)>| {
             sources.values().filter_map(|(host, port)| node_at(host, *port)).collect()
         };
-        levels(&self.sources.iter().map(|(node, sources)| (node.clone(), below(sources))).gather())
+        levels(&self.sources.iter().map(|(node, sources)| (node.clone(), below(sources))).collect())
     }
 }
 

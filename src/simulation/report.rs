@@ -9,8 +9,8 @@ use super::cluster::SimulatedCluster;
 use super::daemon::ProducerView;
 use super::journal::SetGaps;
 use super::net::now_us;
+use crate::notation::Name;
 use crate::notation::hostlist::fold;
-use crate::notation::{Arrange, Name};
 
 #[derive(Debug, Serialize)]
 pub(crate) struct DaemonReport {
@@ -90,7 +90,7 @@ pub(crate) fn status_text(reports: &[DaemonReport]) -> String {
         ["DAEMON", "STATE", "PRODUCERS", "SETS", "SAMPLES", "LATEST", "COLLECTS FROM"].map(str::to_owned).to_vec(),
     ];
     let mut aggregators: Vec<&DaemonReport> = reports.iter().filter(|report| report.level > 0).collect();
-    aggregators.arrange_by_key(|report| report.level);
+    aggregators.sort_by_key(|report| report.level);
     let mut level = 0;
     for report in aggregators {
         if report.level != level {

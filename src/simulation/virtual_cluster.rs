@@ -13,7 +13,6 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::daemon::{Action, Conditions, Daemon, Imitation, Listing, MetricSet, Reply, directory_text, read_directory};
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::Gather;
 use links::Link;
 use mail::Mail;
 use silence::Silence;
@@ -92,7 +91,7 @@ impl VirtualCluster {
             now_us,
             imitation,
             conditions: BTreeMap::new(),
-            daemons: names.iter().map(|name| ((*name).to_owned(), Daemon::new(imitation))).gather(),
+            daemons: names.iter().map(|name| ((*name).to_owned(), Daemon::new(imitation))).collect(),
             busy: BTreeSet::new(),
             busy_at_us: BTreeMap::new(),
             links: BTreeMap::new(),
@@ -397,7 +396,7 @@ impl VirtualCluster {
         let distinct: BTreeSet<(&str, u64)> = samples
             .filter(|sample| collectors.contains(&sample.collector.as_str()))
             .map(|sample| (sample.collector.as_str(), sample.sampled_us))
-            .gather();
+            .collect();
         let mut times = BTreeMap::new();
         for (_, sampled_us) in distinct {
             *times.entry(sampled_us).or_insert(0) += 1;

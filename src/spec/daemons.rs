@@ -12,7 +12,7 @@ use super::workload::WorkloadEntry;
 use super::yaml::{Node, Value};
 use crate::cluster::{AggregatorGroup, AuthDomain, Daemon, Endpoint};
 use crate::document::record::Record;
-use crate::notation::{Arrange, Gather, Name, Permission, hostlist};
+use crate::notation::{Name, Permission, hostlist};
 
 /// Roughly what a daemon takes in memory beside its names and endpoints.
 const DAEMON_BYTES: usize = 1500;
@@ -174,7 +174,7 @@ impl Daemons {
             }
             let mut endpoints: Vec<Endpoint> =
                 entries.iter().flat_map(|entry| entry.of_daemons[index].iter().cloned()).collect();
-            endpoints.arrange_by(|a, b| a.name.cmp(&b.name));
+            endpoints.sort_by(|a, b| a.name.cmp(&b.name));
             let daemon = Daemon {
                 name: name.clone(),
                 // Without hosts the file has an error, and the daemon is only kept so that references to it are found.
@@ -258,7 +258,7 @@ fn read_options(fields: &Fields<'_>, report: &Report) -> BTreeMap<String, String
 fn read_parameters(node: &Node, report: &Report) -> Option<String> {
     let fields = Fields::of(node, "an option", report)?;
     let permission = fields.permission("perm").map(|perm: Permission| ("perm".to_owned(), perm.to_string()));
-    let mut parameters: BTreeMap<String, String> = permission.into_iter().gather();
+    let mut parameters: BTreeMap<String, String> = permission.into_iter().collect();
     for entry in fields.others() {
         parameters.insert(entry.key.to_string(), text_of(&entry.value, &entry.key, report)?.to_owned());
     }

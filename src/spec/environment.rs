@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::diagnostic::{Position, Report};
 use super::fields::{Fields, Names, items_of, text_of};
 use super::yaml::{Node, Value};
-use crate::notation::Gather;
 use crate::notation::spread::{Spread, spread};
 
 #[derive(Default)]
@@ -57,7 +56,7 @@ impl Environment {
 
     pub(super) fn of(&self, index: usize) -> BTreeMap<String, String> {
         let each = self.each.iter().filter_map(|(name, values)| Some((name.clone(), values.get(index)?.clone())));
-        self.same.clone().into_iter().chain(each).gather()
+        self.same.clone().into_iter().chain(each).collect()
     }
 }
 

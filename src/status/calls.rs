@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::{Fact, Phrase, Tone, in_ms, utc};
-use crate::notation::{Arrange, Gather, Name, NameSet, printable};
+use crate::notation::{Name, NameSet, printable};
 
 /// So many calls may come at once.
 const AT_ONCE: u64 = 10;
@@ -110,7 +110,7 @@ impl Told {
             .iter_mut()
             .filter_map(|(key, matter)| Some((matter.due(seen[key].fact, after_ms, now_ms)?, key, matter)))
             .collect();
-        due.arrange_by_key(|(tone, ..)| *tone);
+        due.sort_by_key(|(tone, ..)| *tone);
         let mut calls = Vec::new();
         for (tone, key, matter) in due {
             let spent = self.spent_until_ms.saturating_sub(now_ms).div_ceil(ONE_MORE_MS);
@@ -133,7 +133,7 @@ impl Told {
     /// Notes what is so now. The answer has an entry for each matter that is kept.
     fn see<'f>(&mut self, matters: impl Iterator<Item = &'f Fact>, now_ms: u64) -> BTreeMap<String, Seen<'f>> {
         let mut all: BTreeMap<String, Seen<'f>> =
-            self.matters.keys().map(|key| (key.clone(), Seen::default())).gather();
+            self.matters.keys().map(|key| (key.clone(), Seen::default())).collect();
         for fact in matters.filter(|fact| fact.is_warning()) {
             let seen = all.entry(subject(&fact.key)).or_default();
             seen.fact.get_or_insert(fact);
@@ -290,7 +290,7 @@ mod together {
         Ok(alike
             .into_iter()
             .flat_map(|(case, names)| names.iter().map(|name| (name.clone(), case)).collect::<Vec<_>>())
-            .gather())
+            .collect())
     }
 }
 

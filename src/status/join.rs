@@ -8,7 +8,7 @@ use super::{
 };
 use crate::cluster::{Cluster, Relations, whole_of};
 use crate::facts::Fact;
-use crate::notation::{Arrange, Gather, Name, NameSet};
+use crate::notation::{Name, NameSet};
 
 /// The answer of another instance that was asked for its status.
 #[derive(Debug, Clone)]
@@ -41,8 +41,8 @@ impl Status {
         }
         self.refusals = Refusal::together(&self.refusals);
         self.add_unknown_groups(cluster);
-        self.groups.arrange_by(|one, other| (one.level, &one.name).cmp(&(other.level, &other.name)));
-        self.ages = self.groups.iter_mut().map(|group| (group.name.clone(), std::mem::take(&mut group.ages))).gather();
+        self.groups.sort_by(|one, other| (one.level, &one.name).cmp(&(other.level, &other.name)));
+        self.ages = self.groups.iter_mut().map(|group| (group.name.clone(), std::mem::take(&mut group.ages))).collect();
         let down = self.down();
         for group in &mut self.groups {
             complete_reasons(group, cluster, &down);
@@ -51,7 +51,7 @@ impl Status {
         self.name_daemons(cluster);
         self.words = Words {
             verdict: self.verdict(0).to_string(),
-            aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).gather(),
+            aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),
             service: text::service(&self),
         };
@@ -135,7 +135,7 @@ impl Status {
             DaemonState::Down { reason } => Some((aggregator.name.clone(), reason.clone())),
             _ => None,
         });
-        samplers.chain(lost).gather()
+        samplers.chain(lost).collect()
     }
 }
 

@@ -7,7 +7,7 @@ use super::exempted::{self, terms};
 use super::{Aggregator, Configuration, DaemonState, Group, Maestro, Refusal, Status, Uncollected, Why};
 use crate::facts::{Fact, Phrase, Tone};
 use crate::notation::words::{are, capital, many};
-use crate::notation::{Arrange, Name, NameSet};
+use crate::notation::{Name, NameSet};
 
 /// The time after which a gap in the collection is an alarm. Shorter gaps are usual: maestro has just started, a daemon
 /// is restarted, or the aggregators that take over are connecting.
@@ -32,7 +32,7 @@ pub(super) fn matters(status: &Status) -> Vec<Fact> {
     matters.extend(status.groups.iter().filter_map(handovers));
     // Of the alarms, the one with the most producers or metric sets is the worst.
     let lost = |fact: &Fact| if fact.tone == Tone::Alarm { fact.names.len().max(fact.lost.unwrap_or(0)) } else { 0 };
-    matters.arrange_by_key(|matter| {
+    matters.sort_by_key(|matter| {
         let is_noted = matter.is_harmless && matter.tone == Tone::Warning;
         (if is_noted { Tone::Moving } else { matter.tone }, Reverse(lost(matter)))
     });

@@ -12,8 +12,8 @@ use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, Why, nodes, work_comes_after};
 use crate::cluster::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
 use crate::facts::Fact;
+use crate::notation::Name;
 use crate::notation::words::{lasting, many};
-use crate::notation::{Gather, Name};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Story {
@@ -98,7 +98,7 @@ impl Teller<'_> {
             intervals: self
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
-                .gather(),
+                .collect(),
             ways: self.ways(name, &concerning(name, self.status), &mut Vec::new()),
             refusals: self.refused_by(name).cloned().collect(),
             about: Vec::new(),
@@ -128,7 +128,7 @@ impl Teller<'_> {
             let producer = self.advertised_as(daemon, self.group(group)?)?;
             Some((group, producer))
         });
-        let all: BTreeSet<(&Name, Name)> = configured.chain(advertised).gather();
+        let all: BTreeSet<(&Name, Name)> = configured.chain(advertised).collect();
         let mut ways = Vec::new();
         for (group, producer) in all {
             if passed.contains(group) {

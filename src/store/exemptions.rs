@@ -8,21 +8,21 @@ use serde_json::Value;
 use super::etcd::{State, StateChanges};
 use super::etcd_keys::{StateKey, StateKind};
 use crate::cluster::Exemption;
+use crate::notation::Name;
 use crate::notation::words::LATEST_MS;
-use crate::notation::{Gather, Name};
 
 /// What operators say of daemons from now on; `None` ends what they have said.
 pub type ExemptionChanges = BTreeMap<Name, Option<Exemption>>;
 
 pub fn read_exemptions(state: &State) -> BTreeMap<Name, Exemption> {
-    state.entries.iter().map(|(key, text)| (Name::from(key.name.as_str()), understood(text))).gather()
+    state.entries.iter().map(|(key, text)| (Name::from(key.name.as_str()), understood(text))).collect()
 }
 
 /// The changes in etcd; of a `kind`, drained or paused.
 pub fn write_exemptions(kind: StateKind, changes: &ExemptionChanges) -> StateChanges {
     let key = |daemon: &Name| StateKey { kind, name: daemon.to_string(), part: None };
     let text = |exemption: &Exemption| serde_json::to_string(exemption).unwrap_or_default();
-    changes.iter().map(|(daemon, exemption)| (key(daemon), exemption.as_ref().map(text))).gather()
+    changes.iter().map(|(daemon, exemption)| (key(daemon), exemption.as_ref().map(text))).collect()
 }
 
 /// An earlier release, or somebody by hand, has written only the time of the beginning, or nothing.

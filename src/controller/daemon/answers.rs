@@ -10,7 +10,7 @@ use crate::controller::view::{Flow, ProducerView, SetsView};
 use crate::desired::Site;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 use crate::placement::{Load, Weight};
 
 /// How often the sets of a sampler are taken to be fetched if nothing tells it.
@@ -70,7 +70,7 @@ impl Reconciler {
             let every_us = self.made_by(name).map_or(fetched_every_us, |(_, every_us)| every_us);
             (name.clone(), (set.schema.clone(), Weight::of(set.data_size_bytes, every_us)))
         };
-        let each: BTreeMap<String, (String, Weight)> = self.observed.published.iter().map(weigh).gather();
+        let each: BTreeMap<String, (String, Weight)> = self.observed.published.iter().map(weigh).collect();
         let weight = each.values().map(|(_, weight)| *weight).sum();
         SetsView { load: Load { weight, sets: each.len() }, each }
     }

@@ -11,7 +11,7 @@ use crate::agent::{Collected, Observed, Order, Report};
 use crate::desired::{Change, Site, is_made_by_maestro};
 use crate::facts::Fact;
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 impl Reconciler {
     /// Reads the names in what the aggregator tells. `cluster` is the name of this cluster in etcd, or the path of its file.
@@ -79,7 +79,7 @@ fn read(observed: &mut Observed, own: &str) {
             found.name = name.strip_prefix(own).map_or_else(anothers, Name::from);
             (found.name.clone(), found)
         });
-        *updaters = all.gather();
+        *updaters = all.collect();
     }
     if let Some(policies) = &mut observed.policies {
         keep_own(policies, own);

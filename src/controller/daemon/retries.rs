@@ -12,7 +12,7 @@ use crate::controller::time::Now;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
 use crate::facts::{Fact, Measured};
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 use crate::status::Refusal;
 
 /// EBUSY.
@@ -113,7 +113,7 @@ impl Retries {
 
     /// Takes note of which changes are wanted now.
     pub(super) fn note_wanted(&mut self, wanted: &[Change], now: Now) {
-        let subjects: BTreeSet<&Subject> = wanted.iter().map(|change| &change.subject).gather();
+        let subjects: BTreeSet<&Subject> = wanted.iter().map(|change| &change.subject).collect();
         for (subject, attempt) in self.attempts.iter_mut() {
             let was_wanted = std::mem::replace(&mut attempt.is_wanted, subjects.contains(subject));
             match (was_wanted, attempt.is_wanted) {

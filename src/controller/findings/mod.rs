@@ -13,7 +13,7 @@ use super::event::Action;
 use super::time::{Now, earlier};
 use crate::facts::{Fact, Finding, Loss, Tone};
 use crate::notation::words::{NAMES_WIDTH, fitted};
-use crate::notation::{Gather, Name, NameSet};
+use crate::notation::{Name, NameSet};
 
 /// A finding is stated when it has lasted for so long. By then, the same has been found on all daemons that are alike,
 /// and one fact is for them all.
@@ -145,7 +145,7 @@ impl Controller {
                 true => fact.because("nothing is sent there before the pause ends"),
                 false => fact,
             });
-            self.actions.push(Action::Lasting(found.map(|fact| (fact.key.clone(), fact)).gather()));
+            self.actions.push(Action::Lasting(found.map(|fact| (fact.key.clone(), fact)).collect()));
         }
     }
 }

@@ -6,7 +6,7 @@ use super::state::GroupState;
 use crate::controller::plan::{Circumstances, PlanChanges};
 use crate::controller::view::{Collecting, Health, ProducerView};
 use crate::desired::Assignment;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 
 /// In groups of up to so many aggregators, each aggregator has all producers, running or not, as in the Python program.
 /// In larger groups, a producer is added only where it runs or stands by. Otherwise every aggregator would have
@@ -36,7 +36,7 @@ pub(super) fn assignments(
         names_producers,
         ..Assignment::default()
     };
-    let mut all: BTreeMap<Name, Assignment> = c.group.aggregators.iter().map(|name| (name.clone(), new())).gather();
+    let mut all: BTreeMap<Name, Assignment> = c.group.aggregators.iter().map(|name| (name.clone(), new())).collect();
     let services_us = placed_us + SERVICES_FIRST_US;
     let waits_for_services = !c.group.subscriptions.is_empty() && c.now.mono_us < services_us;
     if waits_for_services {

@@ -7,7 +7,7 @@ use super::{GroupPlanner, advertised};
 use crate::controller::plan::{Circumstances, PlanChanges};
 use crate::controller::time::Now;
 use crate::controller::view::Health;
-use crate::notation::{Gather, Name};
+use crate::notation::Name;
 use crate::placement::{Band, Load, Situation, Unit, Weight};
 
 /// Metric sets are balanced only when every sampler that is up has told of its own, or so long after the first
@@ -58,7 +58,10 @@ pub(super) fn target(
     let advertised = situation.advertised.keys().zip(situation.place_advertised(&placement));
     let configured = situation.producers.iter().zip(&situation.units).zip(placement.owners);
     let moved = configured.filter(|((_, unit), owner)| unit.owner != *owner).map(|((name, _), owner)| (name, owner));
-    moved.chain(advertised).filter_map(|(name, owner)| Some((name.clone(), situation.name_of(owner)?.clone()))).gather()
+    moved
+        .chain(advertised)
+        .filter_map(|(name, owner)| Some((name.clone(), situation.name_of(owner)?.clone())))
+        .collect()
 }
 
 /// Says where each producer stands by: on the aggregator that would take it over.

@@ -12,7 +12,7 @@ use crate::controller::lost_or_out_of_reach::Silences;
 use crate::controller::plan::Circumstances;
 use crate::controller::view::{Collecting, DaemonView, Health};
 use crate::facts::Moving;
-use crate::notation::{Gather, Name, NameSet};
+use crate::notation::{Name, NameSet};
 use crate::status::{Aged, Aggregator, DaemonState, Drained, Group, Newest};
 
 impl GroupPlanner {
@@ -39,7 +39,7 @@ impl GroupPlanner {
             ages: self.ages(c),
             stores: c.group.stores.keys().cloned().collect(),
             stores_unseen: !c.group.stores.is_empty() && c.up().any(is_unseen),
-            advertised: advertised.map(|(daemon, producer)| (daemon.clone(), producer.clone())).gather(),
+            advertised: advertised.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
         }
     }
 

@@ -14,8 +14,6 @@
 //! - Without maestro, nobody starts an advertised producer that waits to be started. So each daemon advertises itself
 //!   to only one aggregator of a group, and the aggregator's listener starts the producer.
 
-use crate::notation::Gather;
-
 mod at_start;
 mod options;
 #[cfg(test)]
@@ -88,7 +86,7 @@ impl StartupFiles {
         let mut assignments = BTreeMap::new();
         for (name, group) in &cluster.groups {
             let mut started: BTreeMap<Name, BTreeSet<Name>> =
-                group.aggregators.iter().map(|aggregator| (aggregator.clone(), BTreeSet::new())).gather();
+                group.aggregators.iter().map(|aggregator| (aggregator.clone(), BTreeSet::new())).collect();
             let producers: Vec<Name> = group.producers.keys().cloned().collect();
             // If all are drained, they collect all the same: no other can.
             let has_others = group.aggregators.iter().any(|aggregator| !cluster.is_drained(aggregator));
@@ -99,7 +97,7 @@ impl StartupFiles {
             }
             let usable = started.iter().filter(|(aggregator, _)| is_usable(aggregator));
             let counts = usable.map(|(aggregator, own)| (aggregator.clone(), own.len()));
-            held.insert(name, counts.gather());
+            held.insert(name, counts.collect());
             for (aggregator, started) in started {
                 let assignment = Assignment { started, ..Assignment::default() };
                 assignments.insert(aggregator, Arc::new(assignment));

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use super::{Load, Loss, losses};
 use crate::cluster::AggregatorGroup;
 use crate::forecast::{Assumed, Why, configured};
+use crate::notation::Name;
 use crate::notation::words::many;
-use crate::notation::{Gather, Name};
 use crate::placement::Situation;
 
 impl Load<'_> {
@@ -17,7 +17,7 @@ impl Load<'_> {
             let told = running.and_then(|running| running.get(&name)).filter(|situation| situation.is_placed);
             (name, told.cloned().unwrap_or_else(|| in_blocks.settled()))
         };
-        let now = configured(&BTreeMap::new(), &before.cluster).into_iter().map(placed).gather();
+        let now = configured(&BTreeMap::new(), &before.cluster).into_iter().map(placed).collect();
         for (name, mut assumed) in configured(&now, &after.cluster) {
             assumed.gone.retain(|name| !self.renamed.contains(name));
             assumed.new.retain(|name| !self.renamed.contains(name));

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 
 use super::{Load, Loss, differing};
-use crate::notation::{Gather, NameSet};
+use crate::notation::NameSet;
 
 impl Load<'_> {
     pub(super) fn compare_daemons(&mut self) {
         let Load { before, after, .. } = *self;
         let new = after.cluster.daemons.values().filter(|daemon| !before.cluster.daemons.contains_key(&daemon.name));
         let mut new_at: BTreeMap<_, _> =
-            new.clone().filter_map(|daemon| Some((daemon.address()?, &daemon.name))).gather();
+            new.clone().filter_map(|daemon| Some((daemon.address()?, &daemon.name))).collect();
         let mut former_names = Vec::new();
         for (name, was) in &before.cluster.daemons {
             let Some(is) = after.cluster.daemons.get(name) else {

@@ -8,7 +8,7 @@ use super::{Load, Loss, differing, losses};
 use crate::desired::{Advertising, Change, DaemonConfig, LastApplied, Roles, Site, Step, Subject, changes};
 use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
 use crate::notation::secrets::{hide, is_secret};
-use crate::notation::{Gather, Name, excerpt};
+use crate::notation::{Name, excerpt};
 
 /// The options of an object as its commands have them. A repeated one has all its values.
 type Options = BTreeMap<String, String>;
@@ -191,7 +191,7 @@ pub(super) fn objects(config: &DaemonConfig) -> Objects {
             _ => (change.subject, options),
         }
     };
-    changes.into_iter().map(object).gather()
+    changes.into_iter().map(object).collect()
 }
 
 fn options(steps: &[Step]) -> Options {

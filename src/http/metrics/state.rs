@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::{Gauges, Labels, PREFIX};
 use crate::facts::Tone;
 use crate::http::Overview;
-use crate::notation::Gather;
 use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why, loses_rows};
 
 /// The metrics, for one answer.
@@ -229,7 +228,7 @@ fn reasons(group: &Group, is_meant: impl Fn(&Uncollected) -> bool) -> BTreeMap<S
         Why::NotReady,
         Why::Stale,
     ];
-    let mut reasons: BTreeMap<String, usize> = known.iter().map(|why| (word(why), 0)).gather();
+    let mut reasons: BTreeMap<String, usize> = known.iter().map(|why| (word(why), 0)).collect();
     for uncollected in group.uncollected.iter().filter(|these| is_meant(these)) {
         *reasons.entry(word(&uncollected.why)).or_default() += uncollected.producers.len();
     }

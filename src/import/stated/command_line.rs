@@ -5,7 +5,7 @@ use super::listening::pairs;
 use super::{Reader, as_name};
 use crate::cluster::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
-use crate::notation::{Arrange, shell};
+use crate::notation::shell;
 
 /// The letters of the options that take a value, with their long names.
 const LETTERS: [(char, &str); 15] = [
@@ -57,7 +57,7 @@ impl Reader<'_> {
             }
         }
         // The addresses have the default authentication, wherever it stands.
-        options.arrange_by_key(|(option, _)| !option.starts_with("default_auth"));
+        options.sort_by_key(|(option, _)| !option.starts_with("default_auth"));
         options.into_iter().for_each(|(option, value)| self.read_option(option, value));
     }
 

@@ -6,7 +6,6 @@ use super::Reader;
 use super::given::Given;
 use crate::cluster::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
-use crate::notation::Gather;
 
 impl Reader<'_> {
     /// Reads `auth_add`, `default_auth` and `listen`.
@@ -51,5 +50,5 @@ impl Reader<'_> {
 /// The `name=value` words of a text.
 pub(super) fn pairs(text: &str) -> BTreeMap<String, String> {
     let words = text.split_whitespace().filter_map(|word| word.split_once('='));
-    words.map(|(name, value)| (name.to_owned(), value.to_owned())).gather()
+    words.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }

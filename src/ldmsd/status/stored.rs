@@ -1,6 +1,5 @@
 //! How far a storage policy has stored.
 
-use crate::notation::Gather;
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
@@ -69,7 +68,7 @@ impl From<Set> for StoredSet {
 
 impl From<Told> for Stored {
     fn from(Told { cnt, sets }: Told) -> Stored {
-        let sets = sets.map(|sets| sets.into_iter().map(|(name, set)| (name, set.into())).gather::<BTreeMap<_, _>>());
+        let sets = sets.map(|sets| sets.into_iter().map(|(name, set)| (name, set.into())).collect::<BTreeMap<_, _>>());
         let of_sets = sets.iter().flat_map(BTreeMap::values).map(|set: &StoredSet| set.samples).sum::<u64>();
         Stored { samples: cnt.max(of_sets), sets }
     }

@@ -8,7 +8,6 @@ use super::request::{Attributes, Outcome, Reply, errno};
 use super::sets::MetricSet;
 use super::{Action, Daemon, Hang, Imitation, SECOND_US};
 use crate::ldmsd::{Attribute, Verb};
-use crate::notation::Arrange;
 
 /// Permission bits of a set whose configuration names none (measured).
 const DEFAULT_SET_PERM: u32 = 0o440;
@@ -349,7 +348,7 @@ impl Daemon {
         let libpath = |library: &Library| format!("/usr/lib64/ovis-ldms/lib{}.so", library.name);
         if self.imitation == Imitation::V44 {
             let mut plugins: Vec<&Plugin> = self.plugins.values().collect();
-            plugins.arrange_by_key(|plugin| std::cmp::Reverse(plugin.order));
+            plugins.sort_by_key(|plugin| std::cmp::Reverse(plugin.order));
             return Reply::list(plugins.into_iter().map(|plugin| {
                 // The name of a store is the plugin's internal one: csv for store_csv.
                 let (name, kind) = match plugin.library.kind {

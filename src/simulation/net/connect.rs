@@ -13,7 +13,6 @@ use crate::ldmsd::codec::record::MAX_RECORD_BYTES;
 use crate::ldmsd::codec::transport::Rail;
 use crate::ldmsd::codec::{ConnectMessage, FrameBody, LdmsMessage, RecordAssembler, Request, Response};
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
-use crate::notation::Gather;
 use crate::simulation::daemon::{AuthPlugin, Imitation, errno};
 
 #[derive(Debug)]
@@ -28,7 +27,7 @@ pub(super) fn auth_method(domain: &AuthPlugin) -> io::Result<AuthMethod> {
         .split_ascii_whitespace()
         .filter_map(|word| word.split_once('='))
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
-        .gather();
+        .collect();
     AuthMethod::from_options(&domain.plugin, &options).map_err(broken)
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{Cluster, Endpoint, ProducerKind, Relations};
 use crate::notation::address::is_loopback;
-use crate::notation::{Gather, Name, hostlist};
+use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
 use crate::spec::places::Part;
 
@@ -124,7 +124,7 @@ fn warn_of_narrow_advertisers(cluster: &Cluster, report: &Report) {
             let addresses = advertiser.targets.iter().map(|target| (target.host.as_str(), target.port));
             advertiser.daemons.iter().for_each(|name| targets.entry(name).or_default().extend(addresses.clone()));
         }
-        let kinds: BTreeSet<&BTreeSet<(&str, u16)>> = targets.values().gather();
+        let kinds: BTreeSet<&BTreeSet<(&str, u16)>> = targets.values().collect();
         for (addresses, group) in kinds.iter().flat_map(|kind| cluster.groups.values().map(move |group| (kind, group)))
         {
             let endpoint = |name: &Name| {

@@ -2,8 +2,8 @@
 
 use super::table::table;
 use crate::facts::{Fact, Tone};
+use crate::notation::NameSet;
 use crate::notation::words::{age, fitted, lasting, many, rate};
-use crate::notation::{Arrange, NameSet};
 use crate::status::group::UNSEEN;
 use crate::status::matters::is_lost;
 use crate::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
@@ -94,7 +94,7 @@ fn aggregators(status: &Status, width: Option<usize>) -> String {
         };
         rows.push(vec![format!("level {}: {}{stores}", group.level, group.name)]);
         let mut aggregators: Vec<&Aggregator> = group.aggregators.iter().collect();
-        aggregators.arrange_by_key(|aggregator| rank(aggregator));
+        aggregators.sort_by_key(|aggregator| rank(aggregator));
         rows.extend(aggregators.into_iter().map(|aggregator| {
             let last = match &aggregator.state {
                 DaemonState::Down { reason } => reason.clone(),

@@ -33,7 +33,7 @@ pub use reader::Reader;
 pub use write::write;
 
 use crate::cluster::{AggregatorGroup, Daemon, SamplerGroup, Updater};
-use crate::notation::{Gather, Interval, Name, hostlist};
+use crate::notation::{Interval, Name, hostlist};
 
 /// Tells the hostlist that a daemon was named by, as far as the rest of the cluster shows it: by the producers that are
 /// its endpoints, else by the groups that it is in. A daemon that occurs nowhere else is named by its own name.
@@ -109,7 +109,7 @@ fn is_all_in_advertisers(group: &SamplerGroup, aggregators: Option<&AggregatorGr
 
 fn owners_of_endpoints<'c>(daemons: &'c BTreeMap<Name, Daemon>) -> BTreeMap<&'c Name, &'c Name> {
     let owned = |daemon: &'c Daemon| daemon.endpoints.iter().map(move |endpoint| (&endpoint.name, &daemon.name));
-    daemons.values().flat_map(owned).gather()
+    daemons.values().flat_map(owned).collect()
 }
 
 /// The members of a group, in order, by the hostlist that is its name.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Schedule, Updater};
-use crate::notation::{Gather, UpdaterMode};
+use crate::notation::UpdaterMode;
 use crate::simulation::daemon::producers::{ProducerSet, ProducerState, SetState};
 use crate::simulation::daemon::{Action, Daemon, Imitation, SECOND_US};
 
@@ -28,7 +28,7 @@ impl Daemon {
         let mut schedules = vec![updater.schedule];
         if updater.goes_by_hints() {
             let of_hints: BTreeSet<Schedule> =
-                self.taken_sets(updater).map(|(_, _, set)| updater.schedule_of(set)).gather();
+                self.taken_sets(updater).map(|(_, _, set)| updater.schedule_of(set)).collect();
             schedules.extend(of_hints.into_iter().filter(|schedule| *schedule != updater.schedule));
         }
         schedules

@@ -12,7 +12,6 @@ use tokio::time::sleep;
 
 use super::keeper::Life;
 use super::{Own, Topic};
-use crate::notation::Gather;
 use crate::store::StoreError;
 use crate::store::etcd::pages::found;
 use crate::store::etcd::session::Session;
@@ -89,7 +88,7 @@ impl Publisher {
                 continue;
             }
             let texts: BTreeMap<Topic, Option<String>> =
-                self.pending.iter().take(TOPICS_AT_ONCE).map(|(topic, text)| (topic.clone(), text.clone())).gather();
+                self.pending.iter().take(TOPICS_AT_ONCE).map(|(topic, text)| (topic.clone(), text.clone())).collect();
             match self.write(&texts, life).await {
                 Ok(Outcome::Written) => {
                     failures = 0;
