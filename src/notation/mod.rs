@@ -6,6 +6,7 @@
 
 pub mod address;
 pub mod alternation;
+pub mod backoff;
 pub mod counted;
 pub mod hostlist;
 pub mod input;
@@ -23,11 +24,13 @@ pub mod shared;
 pub mod shell;
 pub mod size;
 pub mod spread;
+pub mod time;
 pub mod truth;
 pub mod typography;
 pub mod updater_mode;
 pub mod words;
 
+pub use backoff::ExponentialBackoff;
 pub use interval::Interval;
 pub use mistake::Mistake;
 pub use name::Name;
@@ -37,4 +40,5 @@ pub use permission::Permission;
 pub use portion::Portion;
 pub use printable::{excerpt, printable};
 pub use shared::Shared;
+pub use time::{MonoTime, Now, WallTime};
 pub use updater_mode::UpdaterMode;
