@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use regex::Regex;
 
@@ -14,11 +15,12 @@ use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::status::{CollectedSet, SetMemory, SetState, Stored, StoredSet};
 use crate::notation::Name;
 use crate::notation::shared::Dense;
+use crate::notation::time::{MonoTime, WallTime};
 
 /// A copy that so many looks in succession have found in the same fetch gets no samples any more.
 const STUCK_LOOKS: u32 = 3;
 /// Looks that are closer together may find the same fetch although it goes on: it takes up to 45 ms.
-const APART_US: u64 = 100_000;
+const APART: Duration = Duration::from_millis(100);
 /// After so many answers in succession that show newer samples and no more rows, a metric set is not stored.
 const BEHIND: u32 = 2;
 
@@ -30,8 +32,8 @@ pub struct Copies {
     watched: BTreeMap<Name, Vec<Arc<str>>>,
     /// `None` if the daemon does not tell.
     pub memory: Option<SetMemory>,
-    /// When the last look was taken, on maestro's clock; 0 for never.
-    pub looked_us: u64,
+    /// When the last look was taken, on maestro's clock.
+    pub polled_at: Option<MonoTime>,
     /// The rows of each metric set, by storage policy.
     pub(super) rows: BTreeMap<Name, HashMap<Arc<str>, Row>>,
     /// Whether the daemon tells that of each set, not only of all together.
@@ -43,7 +45,7 @@ pub(super) struct Row {
     /// `None` if the policy takes no samples of the set.
     pub(super) stored: Option<StoredSet>,
     /// When the newest sample was taken that had arrived by the last answer.
-    sampled_us: u64,
+    sampled_at: Option<WallTime>,
     /// In how many answers newer samples had arrived, and no more had been stored.
     behind: u32,
 }
@@ -59,9 +61,9 @@ impl Row {
 #[derive(Debug, Default)]
 pub struct Shown {
     /// Since when there has been no newer sample, on maestro's clock.
-    pub since_us: u64,
-    /// After this time, the aggregator has fetched a new sample; 0 if that has not been seen.
-    pub fetched_after_us: u64,
+    pub since: MonoTime,
+    /// After this time, the aggregator has fetched a new sample; `None` if that has not been seen.
+    pub fetched_after: Option<MonoTime>,
     /// The first and the last of the sets that have had no newer sample since then.
     latest: Vec<Arc<str>>,
 }
@@ -73,15 +75,15 @@ pub struct Copy {
     /// Empty as long as the aggregator does not know it.
     pub schema: Arc<str>,
     pub is_ready: bool,
-    /// When its newest sample was taken, by the clock of the sampler; 0 for none.
-    pub sampled_us: u64,
+    /// When its newest sample was taken, by the clock of the sampler.
+    pub sampled_at: Option<WallTime>,
     /// The same, as the look before has shown it.
-    pub before_us: u64,
+    pub previous_sample: Option<WallTime>,
     /// Since when looks have shown the same of it, on maestro's clock, and when the last look was.
-    pub since_us: u64,
-    pub seen_us: u64,
-    /// The last look that did not show the newest sample yet; 0 if none has come since the first look.
-    pub fetched_after_us: u64,
+    pub since: MonoTime,
+    pub seen_at: MonoTime,
+    /// The last look that did not show the newest sample yet; `None` if none has come since the first look.
+    pub fetched_after: Option<MonoTime>,
     /// Whether the look before has shown it, too.
     pub is_known: bool,
     /// How many looks in succession have found the same fetch of it under way, which takes some milliseconds.
@@ -90,60 +92,65 @@ pub struct Copy {
 
 impl Copy {
     /// The copy as a look shows it. `before` is how the last look has shown it.
-    fn after(before: Option<Copy>, told: &CollectedSet, schema: Arc<str>, now_us: u64) -> Copy {
-        let (is_ready, sampled_us) = (told.state.is_ready(), told.sampled_us());
+    fn after(before: Option<Copy>, told: &CollectedSet, schema: Arc<str>, now: MonoTime) -> Copy {
+        let (is_ready, sampled_at) = (told.state.is_ready(), WallTime::from_timestamp(told.sampled_us()));
         let is_fetching = told.state == SetState::Updating;
         let new = Copy {
             producer: told.producer.as_str().into(),
             schema,
             is_ready,
-            sampled_us,
-            before_us: 0,
-            since_us: now_us,
-            seen_us: now_us,
-            fetched_after_us: 0,
+            sampled_at,
+            previous_sample: None,
+            since: now,
+            seen_at: now,
+            fetched_after: None,
             is_known: false,
             fetching_looks: u32::from(is_fetching),
         };
         let Some(before) = before else { return new };
-        let is_newer = before.is_ready && is_ready && (1..sampled_us).contains(&before.sampled_us);
-        let fetched_after_us = if is_newer { before.seen_us } else { before.fetched_after_us };
-        let new =
-            Copy { producer: before.producer, before_us: before.sampled_us, fetched_after_us, is_known: true, ..new };
-        if (before.is_ready, before.sampled_us) != (is_ready, sampled_us) {
+        let is_newer = before.is_ready && is_ready && before.sampled_at.is_some() && before.sampled_at < sampled_at;
+        let fetched_after = if is_newer { Some(before.seen_at) } else { before.fetched_after };
+        let new = Copy {
+            producer: before.producer,
+            previous_sample: before.sampled_at,
+            fetched_after,
+            is_known: true,
+            ..new
+        };
+        if (before.is_ready, before.sampled_at) != (is_ready, sampled_at) {
             return new;
         }
-        let is_too_soon = now_us < before.seen_us + APART_US;
+        let is_too_soon = now < before.seen_at + APART;
         let before_looks = before.fetching_looks.saturating_sub(u32::from(is_too_soon));
-        Copy { since_us: before.since_us, fetching_looks: if is_fetching { before_looks + 1 } else { 0 }, ..new }
+        Copy { since: before.since, fetching_looks: if is_fetching { before_looks + 1 } else { 0 }, ..new }
     }
 
     /// When its samples are taken, if there is one every so often.
-    pub fn ticks(&self, interval_us: u64) -> Ticks {
-        Ticks { offset_us: self.sampled_us % interval_us, interval_us }
+    pub fn ticks(&self, interval: Duration) -> Ticks {
+        Ticks::through(self.sampled_at.unwrap_or(WallTime::ORIGIN), interval)
     }
 }
 
 impl Shown {
     fn add(&mut self, set: &Arc<str>, copy: &Copy) {
         // A copy that is seen for the first time may have stood still before.
-        let has_moved = copy.fetched_after_us > 0;
-        let later = if has_moved { copy.since_us.cmp(&self.since_us) } else { self.since_us.cmp(&copy.since_us) };
-        let is_latest = (has_moved, later).cmp(&(self.fetched_after_us > 0, Ordering::Equal));
+        let has_moved = copy.fetched_after.is_some();
+        let later = if has_moved { copy.since.cmp(&self.since) } else { self.since.cmp(&copy.since) };
+        let is_latest = (has_moved, later).cmp(&(self.fetched_after.is_some(), Ordering::Equal));
         if self.latest.is_empty() || is_latest.is_gt() {
-            self.since_us = copy.since_us;
+            self.since = copy.since;
             self.latest = vec![Arc::clone(set)];
         } else if is_latest.is_eq() {
             self.latest.truncate(1);
             self.latest.push(Arc::clone(set));
         }
-        self.fetched_after_us = self.fetched_after_us.max(copy.fetched_after_us);
+        self.fetched_after = self.fetched_after.max(copy.fetched_after);
     }
 }
 
 impl Copies {
     /// Takes in what the aggregator has told, and says what that shows of each producer that has a ready set.
-    pub fn take_in(&mut self, collected: Collected, now_us: u64) -> BTreeMap<Name, Shown> {
+    pub fn take_in(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, Shown> {
         let mut former = match &collected.of {
             None => std::mem::take(&mut self.sets),
             Some(asked) => asked.iter().filter_map(|set| self.sets.remove_entry(&**set)).collect(),
@@ -162,7 +169,7 @@ impl Copies {
                 |before| Arc::clone(&before.schema),
             );
             shared.insert(Arc::clone(&schema));
-            let copy = Copy::after(before, &set, schema, now_us);
+            let copy = Copy::after(before, &set, schema, now);
             if copy.is_ready {
                 shown.entry(copy.producer.clone()).or_default().add(&name, &copy);
             }
@@ -174,7 +181,7 @@ impl Copies {
         }
         if collected.of.is_none() {
             self.sets = std::mem::take(&mut self.sets).dense();
-            (self.memory, self.looked_us) = (collected.memory, now_us);
+            (self.memory, self.polled_at) = (collected.memory, Some(now));
             self.watched.retain(|producer, _| shown.contains_key(producer));
         }
         for (producer, shown) in &mut shown {
@@ -186,7 +193,7 @@ impl Copies {
     /// Chooses the sets that stand for a producer. They stay the same as long as they get new samples.
     fn watch(&mut self, producer: &Name, shown: &mut Shown, is_of_all: bool) {
         let latest = std::mem::take(&mut shown.latest);
-        let is_latest = |copy: &Copy| copy.since_us == shown.since_us;
+        let is_latest = |copy: &Copy| copy.since == shown.since;
         let is_kept = !is_of_all || self.watched(producer).any(|(_, copy)| is_latest(copy));
         let sets = self.watched.remove(producer).filter(|_| is_kept).unwrap_or(latest);
         self.watched.insert(producer.clone(), sets);
@@ -200,7 +207,7 @@ impl Copies {
 
     /// The copy of a set that has the newest sample.
     pub fn newest(&self, set: &str) -> Option<&Copy> {
-        self.sets.get(set)?.iter().max_by_key(|copy| copy.sampled_us)
+        self.sets.get(set)?.iter().max_by_key(|copy| copy.sampled_at)
     }
 
     /// Forgets which fetches from a producer seemed to hang.
@@ -220,7 +227,7 @@ impl Copies {
             let is_for = selection(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
             let before = former.remove(&policy.name).unwrap_or_default();
             let told = stored.get(&policy.name);
-            let row = |(set, &Copy { sampled_us, .. }): (&Arc<str>, &Copy)| {
+            let row = |(set, &Copy { sampled_at, .. }): (&Arc<str>, &Copy)| {
                 let stored = told.and_then(|told| match &told.sets {
                     Some(sets) => sets.get(&**set).copied(),
                     None => Some(StoredSet { samples: told.samples, ..StoredSet::default() }),
@@ -228,15 +235,20 @@ impl Copies {
                 let samples = |stored: Option<StoredSet>| stored.map_or(0, |stored| stored.samples);
                 let behind = match before.get(set) {
                     Some(row) if samples(row.stored) != samples(stored) => 0,
-                    Some(row) => row.behind + u32::from(row.sampled_us > 0 && sampled_us > row.sampled_us),
+                    Some(row) => row.behind + u32::from(row.sampled_at.is_some() && sampled_at > row.sampled_at),
                     None => 0,
                 };
-                (Arc::clone(set), Row { stored, sampled_us, behind })
+                (Arc::clone(set), Row { stored, sampled_at, behind })
             };
             let arriving = self.all().filter(|(_, copy)| copy.is_ready && is_for(&copy.schema, &copy.producer));
             let rows = arriving.map(row).collect();
             self.rows.insert(policy.name.clone(), rows);
         }
+    }
+
+    /// Returns how long before the last full poll `time` was; zero if `time` is later, or without a full poll.
+    pub fn age_at_last_poll(&self, time: MonoTime) -> Duration {
+        self.polled_at.map_or(Duration::ZERO, |polled_at| polled_at - time)
     }
 
     /// Whether the next look may show that a set is not stored.

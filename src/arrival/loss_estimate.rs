@@ -1,17 +1,19 @@
 //! How many samples are lost while nobody fetches a metric set: an estimate.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use crate::cluster::Ticks;
 use crate::facts::Gap;
+use crate::notation::time::{WallTime, micros};
 use crate::notation::{Name, NameSet};
 
 /// When the newest sample was taken that had arrived at a moment, if each level fetches at its ticks, the lowest first.
-pub fn arrived_us(levels: &[Ticks], at_us: u64) -> u64 {
-    levels.iter().rev().fold(at_us, |at_us, level| {
+pub fn newest_arrived(levels: &[Ticks], at: WallTime) -> WallTime {
+    levels.iter().rev().fold(at, |at, level| {
         // A sample that the level below fetches at the same instant is fetched here at the next tick.
-        let before_us = at_us.saturating_sub(1);
-        before_us.saturating_sub(level.since_us(before_us))
+        let before = at - Duration::from_micros(1);
+        before - level.since_last(before)
     })
 }
 
@@ -19,21 +21,21 @@ pub fn arrived_us(levels: &[Ticks], at_us: u64) -> u64 {
 #[derive(Debug, Default)]
 pub struct GapEstimate {
     samples: u64,
-    bounds_us: Option<(u64, u64)>,
+    bounds: Option<(WallTime, WallTime)>,
     samplers: NameSet,
 }
 
 impl GapEstimate {
     /// No samples of a metric set of this sampler arrived for a while, by the wall clock: from when the last one was taken
     /// that had arrived, to the first fetch afterwards. Only as many as its updaters fetch can be lost.
-    pub fn add(&mut self, sampler: &Name, sampled: Ticks, fetched: Ticks, interruption: Range<u64>) {
+    pub fn add(&mut self, sampler: &Name, sampled: Ticks, fetched: Ticks, interruption: Range<WallTime>) {
         let slower = if fetched.interval_us > sampled.interval_us { fetched } else { sampled };
-        let newest = |at_us: u64| at_us - slower.since_us(at_us);
-        let (last_us, first_us) = (newest(interruption.start), newest(interruption.end));
-        let samples = (first_us.saturating_sub(last_us) / slower.interval_us).saturating_sub(1);
+        let newest = |at: WallTime| at - slower.since_last(at);
+        let (last_at, first) = (newest(interruption.start), newest(interruption.end));
+        let samples = (micros(first - last_at) / slower.interval_us).saturating_sub(1);
         if samples > 0 {
-            let (from_us, until_us) = self.bounds_us.unwrap_or((last_us, first_us));
-            self.bounds_us = Some((from_us.min(last_us), until_us.max(first_us)));
+            let (from, until) = self.bounds.unwrap_or((last_at, first));
+            self.bounds = Some((from.min(last_at), until.max(first)));
             self.samples += samples;
             self.samplers.insert(sampler.clone());
         }
@@ -41,9 +43,13 @@ impl GapEstimate {
 
     /// `None` if nothing is lost.
     pub fn gap(self) -> Option<Gap> {
-        let (from_us, until_us) = self.bounds_us?;
-        let (from_ms, until_ms) = (from_us / 1_000, until_us / 1_000);
-        Some(Gap { samples: self.samples, from_ms, until_ms, samplers: self.samplers })
+        let (from, until) = self.bounds?;
+        Some(Gap {
+            samples: self.samples,
+            from_ms: from.as_millis(),
+            until_ms: until.as_millis(),
+            samplers: self.samplers,
+        })
     }
 }
 
@@ -51,15 +57,13 @@ impl GapEstimate {
 mod tests {
     use super::*;
 
-    const SECOND_US: u64 = 1_000_000;
-
     /// The samples that are lost from `from_s` to `until_s`, with intervals in seconds; updaters fetch 0.2 s late.
     fn lost(sampled_every_s: u64, fetched_every_s: u64, [from_s, until_s]: [f64; 2]) -> u64 {
-        let us = |seconds: f64| (seconds * 1e6) as u64;
-        let sampled = Ticks { offset_us: 0, interval_us: sampled_every_s * SECOND_US };
-        let fetched = Ticks { offset_us: 200_000, interval_us: fetched_every_s * SECOND_US };
+        let at = |seconds: f64| WallTime::ORIGIN + Duration::from_secs_f64(seconds);
+        let sampled = Ticks { offset_us: 0, interval_us: sampled_every_s * 1_000_000 };
+        let fetched = Ticks { offset_us: 200_000, interval_us: fetched_every_s * 1_000_000 };
         let mut estimate = GapEstimate::default();
-        let interruption = arrived_us(&[fetched], us(from_s))..us(until_s);
+        let interruption = newest_arrived(&[fetched], at(from_s))..at(until_s);
         estimate.add(&"node-1".into(), sampled, fetched, interruption);
         estimate.gap().map_or(0, |gap| gap.samples)
     }

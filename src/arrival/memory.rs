@@ -56,7 +56,8 @@ mod tests {
         let copies = free_kb.map(|free_kb| {
             let mut copies = Copies::default();
             let memory = SetMemory { sets: 80, total_kb: 512.0, free_kb };
-            copies.take_in(Collected { memory: Some(memory), ..Collected::default() }, 1);
+            copies
+                .take_in(Collected { memory: Some(memory), ..Collected::default() }, crate::notation::MonoTime::ORIGIN);
             copies
         });
         shortage(&"agg-[1-2]".into(), &names.iter().zip(&copies).collect::<Vec<_>>()).map(|fact| fact.what)

@@ -21,4 +21,4 @@ pub use sampling::{Amiss, Habits, Sampling};
 pub use stores::{judge, schemas_of};
 pub use words::{Lack, lacks};
 
-pub use loss_estimate::{GapEstimate, arrived_us};
+pub use loss_estimate::{GapEstimate, newest_arrived};

@@ -5,18 +5,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{Amiss, Copies, Copy};
 use crate::cluster::{AggregatorGroup, Ticks, UpdaterMode};
 use crate::desired::Coverage;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, WallTime};
 
 /// A set stands still if it has no new sample for two of its periods and this.
-const LATE_AFTER_US: u64 = 5_000_000;
+const LATE_AFTER: Duration = Duration::from_secs(5);
 /// How long an aggregator may take for the lookup of a set.
-const LOOKED_UP_WITHIN_US: u64 = 1_000_000;
+const LOOKED_UP_WITHIN: Duration = Duration::from_secs(1);
 /// How long a set may take to become ready where its updaters have no interval.
-const READY_WITHIN_US: u64 = 60_000_000;
+const READY_WITHIN: Duration = Duration::from_secs(60);
 /// An aggregator that has less than this part of its memory left has none for a set that is not ready.
 const ALL_BUT_ONE_OF: f64 = 8.0;
 
@@ -31,9 +33,9 @@ pub struct Level<'a> {
     pub aggregators_below: &'a BTreeSet<Name>,
     pub below: &'a BTreeMap<Arc<str>, Arrived>,
     /// How often a set is fetched at least; `None` if that depends on its values.
-    pub fetched_every_us: Option<u64>,
+    pub fetch_interval: Option<Duration>,
     /// How often a sampler makes a sample of a set; `None` if nobody knows.
-    pub sampled_every_us: &'a dyn Fn(&Name, &str, &str) -> Option<u64>,
+    pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
     /// A storage policy, here or above, that is for a schema and gets no set of it.
     pub wanted_by: &'a dyn Fn(&str) -> Option<String>,
     /// Whether the sets of a schema have lists.
@@ -44,24 +46,24 @@ pub struct Level<'a> {
 
 impl Level<'_> {
     /// How often a set is fetched at least. An updater of the mode `auto` fetches it as often as it is sampled.
-    fn fetched_every_us(&self, sampler: Option<&Name>, set: &str, copy: &Copy) -> Option<u64> {
+    fn fetch_interval(&self, sampler: Option<&Name>, set: &str, copy: &Copy) -> Option<Duration> {
         let is_auto = self.group.updaters.iter().any(|updater| updater.mode == UpdaterMode::Auto);
-        let sampled_every_us =
-            sampler.filter(|_| is_auto).and_then(|one| (self.sampled_every_us)(one, set, &copy.schema));
-        Some(self.fetched_every_us?.max(sampled_every_us.unwrap_or(0)))
+        let sampling_interval =
+            sampler.filter(|_| is_auto).and_then(|one| (self.sampling_interval)(one, set, &copy.schema));
+        Some(self.fetch_interval?.max(sampling_interval.unwrap_or_default()))
     }
 
     /// A metric set that is missing here, as one of its copies shows it.
     pub(super) fn missing(&self, cause: Cause, set: &Arc<str>, copy: &Copy, sampler: Name) -> Missing {
-        let every_us = (self.sampled_every_us)(&sampler, set, &copy.schema).filter(|us| *us > 0);
+        let interval = (self.sampling_interval)(&sampler, set, &copy.schema).filter(|interval| !interval.is_zero());
         Missing {
             cause,
             set: Arc::clone(set),
             schema: Arc::clone(&copy.schema),
             sampler,
             policy: None,
-            sampled: every_us.map(|us| copy.ticks(us)),
-            since_us: copy.since_us,
+            sampled: interval.map(|interval| copy.ticks(interval)),
+            since: copy.since,
         }
     }
 }
@@ -72,7 +74,7 @@ pub struct Arrived {
     /// The daemon that samples it.
     pub sampler: Name,
     /// When the sample was taken that the level had one look ago.
-    pub before_us: u64,
+    pub previous_sample: Option<WallTime>,
 }
 
 /// A metric set that should be on a level and is not, or gets no new samples there.
@@ -87,7 +89,7 @@ pub struct Missing {
     /// When its samples are taken, if that is known.
     pub sampled: Option<Ticks>,
     /// Since when looks have shown the same of it, on maestro's clock.
-    pub since_us: u64,
+    pub since: MonoTime,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -130,8 +132,8 @@ pub enum StoreFault {
 }
 
 /// Whether a newer sample should have come since the last one, which came so long ago.
-pub fn is_late(stands_us: u64, period_us: u64) -> bool {
-    stands_us > 2 * period_us + LATE_AFTER_US
+pub fn is_late(stalled_for: Duration, period: Duration) -> bool {
+    stalled_for > 2 * period + LATE_AFTER
 }
 
 /// The metric sets that a level lacks, and those that it has.
@@ -158,25 +160,25 @@ pub(super) fn arrivals(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, A
             continue;
         }
         let ready = found.iter().filter(|found| found.copy.is_ready);
-        let Some(Found { aggregator, copies, copy, .. }) = ready.max_by_key(|found| found.copy.sampled_us).copied()
+        let Some(Found { aggregator, copies, copy, .. }) = ready.max_by_key(|found| found.copy.sampled_at).copied()
         else {
-            let fetched_every_us =
-                found.first().and_then(|found| level.fetched_every_us(sampler(found.copy).as_ref(), set, found.copy));
-            let unready = unready(level, &coverages, fetched_every_us, found);
+            let fetch_interval =
+                found.first().and_then(|found| level.fetch_interval(sampler(found.copy).as_ref(), set, found.copy));
+            let unready = unready(level, &coverages, fetch_interval, found);
             missing.extend(unready.and_then(|(cause, copy)| lacks(cause, copy)));
             continue;
         };
         let Some(sampler) = sampler(copy) else { continue };
-        let stands_us = copies.looked_us.saturating_sub(copy.since_us);
-        let is_late = |period_us| is_late(stands_us, period_us);
-        if below.is_some_and(|below| copy.sampled_us < below.before_us) {
-            if level.fetched_every_us(Some(&sampler), set, copy).is_some_and(is_late) {
+        let stalled_for = copies.age_at_last_poll(copy.since);
+        let is_late = |period| is_late(stalled_for, period);
+        if below.is_some_and(|below| copy.sampled_at < below.previous_sample) {
+            if level.fetch_interval(Some(&sampler), set, copy).is_some_and(is_late) {
                 missing.extend(lacks(Cause::NotFresh { aggregator: aggregator.clone() }, copy));
             }
             continue;
         }
-        let before_us = if copy.is_known { copy.before_us } else { 0 };
-        arrived.push((Arc::clone(set), Arrived { sampler, before_us }));
+        let previous_sample = if copy.is_known { copy.previous_sample } else { None };
+        arrived.push((Arc::clone(set), Arrived { sampler, previous_sample }));
     }
     (missing, arrived.into_iter().collect())
 }
@@ -206,14 +208,11 @@ fn by_set<'a>(level: &Level<'a>) -> Vec<Found<'a>> {
 fn unready<'a>(
     level: &Level<'_>,
     coverages: &[Coverage],
-    fetched_every_us: Option<u64>,
+    fetch_interval: Option<Duration>,
     found: &[Found<'a>],
 ) -> Option<(Cause, &'a Copy)> {
-    let within_us = fetched_every_us.map_or(READY_WITHIN_US, |fetched_us| 2 * fetched_us + LOOKED_UP_WITHIN_US);
-    let is_overdue = |found: &&Found<'_>| {
-        let looked_us = found.copies.looked_us;
-        found.copy.since_us < looked_us && found.copy.since_us + within_us <= looked_us
-    };
+    let timeout = fetch_interval.map_or(READY_WITHIN, |fetched| 2 * fetched + LOOKED_UP_WITHIN);
+    let is_overdue = |found: &&Found<'_>| found.copies.age_at_last_poll(found.copy.since) >= timeout;
     // An aggregator lists all sets of the daemon, also if it has only a share of them.
     let is_in_share = |found: &&Found<'_>| {
         let share = level.group.producers.get(&found.copy.producer).and_then(|producer| producer.share.as_ref());

@@ -7,13 +7,15 @@
 //! A plugin that hangs shows the same unfinished sample at each observation ([`crate::ldmsd::operations::blocking`]).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use litemap::LiteMap;
 
 use crate::cluster::Ticks;
 use crate::ldmsd::observation::NewestSample;
 use crate::notation::shared::Dense;
-use crate::notation::{Name, Patience};
+use crate::notation::time::{MonoTime, WallTime, fraction};
+use crate::notation::{ExponentialBackoff, Name};
 
 /// After so many samples, it is known whether a plugin samples by the clock.
 const KNOWN_AFTER: u32 = 4;
@@ -23,11 +25,12 @@ const REMEMBERED: u32 = 200;
 /// A sample is in time within such a part of the interval.
 const EXACT_TO_ONE_OF: u64 = 40;
 /// A sample is late after two intervals and this.
-const SPARE_US: u64 = 1_000_000;
+const SPARE: Duration = Duration::from_secs(1);
 /// When a plugin that was started again and still does not sample is started once more.
-const STARTS: Patience = Patience { forgiven: 0, first_us: 10_000_000, longest_us: 600_000_000 };
+const STARTS: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(10), max: Duration::from_secs(600) };
 /// How often a plugin is loaded anew where a start does not help: that deletes its metric sets on all levels.
-const LOADED_EVERY_US: u64 = 3_600_000_000;
+const LOADED_EVERY: Duration = Duration::from_secs(3_600);
 
 /// What the samplers of this instance have shown together.
 #[derive(Debug, Default)]
@@ -104,8 +107,8 @@ impl Amiss {
 }
 
 /// Whether a sample should have been taken since the last one.
-fn is_late(stands_us: u64, every_us: u64) -> bool {
-    stands_us > 2 * every_us + SPARE_US
+fn is_late(stalled_for: Duration, interval: Duration) -> bool {
+    stalled_for > 2 * interval + SPARE
 }
 
 #[derive(Debug, Default)]
@@ -113,16 +116,16 @@ pub struct Sampling {
     plugins: LiteMap<Name, Plugin>,
     /// Includes plugins that are not configured, because maestro may be about to unload them.
     unfinished: LiteMap<Name, Unfinished>,
-    looked_us: u64,
+    polled_at: MonoTime,
 }
 
 /// A sample that was in progress at the last observation.
 #[derive(Debug, Clone, Copy)]
 struct Unfinished {
     /// By the clock of the daemon.
-    begun_us: u64,
+    begun_at: Option<WallTime>,
     /// When maestro first saw it.
-    seen_us: u64,
+    seen_at: MonoTime,
     /// The observation before that one showed an earlier sample in progress, which must have ended.
     follows_another: bool,
     /// The plugin has accepted `start` since, so it had failed in this sample.
@@ -142,17 +145,17 @@ enum RunState {
 #[derive(Debug, Default)]
 struct Plugin {
     /// How often it is to sample.
-    every_us: u64,
-    /// When its newest sample was taken, by the clock of the daemon; 0 for none since maestro began.
-    sampled_us: u64,
+    interval: Duration,
+    /// When its newest sample was taken, by the clock of the daemon; `None` for none since maestro began.
+    sampled_at: Option<WallTime>,
     /// The same on maestro's clock, as far as looks can tell: what is lost is counted from then on.
-    newest_us: u64,
+    newest_at: MonoTime,
     /// When it began to sample again after it had last been missed, on maestro's clock.
-    again_us: u64,
+    resumed_at: Option<MonoTime>,
     /// Since when looks have shown no newer one, on maestro's clock, or since it was started.
-    since_us: u64,
+    since: MonoTime,
     /// When an observation last proved that it had finished a new sample, on maestro's clock.
-    finished_us: u64,
+    finished_at: MonoTime,
     exclusive_thread: bool,
     has_sets: bool,
     has_samples: bool,
@@ -161,24 +164,34 @@ struct Plugin {
     is_missed: bool,
     /// How often it was started since then, and when it was last loaded anew.
     starts: u32,
-    loaded_us: Option<u64>,
+    loaded_at: Option<MonoTime>,
+}
+
+impl Plugin {
+    /// Returns the schedule of the samples, or `None` without a sample or an interval.
+    fn ticks(&self) -> Option<Ticks> {
+        if self.interval.is_zero() {
+            return None;
+        }
+        Some(Ticks::through(self.sampled_at?, self.interval))
+    }
 }
 
 impl Unfinished {
-    fn shows_progress(&self, observed_us: u64) -> bool {
-        self.follows_another && self.seen_us == observed_us
+    fn shows_progress(&self, observed_at: MonoTime) -> bool {
+        self.follows_another && self.seen_at == observed_at
     }
 }
 
 impl Sampling {
     /// The plugins that are to sample, how often, and whether each has a thread of its own.
-    pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, u64, bool)>, now_us: u64) {
+    pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, Duration, bool)>, now: MonoTime) {
         let mut known = std::mem::take(&mut self.plugins);
-        let expected = plugins.map(|(name, every_us, exclusive_thread)| {
+        let expected = plugins.map(|(name, interval, exclusive_thread)| {
             let plugin = match known.remove(&name) {
-                Some(known) if known.every_us == every_us => known,
-                Some(known) => Plugin { every_us, since_us: now_us, ..known },
-                None => Plugin { every_us, since_us: now_us, newest_us: now_us, ..Plugin::default() },
+                Some(known) if known.interval == interval => known,
+                Some(known) => Plugin { interval, since: now, ..known },
+                None => Plugin { interval, since: now, newest_at: now, ..Plugin::default() },
             };
             (name, Plugin { exclusive_thread, ..plugin })
         });
@@ -186,46 +199,48 @@ impl Sampling {
     }
 
     /// The daemon answers again. Only what is seen from now on tells whether its plugins sample.
-    pub fn begin_anew(&mut self, now_us: u64) {
+    pub fn begin_anew(&mut self, now: MonoTime) {
         for (_, plugin) in self.plugins.iter_mut() {
-            (plugin.since_us, plugin.newest_us, plugin.is_missed) = (now_us, now_us, false);
+            (plugin.since, plugin.newest_at, plugin.is_missed) = (now, now, false);
             plugin.run_state = RunState::Unknown;
         }
         self.unfinished = LiteMap::new();
     }
 
     /// Takes in when the newest sample of each plugin was taken. Says of the new ones whether they are in time.
-    pub fn take_in(&mut self, newest: &LiteMap<Name, NewestSample>, now_us: u64) -> Vec<(Name, bool)> {
-        let before_us = std::mem::replace(&mut self.looked_us, now_us);
+    pub fn take_in(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<(Name, bool)> {
+        let before = std::mem::replace(&mut self.polled_at, now);
         self.note_unfinished(newest);
         let mut new = Vec::new();
         for (name, plugin) in self.plugins.iter_mut() {
-            let sampled_us = newest.get(name).map_or(0, |sample| sample.time_us);
-            (plugin.has_sets, plugin.has_samples) = (newest.contains_key(name), sampled_us > 0);
-            if !plugin.has_samples || sampled_us == plugin.sampled_us {
+            let sampled_at = newest.get(name).and_then(|sample| WallTime::from_timestamp(sample.time_us));
+            (plugin.has_sets, plugin.has_samples) = (newest.contains_key(name), sampled_at.is_some());
+            let Some(sampled_at) = sampled_at else { continue };
+            if Some(sampled_at) == plugin.sampled_at {
                 continue;
             }
-            if self.unfinished.get(name).is_none_or(|sample| sample.shows_progress(now_us)) {
-                plugin.finished_us = now_us;
+            if self.unfinished.get(name).is_none_or(|sample| sample.shows_progress(now)) {
+                plugin.finished_at = now;
             } else if plugin.is_missed {
                 // Beginning a sample is not a recovery.
                 continue;
             }
-            if plugin.sampled_us > 0 && plugin.every_us > 0 {
-                let beside_us = sampled_us.abs_diff(plugin.sampled_us) % plugin.every_us;
-                let beside_us = beside_us.min(plugin.every_us - beside_us);
-                new.push((name.clone(), beside_us <= plugin.every_us / EXACT_TO_ONE_OF));
+            if let Some(ticks) = plugin.ticks() {
+                let deviation = ticks.since_last(sampled_at).min(ticks.until_next(sampled_at));
+                new.push((name.clone(), deviation <= fraction(plugin.interval, EXACT_TO_ONE_OF)));
             }
             if plugin.is_missed {
                 // The look before has shown none: a start that is older than that has not helped.
-                let started_us = plugin.since_us + plugin.every_us;
-                let has_helped = plugin.run_state == RunState::Stopped && started_us >= before_us;
-                plugin.again_us = if has_helped { started_us.min(now_us) } else { before_us.midpoint(now_us) };
+                let started_at = plugin.since + plugin.interval;
+                let has_helped = plugin.run_state == RunState::Stopped && started_at >= before;
+                plugin.resumed_at = Some(if has_helped { started_at.min(now) } else { before.midpoint(now) });
             }
             // The look before has not shown it yet.
-            let passed_us = if plugin.sampled_us > 0 { sampled_us.saturating_sub(plugin.sampled_us) } else { u64::MAX };
-            plugin.newest_us = plugin.newest_us.saturating_add(passed_us).clamp(before_us, now_us);
-            (plugin.sampled_us, plugin.since_us, plugin.starts, plugin.is_missed) = (sampled_us, now_us, 0, false);
+            plugin.newest_at = match plugin.sampled_at {
+                Some(previous) => (plugin.newest_at + (sampled_at - previous)).clamp(before, now),
+                None => now,
+            };
+            (plugin.sampled_at, plugin.since, plugin.starts, plugin.is_missed) = (Some(sampled_at), now, 0, false);
             plugin.run_state = RunState::Unknown;
         }
         new
@@ -233,11 +248,12 @@ impl Sampling {
 
     fn note_unfinished(&mut self, newest: &LiteMap<Name, NewestSample>) {
         let unfinished = newest.iter().filter(|(_, sample)| sample.is_unfinished).map(|(name, sample)| {
+            let begun_at = WallTime::from_timestamp(sample.time_us);
             let sample = match self.unfinished.get(name) {
-                Some(known) if known.begun_us == sample.time_us => *known,
+                Some(known) if known.begun_at == begun_at => *known,
                 known => Unfinished {
-                    begun_us: sample.time_us,
-                    seen_us: self.looked_us,
+                    begun_at,
+                    seen_at: self.polled_at,
                     follows_another: known.is_some_and(|known| !known.has_failed),
                     has_failed: false,
                 },
@@ -248,15 +264,15 @@ impl Sampling {
     }
 
     /// When the samples were last observed, on maestro's clock.
-    pub fn observed_us(&self) -> u64 {
-        self.looked_us
+    pub fn observed_at(&self) -> MonoTime {
+        self.polled_at
     }
 
     /// For how long a plugin has been seen in the same sample; `None` if nothing suggests that it hangs there.
-    pub fn unfinished_for_us(&self, plugin: &Name) -> Option<u64> {
+    pub fn unfinished_for(&self, plugin: &Name) -> Option<Duration> {
         let sample = self.unfinished.get(plugin)?;
-        let may_hang = !sample.has_failed && !sample.shows_progress(self.looked_us);
-        may_hang.then(|| self.looked_us.saturating_sub(sample.seen_us))
+        let may_hang = !sample.has_failed && !sample.shows_progress(self.polled_at);
+        may_hang.then(|| self.polled_at - sample.seen_at)
     }
 
     /// Whether the daemon has said that a plugin is running, although the plugin has no new samples.
@@ -265,15 +281,15 @@ impl Sampling {
     }
 
     /// Whether a plugin has been seen to finish a new sample since this time.
-    pub fn has_sampled_since(&self, plugin: &Name, since_us: u64) -> bool {
-        self.plugins.get(plugin).is_some_and(|plugin| plugin.finished_us >= since_us)
+    pub fn has_sampled_since(&self, plugin: &Name, since: MonoTime) -> bool {
+        self.plugins.get(plugin).is_some_and(|plugin| plugin.finished_at >= since)
     }
 
     /// A plugin has been sent `start`, after a reload if `is_anew`. `was_running` if the daemon refused it as busy.
-    pub fn start(&mut self, name: &Name, is_anew: bool, was_running: bool, now_us: u64) {
+    pub fn start(&mut self, name: &Name, is_anew: bool, was_running: bool, now: MonoTime) {
         let Some(plugin) = self.plugins.get_mut(name) else { return };
-        (plugin.since_us, plugin.starts) = (now_us, plugin.starts + 1);
-        plugin.loaded_us = if is_anew { Some(now_us) } else { plugin.loaded_us };
+        (plugin.since, plugin.starts) = (now, plugin.starts + 1);
+        plugin.loaded_at = if is_anew { Some(now) } else { plugin.loaded_at };
         if !plugin.is_missed {
             return;
         }
@@ -294,7 +310,7 @@ impl Sampling {
         &self,
         habits: &Habits,
         refused: &BTreeSet<Name>,
-    ) -> impl Iterator<Item = (&Name, Amiss, Option<Ticks>, u64)> {
+    ) -> impl Iterator<Item = (&Name, Amiss, Option<Ticks>, MonoTime)> {
         self.plugins.iter().filter_map(move |(name, plugin)| {
             let amiss = if self.is_hung(name, plugin) {
                 Amiss::Hung
@@ -302,22 +318,20 @@ impl Sampling {
                 let amiss = self.by_sample_times(name, plugin, habits, refused.contains(name))?;
                 if self.is_blocked(name, plugin, amiss) { Amiss::Blocked } else { amiss }
             };
-            let ticks = Ticks { offset_us: plugin.sampled_us % plugin.every_us.max(1), interval_us: plugin.every_us };
-            let ticks = Some(ticks).filter(|_| plugin.sampled_us > 0 && plugin.every_us > 0);
-            Some((name, amiss, ticks, plugin.newest_us))
+            Some((name, amiss, plugin.ticks(), plugin.newest_at))
         })
     }
 
     fn by_sample_times(&self, name: &Name, plugin: &Plugin, habits: &Habits, is_refused: bool) -> Option<Amiss> {
-        let stands_us = self.looked_us.saturating_sub(plugin.since_us);
+        let stalled_for = self.polled_at - plugin.since;
         let has_clock = habits.has_clock(name);
-        match plugin.sampled_us {
+        match plugin.sampled_at {
             _ if plugin.is_missed => Some(Amiss::Stopped),
-            _ if !(is_late(stands_us, plugin.every_us) || (is_refused && has_clock)) => None,
-            0 if has_clock => Some(Amiss::Absent),
-            0 if habits.has_sampled(name) => None,
-            0 if is_late(stands_us, plugin.every_us * u64::from(KNOWN_AFTER)) => Some(Amiss::Silent),
-            0 => None,
+            _ if !(is_late(stalled_for, plugin.interval) || (is_refused && has_clock)) => None,
+            None if has_clock => Some(Amiss::Absent),
+            None if habits.has_sampled(name) => None,
+            None if is_late(stalled_for, plugin.interval * KNOWN_AFTER) => Some(Amiss::Silent),
+            None => None,
             _ if !has_clock => None,
             // It has taken its metric sets away itself, with the mount or the process that they were for.
             _ if !plugin.has_samples && !is_refused && plugin.starts == 0 => Some(Amiss::Absent),
@@ -327,13 +341,13 @@ impl Sampling {
 
     fn is_hung(&self, name: &Name, plugin: &Plugin) -> bool {
         plugin.run_state != RunState::Stopped
-            && self.unfinished_for_us(name).is_some_and(|us| is_late(us, plugin.every_us))
+            && self.unfinished_for(name).is_some_and(|duration| is_late(duration, plugin.interval))
     }
 
     /// Whether a plugin that seems to be `amiss` is really waiting for its thread.
     fn is_blocked(&self, name: &Name, plugin: &Plugin, amiss: Amiss) -> bool {
         let holds_thread = |(other_name, other): (&Name, &Plugin)| {
-            let may_hang = other.run_state != RunState::Stopped && self.unfinished_for_us(other_name).is_some();
+            let may_hang = other.run_state != RunState::Stopped && self.unfinished_for(other_name).is_some();
             // A blocked plugin can be late one observation before the hang is confirmed. It must not count as stopped then.
             let hangs = if amiss == Amiss::Stopped { may_hang } else { self.is_hung(other_name, other) };
             other_name != name && !other.exclusive_thread && hangs
@@ -346,30 +360,29 @@ impl Sampling {
     }
 
     /// When a plugin has begun to sample again after this time.
-    pub fn again_us(&self, plugin: &Name, stopped_us: u64) -> Option<u64> {
-        self.plugins.get(plugin).map(|plugin| plugin.again_us).filter(|again_us| *again_us > stopped_us)
+    pub fn resumed_at(&self, plugin: &Name, stopped_at: MonoTime) -> Option<MonoTime> {
+        self.plugins.get(plugin)?.resumed_at.filter(|resumed_at| *resumed_at > stopped_at)
     }
 
     /// How often a plugin is to sample.
-    pub fn every_us(&self, plugin: &Name) -> Option<u64> {
-        self.plugins.get(plugin).map(|plugin| plugin.every_us)
+    pub fn interval(&self, plugin: &Name) -> Option<Duration> {
+        self.plugins.get(plugin).map(|plugin| plugin.interval)
     }
 
     /// Whether an interrupted plugin is to be started now, and whether it is to be reloaded for that. Unless
     /// `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped gets them.
-    pub fn cure(&mut self, name: &Name, amiss: Amiss, start_is_safe: bool, now_us: u64) -> Option<bool> {
+    pub fn cure(&mut self, name: &Name, amiss: Amiss, start_is_safe: bool, now: MonoTime) -> Option<bool> {
         let is_unfinished = self.unfinished.contains_key(name);
-        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_us > 0)?;
+        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_at.is_some())?;
         plugin.is_missed = true;
         if !start_is_safe && (is_unfinished || amiss != Amiss::Stopped) {
             plugin.run_state = RunState::Unknown;
             return None;
         }
         // The last start may have led to a hang, which only a later observation shows.
-        let is_observed =
-            plugin.starts == 0 || is_late(self.looked_us.saturating_sub(plugin.since_us), plugin.every_us);
-        let is_due = is_observed && now_us >= plugin.since_us + STARTS.wait_us(plugin.starts);
-        let may_be_loaded = plugin.loaded_us.is_none_or(|loaded_us| now_us >= loaded_us + LOADED_EVERY_US);
+        let is_observed = plugin.starts == 0 || is_late(self.polled_at - plugin.since, plugin.interval);
+        let is_due = is_observed && now >= plugin.since + STARTS.delay(plugin.starts);
+        let may_be_loaded = plugin.loaded_at.is_none_or(|loaded_at| now >= loaded_at + LOADED_EVERY);
         is_due.then_some(plugin.run_state == RunState::Stopped && !is_unfinished && may_be_loaded)
     }
 }
@@ -378,7 +391,13 @@ impl Sampling {
 mod tests {
     use super::*;
 
+    const SECOND: Duration = Duration::from_secs(1);
+
     const SECOND_US: u64 = 1_000_000;
+
+    fn at(second: u64) -> MonoTime {
+        MonoTime::from_micros(second * SECOND_US)
+    }
 
     /// The newest sample of the plugin `p`.
     fn sample(time_us: u64, is_unfinished: bool) -> LiteMap<Name, NewestSample> {
@@ -389,14 +408,11 @@ mod tests {
     fn amiss(seconds: u64, sampled: impl Fn(u64) -> [u64; 2]) -> [Option<Amiss>; 2] {
         let (mut habits, mut daemons) = (Habits::default(), [Sampling::default(), Sampling::default()]);
         for second in (0..seconds).step_by(2) {
-            let now_us = (1 + second) * SECOND_US;
+            let now = at(1 + second);
             for (daemon, sampled_us) in daemons.iter_mut().zip(sampled(second)) {
-                daemon.note_wanted([("p".into(), SECOND_US, false)].into_iter(), now_us);
+                daemon.note_wanted([("p".into(), SECOND, false)].into_iter(), now);
                 let newest = sample(sampled_us, false);
-                daemon
-                    .take_in(&newest, now_us)
-                    .into_iter()
-                    .for_each(|(name, is_in_time)| habits.note(name, is_in_time));
+                daemon.take_in(&newest, now).into_iter().for_each(|(name, is_in_time)| habits.note(name, is_in_time));
             }
         }
         daemons.map(|daemon| daemon.amiss(&habits, &BTreeSet::new()).next().map(|(_, amiss, ..)| amiss))
@@ -420,12 +436,12 @@ mod tests {
     #[test]
     fn a_slow_plugin_that_is_in_another_sample_at_each_observation_does_not_hang() {
         let mut daemon = Sampling::default();
-        daemon.note_wanted([("p".into(), SECOND_US, false)].into_iter(), 0);
+        daemon.note_wanted([("p".into(), SECOND, false)].into_iter(), at(0));
         for second in (5..60).step_by(5) {
-            daemon.take_in(&sample((1_000 + second) * SECOND_US, true), second * SECOND_US);
+            daemon.take_in(&sample((1_000 + second) * SECOND_US, true), at(second));
             assert_eq!(daemon.amiss(&Habits::default(), &BTreeSet::new()).count(), 0);
         }
-        assert_eq!(daemon.unfinished_for_us(&"p".into()), None, "its configuration can be changed");
+        assert_eq!(daemon.unfinished_for(&"p".into()), None, "its configuration can be changed");
     }
 
     /// The plugin stops between two looks, and is started again without success; then somebody else starts it.
@@ -433,30 +449,30 @@ mod tests {
     fn what_is_lost_is_counted_from_the_last_sample_to_the_next() {
         let (mut habits, mut daemon, plugin) = (Habits::default(), Sampling::default(), Name::from("p"));
         (0..KNOWN_AFTER).for_each(|_| habits.note(plugin.clone(), true));
-        daemon.note_wanted([(plugin.clone(), SECOND_US, false)].into_iter(), 0);
+        daemon.note_wanted([(plugin.clone(), SECOND, false)].into_iter(), at(0));
         for (second, newest) in [(5, 1_005), (10, 1_010), (15, 1_011), (20, 1_011), (25, 1_011), (30, 1_011)] {
-            daemon.take_in(&sample(newest * SECOND_US, false), second * SECOND_US);
+            daemon.take_in(&sample(newest * SECOND_US, false), at(second));
             if second == 20 {
-                assert_eq!(daemon.cure(&plugin, Amiss::Stopped, false, second * SECOND_US), Some(false));
-                daemon.start(&plugin, false, false, second * SECOND_US);
+                assert_eq!(daemon.cure(&plugin, Amiss::Stopped, false, at(second)), Some(false));
+                daemon.start(&plugin, false, false, at(second));
             }
         }
-        let amiss = daemon.amiss(&habits, &BTreeSet::new()).next().map(|(_, amiss, _, since_us)| (amiss, since_us));
-        assert_eq!(amiss, Some((Amiss::Stopped, 11 * SECOND_US)));
-        daemon.take_in(&sample(1_033 * SECOND_US, false), 35 * SECOND_US);
-        assert_eq!(daemon.again_us(&plugin, 11 * SECOND_US), Some(32_500_000));
+        let amiss = daemon.amiss(&habits, &BTreeSet::new()).next().map(|(_, amiss, _, since)| (amiss, since));
+        assert_eq!(amiss, Some((Amiss::Stopped, at(11))));
+        daemon.take_in(&sample(1_033 * SECOND_US, false), at(35));
+        assert_eq!(daemon.resumed_at(&plugin, at(11)), Some(MonoTime::from_micros(32_500_000)));
     }
 
     #[test]
     fn a_stopped_plugin_is_started_less_and_less_often_and_loaded_anew_once_an_hour() {
         let mut daemon = Sampling::default();
         let plugin = Name::from("p");
-        daemon.note_wanted([(plugin.clone(), SECOND_US, false)].into_iter(), 0);
+        daemon.note_wanted([(plugin.clone(), SECOND, false)].into_iter(), at(0));
         let (mut starts, mut loads) = (0, 0);
         for second in 0..7_200 {
-            daemon.take_in(&sample(SECOND_US, false), second * SECOND_US);
-            if let Some(is_anew) = daemon.cure(&plugin, Amiss::Stopped, false, second * SECOND_US) {
-                daemon.start(&plugin, is_anew, false, second * SECOND_US);
+            daemon.take_in(&sample(SECOND_US, false), at(second));
+            if let Some(is_anew) = daemon.cure(&plugin, Amiss::Stopped, false, at(second)) {
+                daemon.start(&plugin, is_anew, false, at(second));
                 (starts, loads) = (starts + 1, loads + usize::from(is_anew));
             }
         }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Deserialize;
 
@@ -11,11 +12,12 @@ use crate::cluster::{Cluster, MatchField, SetMatch, StoragePolicy};
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, SetMemory, SetState, Stored, StoredSet};
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, WallTime};
 use crate::spec;
 
 const ANSWERS: &str = include_str!("../../tests/fixtures/arrival/answers.json");
 const YAML: &str = include_str!("../../tests/fixtures/arrival/cluster.yaml");
-const SECOND_US: u64 = 1_000_000;
+const SECOND: Duration = Duration::from_secs(1);
 
 #[derive(Deserialize)]
 struct Answers {
@@ -24,24 +26,24 @@ struct Answers {
 }
 
 /// What is told after the looks of a case, and how many metric sets are lost.
-fn told(case: &str, sampled_every_us: u64, change: impl Fn(&mut Cluster)) -> Vec<(String, usize)> {
-    told_with(case, sampled_every_us, change, |_, _| {})
+fn told(case: &str, sampling_interval: Duration, change: impl Fn(&mut Cluster)) -> Vec<(String, usize)> {
+    told_with(case, sampling_interval, change, |_, _| {})
 }
 
 /// The same after more has been learned of each aggregator.
 fn told_with(
     case: &str,
-    sampled_every_us: u64,
+    sampling_interval: Duration,
     change: impl Fn(&mut Cluster),
     learn: impl Fn(&Name, &mut Copies),
 ) -> Vec<(String, usize)> {
-    told_by(case, sampled_every_us, change, learn, &|_, _| None)
+    told_by(case, sampling_interval, change, learn, &|_, _| None)
 }
 
 /// The same where samplers tell something of the metrics of their sets.
 fn told_by(
     case: &str,
-    sampled_every_us: u64,
+    sampling_interval: Duration,
     change: impl Fn(&mut Cluster),
     learn: impl Fn(&Name, &mut Copies),
     metrics_of: &dyn Fn(&Name, &str) -> Option<u64>,
@@ -53,7 +55,7 @@ fn told_by(
     for (look, answers) in (1..).zip(cases.remove(case).unwrap()) {
         for (aggregator, Answers { set_stats, prdcr_set_status }) in answers {
             let collected = Collected { sets: prdcr_set_status, memory: Some(set_stats), ..Collected::default() };
-            copies.entry(aggregator).or_default().take_in(collected, 6 * look * SECOND_US);
+            copies.entry(aggregator).or_default().take_in(collected, MonoTime::ORIGIN + 6 * look * SECOND);
         }
     }
     copies.iter_mut().for_each(|(aggregator, copies)| learn(aggregator, copies));
@@ -71,8 +73,8 @@ fn told_by(
                 .cloned()
                 .collect(),
             below: &below,
-            fetched_every_us: Some(SECOND_US),
-            sampled_every_us: &|_, _, _| Some(sampled_every_us),
+            fetch_interval: Some(SECOND),
+            sampling_interval: &|_, _, _| Some(sampling_interval),
             has_lists: &|_| true,
             metrics_of,
             wanted_by: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
@@ -86,19 +88,19 @@ fn told_by(
 
 #[test]
 fn nothing_is_told_while_all_sets_arrive() {
-    assert_eq!(told("good", SECOND_US, |_| {}), []);
+    assert_eq!(told("good", SECOND, |_| {}), []);
 }
 
 #[test]
 fn a_full_memory_is_told_with_what_is_missing() {
     let what = "there is no memory left on top for metric sets: 14 of 40 are missing, of node-[3-4]";
-    assert_eq!(told("a", SECOND_US, |_| {}), [(what.to_owned(), 14)]);
+    assert_eq!(told("a", SECOND, |_| {}), [(what.to_owned(), 14)]);
 }
 
 #[test]
 fn sets_with_one_name_are_told_once() {
     let what = "one name, `same/loadavg`, is given to metric sets of node-[1-4]: only those of one of them arrive";
-    assert_eq!(told("d", SECOND_US, |_| {}), [(what.to_owned(), 3)]);
+    assert_eq!(told("d", SECOND, |_| {}), [(what.to_owned(), 3)]);
 }
 
 #[test]
@@ -109,7 +111,7 @@ fn a_schema_that_no_updater_is_for_is_missed_if_a_policy_wants_it() {
         group.updaters[0].sets = vec![sets];
     };
     let what = "nobody fetches vmstat of node-[1-4], which policy vmstat of top is to store";
-    assert_eq!(told("f", SECOND_US, narrow), [(what.to_owned(), 4)]);
+    assert_eq!(told("f", SECOND, narrow), [(what.to_owned(), 4)]);
 }
 
 /// What is told of the store of meminfo on `top` after some seconds in which new samples arrive. `stored` says what it
@@ -122,7 +124,7 @@ fn told_of_store(
         let stores = &mut cluster.groups.get_mut(&"top".into()).unwrap().stores;
         change(stores.get_mut(&"meminfo".into()).unwrap());
     };
-    told_with("good", SECOND_US, policy, |aggregator, copies| {
+    told_with("good", SECOND, policy, |aggregator, copies| {
         let seen = r#"[{"name":"meminfo","schema":"meminfo","state":"RUNNING"}]"#;
         let policies = Observation::policies_from(serde_json::from_str(seen).unwrap());
         for second in (1..=4).filter(|_| **aggregator == *"top") {
@@ -132,18 +134,18 @@ fn told_of_store(
                 state: if copy.is_ready { SetState::Ready } else { SetState::Unready },
 
                 producer: copy.producer.to_string(),
-                timestamp_s: Some(copy.sampled_us / SECOND_US + 1),
+                timestamp_s: Some(copy.sampled_at.map_or(0, WallTime::as_millis) / 1_000 + 1),
                 timestamp_us: None,
             };
             let sets: Vec<CollectedSet> = copies.all().map(newer).collect();
-            let now_us = copies.looked_us + SECOND_US;
+            let now = copies.polled_at.unwrap() + SECOND;
             let rows = sets.iter().filter(|set| set.schema == "meminfo").filter_map(|set| {
                 let is_first = set.instance.starts_with("node-1/");
                 let all = StoredSet { samples: second, ..StoredSet::default() };
                 Some((set.instance.clone(), if is_first { all } else { stored(second)? }))
             });
             let rows = Stored { samples: 0, sets: Some(rows.collect()) };
-            copies.take_in(Collected { sets, ..Collected::default() }, now_us);
+            copies.take_in(Collected { sets, ..Collected::default() }, now);
             copies.take_in_stored(&policies, &[("meminfo".into(), rows)].into());
         }
     })
@@ -169,7 +171,7 @@ fn where_rows_are_not_told_other_metrics_foretell_what_is_not_stored() {
     let all = |_: &mut Cluster| {};
     let told = |others: &[&str]| {
         let metrics_of = |sampler: &Name, _: &str| Some(u64::from(others.contains(&&**sampler)));
-        told_by("good", SECOND_US, all, line, &metrics_of)
+        told_by("good", SECOND, all, line, &metrics_of)
     };
     let what =
         |samplers| format!("not all of meminfo is stored on top: {samplers} and the others differ in its metrics");

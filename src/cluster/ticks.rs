@@ -1,6 +1,9 @@
 //! The moments at which samplers sample and updaters fetch.
 
-use crate::notation::Interval;
+use std::time::Duration;
+
+use crate::notation::time::micros;
+use crate::notation::{Interval, WallTime};
 
 /// The moments of a schedule: the full multiples of the interval by the wall clock, plus the offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,8 +21,27 @@ impl Ticks {
         Some(Ticks { offset_us: u64::try_from(offset_us).ok()?, interval_us: u64::try_from(interval_us).ok()? })
     }
 
+    /// Returns the schedule with this interval that has a tick at `time`. The interval must not be zero.
+    pub fn through(time: WallTime, interval: Duration) -> Ticks {
+        Ticks { offset_us: micros(time.phase(interval)), interval_us: micros(interval) }
+    }
+
+    pub fn interval(self) -> Duration {
+        Duration::from_micros(self.interval_us)
+    }
+
+    /// Returns the time from the latest tick until `time`; zero if `time` is a tick.
+    pub fn since_last(self, time: WallTime) -> Duration {
+        Duration::from_micros(self.since_us(time.as_micros()))
+    }
+
+    /// Returns the time from `time` until the next tick; a whole interval if `time` is a tick.
+    pub fn until_next(self, time: WallTime) -> Duration {
+        self.interval() - self.since_last(time)
+    }
+
     /// How long before a moment the last tick was.
-    pub fn since_us(self, wall_us: u64) -> u64 {
+    pub(super) fn since_us(self, wall_us: u64) -> u64 {
         (wall_us + self.interval_us - self.offset_us) % self.interval_us
     }
 }

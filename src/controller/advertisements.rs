@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use super::Controller;
-use super::time::Now;
 use super::view::Views;
+use crate::notation::time::Now;
 use crate::notation::{Name, NameSet};
 
 impl Controller {
@@ -35,7 +35,7 @@ impl Controller {
     pub(super) fn look_at_unheard(&mut self, aggregator: &Name, before: &NameSet, now: Now) {
         let Some(view) = self.daemons.of(aggregator) else { return };
         for daemon in view.source.unheard.difference(before).filter(|daemon| self.daemons.own.contains_key(*daemon)) {
-            self.due_daemons.by(daemon, now.mono_us, (aggregator, "has no connection to it"));
+            self.due_daemons.by(daemon, now.mono, (aggregator, "has no connection to it"));
         }
     }
 

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
+use super::Controller;
 use super::daemon::{PluginAmiss, Reconciler};
 use super::event::Action;
-use super::ledger::fetched_every_us;
+use super::ledger::fetch_interval;
 use super::lost_samples::slowest;
 use super::planning::{circumstances, groups_below};
-use super::{Controller, Now};
 use crate::agent::Message;
 use crate::arrival::{
     Arrived, Cause, Copies, GapEstimate, Lack, Level, Missing, judge, lacks, most_producers, schemas_of, shortage,
@@ -16,34 +17,35 @@ use crate::arrival::{
 use crate::facts::Fact;
 use crate::ldmsd::Observation;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now, WallTime};
 
 /// The time between two looks: so many sets a second, within these bounds. A look at 3 000 sets costs an aggregator 5 ms.
 const SETS_A_SECOND: u64 = 500;
-const SHORTEST_US: u64 = 5_000_000;
+const SHORTEST: Duration = Duration::from_secs(5);
 /// Where there are few sets, the first looks come sooner, and those that have to prove a suspicion or its end.
-const SOON_US: u64 = 2_000_000;
+const SOON: Duration = Duration::from_secs(2);
 const FIRST_LOOKS: u32 = 5;
-const LONGEST_US: u64 = 60_000_000;
+const LONGEST: Duration = Duration::from_secs(60);
 /// An aggregator is asked after so long for each of its sets what its stores have taken, because the answer takes 0.1 ms
 /// of its time for each; with too many sets, never.
-const STORED_PAUSE_US: u64 = 100_000;
+const STORED_PAUSE: Duration = Duration::from_millis(100);
 const MOST_STORED: usize = 3_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Arrivals {
     /// The copies that lost aggregators had, and until when samples had arrived from there, by the wall clock.
-    pub(super) interrupted: BTreeMap<Name, (u64, Copies)>,
+    pub(super) interrupted: BTreeMap<Name, (WallTime, Copies)>,
     /// How many producers aggregators have memory for, where that is less than their group has.
     pub(super) room: BTreeMap<Name, u32>,
     /// The aggregators whose answers are due.
     awaited: BTreeSet<Name>,
     /// When the last look began; when the first one was thought of, before that.
-    looked_us: Option<u64>,
+    polled_at: Option<MonoTime>,
     looks: u32,
-    pub(super) next_us: u64,
-    judged_us: u64,
+    pub(super) next_deadline: MonoTime,
+    evaluated_at: MonoTime,
     /// When each storing aggregator was last asked what its stores have taken.
-    asked_for_stores_us: BTreeMap<Name, u64>,
+    stores_queried_at: BTreeMap<Name, MonoTime>,
     /// The metric sets that the last look has found missing, and the causes: a second look has to prove them.
     suspected: BTreeSet<(Cause, Arc<str>)>,
     /// The facts that last, by their keys.
@@ -66,10 +68,10 @@ impl Arrivals {
         if observed.policies.is_empty() || sets == 0 || sets > MOST_STORED {
             return false;
         }
-        let asked_us = self.asked_for_stores_us.entry(aggregator.clone()).or_default();
-        let is_due = now.mono_us >= *asked_us + STORED_PAUSE_US * sets as u64;
+        let queried_at = self.stores_queried_at.entry(aggregator.clone()).or_default();
+        let is_due = now.mono >= *queried_at + STORED_PAUSE * sets as u32;
         if is_due {
-            *asked_us = now.mono_us;
+            *queried_at = now.mono;
         }
         is_due
     }
@@ -97,27 +99,27 @@ pub(super) fn tells_rows(observed: &Observation) -> bool {
 impl Controller {
     /// Has all aggregators asked for their metric sets, when it is time.
     pub(super) fn look_at_arrivals(&mut self, now: Now) {
-        if now.mono_us < self.arrivals.next_us {
+        if now.mono < self.arrivals.next_deadline {
             return;
         }
         let is_up = |own: &Reconciler| own.is_up() && own.view.source.is_configured;
         let up: Vec<_> =
             self.daemons.own.iter().filter(|(name, own)| is_up(own) && self.planner_of(name).is_some()).collect();
         let sets: usize = up.iter().flat_map(|(_, own)| own.view.producers.values()).map(|found| found.offered).sum();
-        let pause_us = sets as u64 * (1_000_000 / SETS_A_SECOND);
+        let pause = Duration::from_micros(sets as u64 * (1_000_000 / SETS_A_SECOND));
         // A cluster that starts has more to do.
-        let looked_us = *self.arrivals.looked_us.get_or_insert(now.mono_us);
+        let polled_at = *self.arrivals.polled_at.get_or_insert(now.mono);
         let is_any_missing = !self.arrivals.suspected.is_empty() || !self.arrivals.stated.is_empty();
         let is_any_doubtful = up.iter().any(|(_, own)| own.copies.are_doubtful());
         let is_urgent = self.arrivals.looks < FIRST_LOOKS || is_any_missing || is_any_doubtful;
-        let shortest_us = if is_urgent { SOON_US } else { SHORTEST_US };
-        self.arrivals.next_us = looked_us + pause_us.clamp(shortest_us, LONGEST_US);
-        if now.mono_us < self.arrivals.next_us {
+        let shortest = if is_urgent { SOON } else { SHORTEST };
+        self.arrivals.next_deadline = polled_at + pause.clamp(shortest, LONGEST);
+        if now.mono < self.arrivals.next_deadline {
             return;
         }
-        self.arrivals.looked_us = Some(now.mono_us);
+        self.arrivals.polled_at = Some(now.mono);
         self.arrivals.looks = self.arrivals.looks.saturating_add(1);
-        self.arrivals.next_us = now.mono_us + SOON_US;
+        self.arrivals.next_deadline = now.mono + SOON;
         self.arrivals.awaited = up.iter().map(|(name, _)| (*name).clone()).collect();
         for (daemon, own) in up {
             let stores = self.arrivals.asks_for_stores(daemon, &own.observed, now);
@@ -180,15 +182,15 @@ impl Controller {
         for (group, mut lack) in told {
             let key = lack.fact.key.clone();
             let known = self.arrivals.stated.get(&key);
-            lack.fact.since_ms = known.map_or(Some(now.wall_us / 1_000), |known| known.lack.fact.since_ms);
+            lack.fact.since_ms = known.map_or(Some(now.wall.as_millis()), |known| known.lack.fact.since_ms);
             stated.insert(key, Stated { lack, group, lost: GapEstimate::default() });
         }
         if !(stated.is_empty() && self.arrivals.stated.is_empty()) {
-            self.findings.due_us = Some(0);
+            self.findings.due_at = Some(MonoTime::ORIGIN);
         }
         let over = self.end_stated(&mut stated, now);
         self.happened(over);
-        (self.arrivals.suspected, self.arrivals.stated, self.arrivals.judged_us) = (suspected, stated, now.mono_us);
+        (self.arrivals.suspected, self.arrivals.stated, self.arrivals.evaluated_at) = (suspected, stated, now.mono);
         self.free_stuck_copies(stuck, now);
         self.take_room(room, now);
     }
@@ -205,7 +207,7 @@ impl Controller {
     /// Ends the facts that are over, and adds the samples that were lost until then.
     fn end_stated(&mut self, stated: &mut BTreeMap<String, Stated>, now: Now) -> Vec<Fact> {
         // They have arrived some time between the two looks.
-        let arrived_us = self.arrivals.judged_us.midpoint(now.mono_us);
+        let arrived_at = self.arrivals.evaluated_at.midpoint(now.mono);
         let missing: HashSet<Arc<str>> =
             stated.values().flat_map(|one| &one.lack.sets).map(|one| Arc::clone(&one.set)).collect();
         let mut over = Vec::new();
@@ -216,10 +218,10 @@ impl Controller {
             let of_sampler = || Some(&self.site.relations.collected_by(&sets.first()?.sampler).first()?.0);
             let group = group.as_ref().or_else(of_sampler).and_then(|name| self.site.cluster.groups.get(name));
             let fetched = group.and_then(slowest);
-            for Missing { cause, sampler, sampled, since_us, .. } in &sets {
+            for Missing { cause, sampler, sampled, since, .. } in &sets {
                 if let (Some(sampled), Some(fetched)) = (*sampled, fetched) {
-                    let arrived_us = self.sampled_again_us(cause, sampler, *since_us).unwrap_or(arrived_us);
-                    lost.add(sampler, sampled, fetched, now.wall_at_us(*since_us)..now.wall_at_us(arrived_us));
+                    let arrived_at = self.resumed_at(cause, sampler, *since).unwrap_or(arrived_at);
+                    lost.add(sampler, sampled, fetched, now.wall_at(*since)..now.wall_at(arrived_at));
                 }
             }
             match (stated.get_mut(&key), plugin_without_samples) {
@@ -239,21 +241,21 @@ impl Controller {
     fn plugin_without_new_samples(&self, sets: &[Missing]) -> Option<Name> {
         let Cause::Plugin { plugin, .. } = &sets.first()?.cause else { return None };
         let mut samplers = sets.iter().filter_map(|one| self.daemons.own.get(&one.sampler));
-        let has_sampled = samplers.any(|own| own.sampling.has_sampled_since(plugin, self.arrivals.judged_us));
+        let has_sampled = samplers.any(|own| own.sampling.has_sampled_since(plugin, self.arrivals.evaluated_at));
         (!has_sampled).then(|| plugin.clone())
     }
 
     /// When a plugin began to sample again that had stopped at this time.
-    fn sampled_again_us(&self, cause: &Cause, sampler: &Name, stopped_us: u64) -> Option<u64> {
+    fn resumed_at(&self, cause: &Cause, sampler: &Name, stopped_at: MonoTime) -> Option<MonoTime> {
         let Cause::Plugin { plugin, .. } = cause else { return None };
-        self.daemons.own.get(sampler)?.sampling.again_us(plugin, stopped_us)
+        self.daemons.own.get(sampler)?.sampling.resumed_at(plugin, stopped_at)
     }
 
     /// The plugins of samplers that do not sample as they should.
     fn not_sampled(&self) -> Vec<Missing> {
         let mut missing = Vec::new();
         for (sampler, own) in &self.daemons.own {
-            for PluginAmiss { plugin, amiss, mut sets, sampled, since_us } in own.amiss(&self.habits) {
+            for PluginAmiss { plugin, amiss, mut sets, sampled, since } in own.amiss(&self.habits) {
                 if sets.is_empty() {
                     sets.push(plugin.to_string());
                 }
@@ -265,7 +267,7 @@ impl Controller {
                     sampler: sampler.clone(),
                     policy: None,
                     sampled,
-                    since_us,
+                    since,
                 }));
             }
         }
@@ -275,7 +277,7 @@ impl Controller {
     fn copies_of(&self, group: &Name) -> Vec<(&Name, &Copies)> {
         let aggregators = self.site.cluster.groups.get(group).into_iter().flat_map(|group| &group.aggregators);
         let known = aggregators.filter_map(|name| Some((name, &self.daemons.own.get(name)?.copies)));
-        known.filter(|(_, copies)| copies.looked_us > 0).collect()
+        known.filter(|(_, copies)| copies.polled_at.is_some()).collect()
     }
 
     /// The metric sets that a group lacks, and those that it has.
@@ -296,8 +298,8 @@ impl Controller {
             collects: &|aggregator, producer| planner.owners().get(producer).is_none_or(|owner| owner == aggregator),
             aggregators_below: self.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
             below: &below,
-            fetched_every_us: fetched_every_us(group),
-            sampled_every_us: &|sampler, set, schema| self.sampled_every_us(sampler, set, schema),
+            fetch_interval: fetch_interval(group),
+            sampling_interval: &|sampler, set, schema| self.sampling_interval(sampler, set, schema),
             wanted_by: &|schema| self.wanting(name, schema),
             has_lists: &|schema| self.habits.has_lists(schema),
             metrics_of: &|sampler, set| self.daemons.own.get(sampler)?.observed.published.get(set)?.metrics,
@@ -306,18 +308,16 @@ impl Controller {
 
     /// How often a set is sampled; `None` if its plugin waits for something. Of a sampler of another instance, only the
     /// configuration is known: that of the plugin that is named like the schema, or else of the slowest one.
-    pub(super) fn sampled_every_us(&self, sampler: &Name, set: &str, schema: &str) -> Option<u64> {
+    pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
         if let Some(own) = self.daemons.own.get(sampler) {
-            return own.made_by(set).filter(|(plugin, _)| !self.habits.waits(plugin)).map(|(_, every_us)| every_us);
+            return own.made_by(set).filter(|(plugin, _)| !self.habits.waits(plugin)).map(|(_, interval)| interval);
         }
         let groups = self.site.relations.sampler_groups_of(sampler).iter();
         let groups = groups.filter_map(|group| self.site.cluster.samplers.get(group));
         let plugins = groups.flat_map(|group| &group.plugins).filter_map(|key| self.site.cluster.plugins.get(key));
-        let every_us = plugins.filter_map(|plugin| {
-            let us = u64::try_from(plugin.interval.as_ref()?.us()?).ok()?;
-            Some((plugin.plugin == schema, us))
-        });
-        every_us.max().map(|(_, every_us)| every_us)
+        let interval =
+            plugins.filter_map(|plugin| Some((plugin.plugin == schema, plugin.interval.as_ref()?.duration()?)));
+        interval.max().map(|(_, interval)| interval)
     }
 
     /// The storage policy, of a group or of one above, that is for a schema and gets no set of it.

@@ -2,24 +2,26 @@
 //! successor misses.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::cluster::{Relations, Ticks, Updater, UpdaterMode};
 use crate::desired::Site;
+use crate::notation::time::{WallTime, fraction};
 use crate::notation::{Interval, Name};
 
 /// Sets are deleted at least so far from the ticks of updaters, or a quarter of the interval if that is less. A fetch
 /// may be outstanding for some 45 ms.
-pub(super) const FAR_FROM_A_TICK_US: u64 = 250_000;
+pub(super) const FAR_FROM_A_TICK: Duration = Duration::from_millis(250);
 /// A hand-over waits for the middle between two ticks, but not for longer than this: a large aggregator takes a while to
 /// fetch tens of thousands of sets.
-const FAR_ENOUGH_US: u64 = 5_000_000;
+const FAR_ENOUGH: Duration = Duration::from_secs(5);
 /// If it can, a hand-over leaves so much time before the next tick. A daemon does not update a set during the first second
 /// after it has looked the set up, and it has to look up the sets of the new owner.
-const TO_LOOK_UP_US: u64 = 1_250_000;
+const TO_LOOK_UP: Duration = Duration::from_millis(1_250);
 /// The search for a moment that is far from all ticks ends after so many steps.
 const MOST_STEPS_TO_CALM: usize = 100;
 /// So long after the time of a tick, the updater is taken to have made it: clocks differ by some milliseconds.
-const AFTER_A_TICK_US: u64 = 100_000;
+const AFTER_A_TICK: Duration = Duration::from_millis(100);
 
 /// For each group of aggregators, the ticks of all updaters that fetch its sets, on its own level and on all above.
 #[derive(Debug, Default)]
@@ -53,17 +55,16 @@ impl Calendar {
     }
 
     /// How long sets may be deleted from a moment on that is far enough from all ticks: so much of the distance is spare.
-    pub(super) const SETS_MAY_GO_FOR_US: u64 = 100_000;
+    pub(super) const SETS_MAY_GO_FOR: Duration = Duration::from_millis(100);
 }
 
-pub(super) fn slowest_interval_us<'a>(updaters: impl IntoIterator<Item = &'a Updater>) -> u64 {
-    updaters.into_iter().filter_map(|updater| interval_us(&updater.interval)).max().unwrap_or(0)
+pub(super) fn slowest_interval<'a>(updaters: impl IntoIterator<Item = &'a Updater>) -> Duration {
+    updaters.into_iter().filter_map(interval_of).max().unwrap_or_default()
 }
 
 /// How long until the next tick of any of these updaters.
-pub(super) fn until_next_tick_us(updaters: &[Updater], wall_us: u64) -> u64 {
-    let next = |ticks: Ticks| ticks.interval_us - ticks.since_us(wall_us);
-    updaters.iter().filter_map(ticks).map(next).min().unwrap_or(0)
+pub(super) fn until_next_tick(updaters: &[Updater], wall: WallTime) -> Duration {
+    updaters.iter().filter_map(ticks).map(|ticks| ticks.until_next(wall)).min().unwrap_or_default()
 }
 
 /// How long until an updater has made its tick in the present interval, which began at the last full multiple.
@@ -71,22 +72,23 @@ pub(super) fn until_next_tick_us(updaters: &[Updater], wall_us: u64) -> u64 {
 /// A daemon counts the first tick of an updater from the next full multiple of its interval. An updater that is started
 /// between a multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development line. The
 /// updater that it replaces has to make the tick.
-pub(super) fn until_ticked_us(updater: &Updater, wall_us: u64) -> u64 {
-    let Some(interval_us) = interval_us(&updater.interval) else { return 0 };
-    let offset_us = match updater.mode {
+pub(super) fn until_ticked(updater: &Updater, wall: WallTime) -> Duration {
+    let Some(interval) = interval_of(updater) else { return Duration::ZERO };
+    let offset = match updater.mode {
         // The updater uses the offsets of its sets, and a daemon accepts these up to half of the interval.
-        UpdaterMode::Auto => interval_us / 2,
-        _ => updater.offset.as_ref().and_then(Interval::us).and_then(|us| u64::try_from(us).ok()).unwrap_or(0),
+        UpdaterMode::Auto => fraction(interval, 2),
+        _ => updater.offset.as_ref().and_then(Interval::duration).unwrap_or_default(),
     };
-    if offset_us == 0 || offset_us >= interval_us {
-        return 0;
+    if offset.is_zero() || offset >= interval {
+        return Duration::ZERO;
     }
-    let ticked_us = offset_us + AFTER_A_TICK_US.min((interval_us - offset_us) / 2);
-    ticked_us.saturating_sub(wall_us % interval_us)
+    let ticked = offset + AFTER_A_TICK.min(fraction(interval - offset, 2));
+    ticked.saturating_sub(wall.phase(interval))
 }
 
-pub(super) fn interval_us(interval: &Interval) -> Option<u64> {
-    Some(Ticks::of(Some(interval), None)?.interval_us)
+/// Returns the interval of an updater, or `None` if it is not positive or only the daemon knows it.
+pub(super) fn interval_of(updater: &Updater) -> Option<Duration> {
+    updater.interval.duration().filter(|interval| !interval.is_zero())
 }
 
 /// The ticks of an updater by the wall clock; `None` if only the daemon knows them.
@@ -95,45 +97,57 @@ pub(super) fn ticks(updater: &Updater) -> Option<Ticks> {
 }
 
 /// How long to wait if a moment is too near a tick; `None` if it is far enough.
-fn disturb_us(ticks: Ticks, wall_us: u64) -> Option<u64> {
-    let margin_us = FAR_FROM_A_TICK_US.min(ticks.interval_us / 4);
-    let phase_us = ticks.since_us(wall_us);
-    if phase_us < margin_us {
-        Some(margin_us - phase_us)
-    } else if phase_us > ticks.interval_us - margin_us {
-        Some(ticks.interval_us - phase_us + margin_us)
+fn until_clear_of(ticks: Ticks, wall: WallTime) -> Option<Duration> {
+    let margin = FAR_FROM_A_TICK.min(fraction(ticks.interval(), 4));
+    if ticks.since_last(wall) < margin {
+        Some(margin - ticks.since_last(wall))
+    } else if ticks.until_next(wall) < margin {
+        Some(ticks.until_next(wall) + margin)
     } else {
         None
     }
 }
 
 /// The time until a moment that is far from all ticks. If there is none soon, only the fastest updater counts.
-pub(super) fn calm_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
-    let mut wait_us = 0;
+pub(super) fn until_calm(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
+    let mut wait = Duration::ZERO;
     for _ in 0..MOST_STEPS_TO_CALM {
-        match ticks.iter().filter_map(|ticks| disturb_us(*ticks, wall_us + wait_us)).max() {
-            Some(longer_us) => wait_us += longer_us,
-            None => return wait_us,
+        match ticks.iter().filter_map(|ticks| until_clear_of(*ticks, wall + wait)).max() {
+            Some(longer) => wait += longer,
+            None => return wait,
         }
     }
-    let fastest = ticks.iter().min_by_key(|ticks| ticks.interval_us);
-    fastest.and_then(|fastest| disturb_us(*fastest, wall_us)).unwrap_or(0)
+    let fastest = ticks.iter().min_by_key(|ticks| ticks.interval());
+    fastest.and_then(|fastest| until_clear_of(*fastest, wall)).unwrap_or_default()
 }
 
 /// The time until the middle between the last tick and the next one, or until an earlier moment that is good enough.
-pub(super) fn best_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
-    let calm_us = calm_in_us(wall_us, ticks);
-    let since_last_us = ticks.iter().map(|ticks| ticks.since_us(wall_us + calm_us)).min().unwrap_or(u64::MAX);
-    let until_next_us = ticks.iter().map(|ticks| ticks.interval_us - ticks.since_us(wall_us + calm_us)).min();
-    let between_us = since_last_us.saturating_add(until_next_us.unwrap_or(0));
-    let best_us = (between_us / 2).min(between_us.saturating_sub(TO_LOOK_UP_US)).min(FAR_ENOUGH_US);
-    calm_us + best_us.saturating_sub(since_last_us)
+pub(super) fn until_best(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
+    let calm = until_calm(wall, ticks);
+    let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(wall + calm)).min() else { return calm };
+    let until_next = ticks.iter().map(|ticks| ticks.until_next(wall + calm)).min().unwrap_or_default();
+    let between = since_last + until_next;
+    let best = fraction(between, 2).min(between.saturating_sub(TO_LOOK_UP)).min(FAR_ENOUGH);
+    calm + best.saturating_sub(since_last)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::notation::time::micros;
     use proptest::prelude::*;
+
+    fn calm_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
+        micros(until_calm(WallTime::from_micros(wall_us), ticks))
+    }
+
+    fn best_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
+        micros(until_best(WallTime::from_micros(wall_us), ticks))
+    }
+
+    fn until_ticked_us(updater: &Updater, wall_us: u64) -> u64 {
+        micros(until_ticked(updater, WallTime::from_micros(wall_us)))
+    }
 
     fn any_ticks() -> impl Strategy<Value = Ticks> {
         let intervals = prop_oneof![Just(200_000u64), Just(1_000_000), Just(2_000_000), 4u64..20_000_000];

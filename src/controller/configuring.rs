@@ -10,13 +10,13 @@ use super::effective::{effective, formers, successor};
 use super::event::Action;
 use super::findings::Place;
 use super::group::GroupPlanner;
-use super::time::Now;
 use super::view::Views;
 use super::{CheckpointEntries, Controller, Shard};
 use crate::agent::{Message, Sections, Target};
 use crate::cluster::Cluster;
 use crate::desired::Site;
 use crate::facts::Fact;
+use crate::notation::time::Now;
 use crate::notation::words::many;
 use crate::notation::{Name, Shared, excerpt, hostlist};
 
@@ -36,7 +36,7 @@ impl Controller {
 
     pub(super) fn configure(&mut self, cluster: Arc<Cluster>, now: Now) {
         self.deaths.forgive();
-        self.configured_us = now.mono_us;
+        self.configured_at = now.mono;
         // Only offsets that the operator has chosen can be too close.
         self.collisions = cluster.collisions();
         let cluster = cluster.in_full();
@@ -80,7 +80,7 @@ impl Controller {
             if let Some(reconciler) = self.daemons.own.get_mut(daemon) {
                 reconciler.reschedule();
             }
-            self.due_daemons.by(daemon, now.mono_us, "its plugins have other options");
+            self.due_daemons.by(daemon, now.mono, "its plugins have other options");
         }
         self.configured = Arc::clone(cluster);
         self.site.reschedule(Arc::clone(cluster));
@@ -168,13 +168,13 @@ impl Controller {
             let mut planner = known.unwrap_or_else(|| GroupPlanner::new(now));
             planner.configure(group, || self.checkpoint.homes(name));
             self.groups.insert(name.clone(), planner);
-            self.due_groups.by(name, now.mono_us, CONFIGURED);
+            self.due_groups.by(name, now.mono, CONFIGURED);
         }
         for name in planners.keys().filter(|name| !self.groups.contains_key(*name)) {
             // Another instance has the group, and finds for itself what is wrong there.
             self.findings.review(Place::Group(name.clone()), Vec::new(), now);
         }
-        self.planned_us.retain(|name, _| self.groups.contains_key(name));
+        self.planned_at.retain(|name, _| self.groups.contains_key(name));
     }
 
     /// Connects to the daemons that this instance has now, and lets go of those that it no longer has.
@@ -231,7 +231,7 @@ impl Controller {
                     Some(_) => planner.and_then(|planner| planner.assignment_of(&name)),
                 };
             }
-            self.due_daemons.by(&name, now.mono_us, CONFIGURED);
+            self.due_daemons.by(&name, now.mono, CONFIGURED);
         }
     }
 

@@ -6,38 +6,40 @@
 //! some seconds. A producer is not touched where the fetches of the aggregator come to an end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::Controller;
 use super::daemons::collectors;
-use super::time::Now;
 use super::view::{Collecting, Views};
 use crate::facts::Fact;
-use crate::notation::{Name, Patience};
+use crate::notation::time::{MonoTime, Now};
+use crate::notation::{ExponentialBackoff, Name};
 
 /// How long after the return of a daemon its connections are looked at.
-const DOUBTED_US: u64 = 10_000_000;
+const DOUBTED: Duration = Duration::from_secs(10);
 /// How often they are looked at. A fetch that is well takes some milliseconds.
-const ASK_EVERY_US: u64 = 150_000;
+const ASK_EVERY: Duration = Duration::from_millis(150);
 /// The most connections of an aggregator that are looked at together.
 const MOST_AT_ONCE: usize = 50;
 
 /// How long to wait between two attempts to free the copies of a producer.
-const FREEING: Patience = Patience { forgiven: 0, first_us: 60_000_000, longest_us: 3_600_000_000 };
+const FREEING: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
 
 /// The connections that may be dead, since one of their ends has just come back.
 #[derive(Debug, Default)]
 pub(super) struct DeadConnections {
     /// The aggregator and its producer, and since when both are back.
-    doubted: BTreeMap<(Name, Name), u64>,
-    asked_us: u64,
+    doubted: BTreeMap<(Name, Name), MonoTime>,
+    queried_at: MonoTime,
     /// The aggregators and producers that were connected anew because copies stood still: how often, and when that may
     /// be tried again.
-    freed: BTreeMap<(Name, Name), (u32, u64)>,
+    freed: BTreeMap<(Name, Name), (u32, MonoTime)>,
 }
 
 impl DeadConnections {
-    pub(super) fn next_us(&self) -> Option<u64> {
-        (!self.doubted.is_empty()).then_some(self.asked_us + ASK_EVERY_US)
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        (!self.doubted.is_empty()).then_some(self.queried_at + ASK_EVERY)
     }
 }
 
@@ -52,18 +54,18 @@ impl Controller {
         for (aggregator, producer) in doubted {
             if let Some(reconciler) = self.daemons.own.get_mut(&aggregator) {
                 reconciler.doubt_flow(&producer);
-                self.dead_connections.doubted.insert((aggregator, producer), now.mono_us);
+                self.dead_connections.doubted.insert((aggregator, producer), now.mono);
             }
         }
     }
 
-    /// The host of a daemon lost an address `age_us` ago. An ldmsd looks the host of a producer up only when the producer
+    /// The host of a daemon lost an address `age` ago. An ldmsd looks the host of a producer up only when the producer
     /// is added, so the aggregators may call a former address for ever.
-    pub(super) fn look_up_anew(&mut self, daemon: &Name, age_us: u64, now: Now) {
+    pub(super) fn look_up_anew(&mut self, daemon: &Name, age: Duration, now: Now) {
         for (aggregator, producer) in collectors(&self.site, daemon) {
             if let Some(reconciler) = self.daemons.own.get_mut(aggregator) {
-                reconciler.moved.insert(producer.clone(), age_us, now.mono_us);
-                self.due_daemons.by(aggregator, now.mono_us, (daemon, "has another address"));
+                reconciler.moved.insert(producer.clone(), age, now.mono);
+                self.due_daemons.by(aggregator, now.mono, (daemon, "has another address"));
             }
         }
     }
@@ -79,16 +81,16 @@ impl Controller {
 
     /// Has aggregators connect anew where the connection has turned out to be dead, and asks about the rest.
     pub(super) fn review_connections(&mut self, now: Now) {
-        if self.dead_connections.next_us().is_none_or(|at_us| at_us > now.mono_us) {
+        if self.dead_connections.next_deadline().is_none_or(|at| at > now.mono) {
             return;
         }
-        self.dead_connections.asked_us = now.mono_us;
+        self.dead_connections.queried_at = now.mono;
         let mut questions: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
         let mut dead: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
-        self.dead_connections.doubted.retain(|(aggregator, producer), since_us| {
+        self.dead_connections.doubted.retain(|(aggregator, producer), since| {
             let Some(found) = self.daemons.running(aggregator, producer) else { return false };
-            let has_fetched = found.flow.fetched_after_us >= *since_us;
-            if !found.is_connected || has_fetched || now.mono_us > *since_us + DOUBTED_US {
+            let has_fetched = found.flow.fetched_after >= Some(*since);
+            if !found.is_connected || has_fetched || now.mono > *since + DOUBTED {
                 return false;
             }
             if found.collecting() == (Collecting::Stuck { is_sure: true }) {
@@ -111,7 +113,7 @@ impl Controller {
         let Some(reconciler) = self.daemons.own.get_mut(aggregator) else { return };
         producers.iter().for_each(|producer| reconciler.reconnect(producer));
         reconciler.boost(&self.site, producers.clone(), &BTreeMap::new(), Some(producers.len()), now);
-        self.due_daemons.by(aggregator, 0, "some of its connections are dead");
+        self.due_daemons.by(aggregator, MonoTime::ORIGIN, "some of its connections are dead");
         let group = self.site.relations.group_of(aggregator).and_then(|group| self.groups.get_key_value(group));
         let advertisers = group.map(|(name, planner)| planner.advertisers(&self.site, name, &self.daemons));
         let cut_off: Vec<Name> = advertisers
@@ -123,7 +125,7 @@ impl Controller {
         for daemon in cut_off {
             if let Some(own) = self.daemons.own.get_mut(&daemon) {
                 own.cut_off_by.insert(aggregator.clone());
-                self.due_daemons.by(&daemon, now.mono_us, (aggregator, "has no connection to it"));
+                self.due_daemons.by(&daemon, now.mono, (aggregator, "has no connection to it"));
             }
         }
     }
@@ -134,12 +136,12 @@ impl Controller {
     pub(super) fn free_stuck_copies(&mut self, stuck: BTreeSet<(Name, Name)>, now: Now) {
         for (aggregator, producer) in stuck {
             let freed = self.dead_connections.freed.entry((aggregator.clone(), producer.clone()));
-            let (tries, next_us) = freed.or_default();
-            if now.mono_us < *next_us {
+            let (tries, next_deadline) = freed.or_default();
+            if now.mono < *next_deadline {
                 continue;
             }
             *tries += 1;
-            *next_us = now.mono_us + FREEING.wait_us(*tries);
+            *next_deadline = now.mono + FREEING.delay(*tries);
             let what = format!("{aggregator} gets no new samples of some metric sets of {producer}");
             self.happened([Fact::warning(what).because("the fetches hang. It connects to it anew").of([&aggregator])]);
             self.connect_anew(&aggregator, [producer].into(), now);

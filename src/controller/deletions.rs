@@ -11,35 +11,36 @@
 //! [`Controller::release`] has to stay, for hand-overs ([`crate::ldmsd::operations::moving`]).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::daemon::Orders;
 use super::daemons::collectors;
 use super::group::GroupPlanner;
 use super::plan::{MovePhase, Release};
-use super::time::Now;
 use super::view::{Collecting, Health, ProducerView, Views};
 use super::{Controller, News};
 use crate::facts::{Finding, Moving};
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 
 /// The first build of 4.5.1 with the defect.
 const FIRST_BUILD: u32 = 176;
 /// A new connection bears so many more miscounts than it has sets.
 const SPARE: usize = 3;
 /// How long the aggregators may take to end their connections, and then the daemons to make their changes.
-const LONGEST_US: u64 = 5_000_000;
+const LONGEST: Duration = Duration::from_secs(5);
 /// How late an aggregator may tell that it has connected.
-const TOLD_WITHIN_US: u64 = 5_000_000;
+const TOLD_WITHIN: Duration = Duration::from_secs(5);
 /// Connections that are half used up are renewed so long after the last sets went: more may go, or come back.
-const RENEWED_AFTER_US: u64 = 10_000_000;
+const RENEWED_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
     counts: BTreeMap<Name, Count>,
     pub(super) released: BTreeMap<Name, Release>,
     /// The daemons whose connections are to be renewed, and when.
-    worn: BTreeMap<Name, u64>,
+    worn: BTreeMap<Name, MonoTime>,
 }
 
 /// The miscounts of one daemon.
@@ -47,7 +48,7 @@ pub(super) struct Deletions {
 struct Count {
     all: usize,
     /// The last ones, with their times. An aggregator tells late that it has connected, so they may be of the new connection.
-    last: Vec<(u64, usize)>,
+    last: Vec<(MonoTime, usize)>,
     /// The value of `all` when each aggregator connected, except those that were connected before maestro looked.
     at_connection: BTreeMap<Name, usize>,
 }
@@ -55,13 +56,13 @@ struct Count {
 impl Count {
     fn add(&mut self, miscounts: usize, now: Now) {
         self.all += miscounts;
-        self.last.retain(|(at_us, _)| now.mono_us < at_us + TOLD_WITHIN_US);
-        self.last.push((now.mono_us, miscounts));
+        self.last.retain(|(at, _)| now.mono < *at + TOLD_WITHIN);
+        self.last.push((now.mono, miscounts));
     }
 
     /// An aggregator has told that it has connected.
     fn connect(&mut self, aggregator: &Name, now: Now) {
-        let last = self.last.iter().filter(|(at_us, _)| now.mono_us < at_us + TOLD_WITHIN_US);
+        let last = self.last.iter().filter(|(at, _)| now.mono < *at + TOLD_WITHIN);
         let since: usize = last.map(|(_, miscounts)| miscounts).sum();
         self.at_connection.insert(aggregator.clone(), self.all - since);
     }
@@ -76,8 +77,8 @@ struct Wear {
 }
 
 impl Deletions {
-    pub(super) fn next_us(&self) -> Option<u64> {
-        self.released.values().map(|release| release.until_us).chain(self.worn.values().copied()).min()
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        self.released.values().map(|release| release.until).chain(self.worn.values().copied()).min()
     }
 }
 
@@ -171,7 +172,7 @@ impl Controller {
         orders.leave_out_deletions();
         if endangered.iter().any(|holder| self.is_shared_with_others(holder)) {
             orders.findings = Some(vec![withheld()]);
-            orders.look_again(now.mono_us + RENEWED_AFTER_US);
+            orders.look_again(now.mono + RENEWED_AFTER);
             return;
         }
         for holder in endangered {
@@ -187,8 +188,8 @@ impl Controller {
 
     /// Has the aggregators end their connections to a daemon, until the changes of those who wait have been made.
     pub(super) fn release(&mut self, holder: &Name, waiting: Option<&Name>, now: Now) {
-        let until_us = now.mono_us + LONGEST_US;
-        let new = || Release { until_us, is_free: false, waiting: BTreeMap::new() };
+        let until = now.mono + LONGEST;
+        let new = || Release { until, is_free: false, waiting: BTreeMap::new() };
         let release = self.deletions.released.entry(holder.clone()).or_insert_with(new);
         release.waiting.extend(waiting.map(|daemon| (daemon.clone(), false)));
         self.plan_above(holder, "is about to delete sets", now);
@@ -196,7 +197,7 @@ impl Controller {
 
     /// Goes on with the daemons to which the connections have ended, and renews connections that are worn.
     pub(super) fn review_deletions(&mut self, now: Now) {
-        let due = self.deletions.worn.extract_if(.., |_, at_us| *at_us <= now.mono_us).map(|(name, _)| name);
+        let due = self.deletions.worn.extract_if(.., |_, at| *at <= now.mono).map(|(name, _)| name);
         for daemon in due.collect::<Vec<_>>() {
             if !self.is_worn(&daemon) || self.is_shared_with_others(&daemon) {
                 continue;
@@ -204,20 +205,20 @@ impl Controller {
             if self.is_at_rest_around(&daemon) {
                 self.release(&daemon, None, now);
             } else {
-                self.deletions.worn.insert(daemon, now.mono_us + RENEWED_AFTER_US);
+                self.deletions.worn.insert(daemon, now.mono + RENEWED_AFTER);
             }
         }
         for holder in self.deletions.released.keys().cloned().collect::<Vec<_>>() {
             let is_free = self.has_no_connection(&holder);
             let Some(release) = self.deletions.released.get_mut(&holder) else { continue };
-            let is_late = now.mono_us >= release.until_us;
+            let is_late = now.mono >= release.until;
             let is_freed = !release.is_free && (is_free || is_late);
             if is_freed {
-                (release.is_free, release.until_us) = (true, now.mono_us + LONGEST_US);
+                (release.is_free, release.until) = (true, now.mono + LONGEST);
                 let why = (&holder, "has no connections any more");
-                release.waiting.keys().for_each(|daemon| self.due_daemons.by(daemon, now.mono_us, why));
+                release.waiting.keys().for_each(|daemon| self.due_daemons.by(daemon, now.mono, why));
             }
-            let is_over = release.is_free && (release.waiting.is_empty() || now.mono_us >= release.until_us);
+            let is_over = release.is_free && (release.waiting.is_empty() || now.mono >= release.until);
             if is_freed {
                 self.plan_at_once(&holder, "has no connections any more", now);
             }
@@ -274,7 +275,7 @@ impl Controller {
             for holder in self.holders_of(daemon) {
                 self.count(&holder, news.sets_gone, now);
                 if self.is_worn(&holder) {
-                    self.deletions.worn.insert(holder, now.mono_us + RENEWED_AFTER_US);
+                    self.deletions.worn.insert(holder, now.mono + RENEWED_AFTER);
                 }
             }
         }

@@ -1,10 +1,11 @@
 //! Which aggregators are to have no work, who says so, and since when.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use super::time::Now;
 use crate::cluster::{Cluster, Exemption, Exemptions};
 use crate::notation::Name;
+use crate::notation::time::{Now, WallTime};
 
 /// Why an aggregator is to have no work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +28,7 @@ pub(super) struct Drain {
 }
 
 /// How long an aggregator that could not store has no work at least: what works again may fail again.
-const SPARED_FOR_MS: u64 = 600_000;
+const SPARED_FOR: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Drains {
@@ -36,13 +37,14 @@ pub(super) struct Drains {
     /// The drains and pauses by command, also of daemons that the configuration does not have.
     pub(super) commanded: Exemptions,
     /// Those that cannot store, and since when they have no work.
-    unable: BTreeMap<Name, u64>,
+    unable: BTreeMap<Name, WallTime>,
 }
 
 impl Drains {
     pub(super) fn of(&self, aggregator: &Name) -> Option<Drain> {
         let commanded = || Some(Drain { by: DrainedBy::Command, since_ms: self.drain_of(aggregator)?.since_ms });
-        let unable = || Some(Drain { by: DrainedBy::Inability, since_ms: Some(*self.unable.get(aggregator)?) });
+        let unable =
+            || Some(Drain { by: DrainedBy::Inability, since_ms: Some(self.unable.get(aggregator)?.as_millis()) });
         self.configured.get(aggregator).copied().or_else(commanded).or_else(unable)
     }
 
@@ -71,7 +73,7 @@ impl Drains {
         let drain = |(name, by): (&Name, DrainedBy)| {
             let since_ms = match self.configured.get(name).filter(|drain| drain.by == by) {
                 Some(drain) => drain.since_ms,
-                None => (!is_first).then_some(now.wall_us / 1000),
+                None => (!is_first).then_some(now.wall.as_millis()),
             };
             (name.clone(), Drain { by, since_ms })
         };
@@ -83,11 +85,11 @@ impl Drains {
     }
 
     /// Takes those that cannot store now. Returns the aggregators for which that has changed anything.
-    pub(super) fn spare(&mut self, unable: BTreeSet<Name>, now_ms: u64) -> BTreeSet<Name> {
+    pub(super) fn spare(&mut self, unable: BTreeSet<Name>, now: WallTime) -> BTreeSet<Name> {
         let before = self.clone();
-        self.unable.retain(|aggregator, since_ms| unable.contains(aggregator) || now_ms < *since_ms + SPARED_FOR_MS);
+        self.unable.retain(|aggregator, since| unable.contains(aggregator) || now < *since + SPARED_FOR);
         for aggregator in unable {
-            self.unable.entry(aggregator).or_insert(now_ms);
+            self.unable.entry(aggregator).or_insert(WallTime::from_millis(now.as_millis()));
         }
         self.changed_since(&before)
     }

@@ -37,7 +37,7 @@ pub enum Event {
     Exempted(Exemptions),
     /// The disks of these aggregators take nothing, and those of no others.
     StoringNothing(NameSet),
-    /// The time that [`super::Controller::next_wake_us`] named has come.
+    /// The time that [`super::Controller::next_wake`] named has come.
     Wake,
 }
 

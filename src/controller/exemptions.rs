@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use super::checkpoint::CheckpointWrite;
-use super::time::Now;
 use super::{Controller, Shard};
 use crate::cluster::{EVERY_DAEMON, Exemption, Exemptions};
 use crate::facts::Fact;
+use crate::notation::time::{MonoTime, Now};
 use crate::notation::{Name, NameSet};
 use crate::status::Exempted;
 use crate::status::exempted::terms;
@@ -21,11 +21,11 @@ impl Controller {
             self.plan_at_once(&aggregator, "is drained, or not any more", now);
         }
         // The findings of drained daemons are told no more, and of others again.
-        self.findings.due_us = Some(0);
+        self.findings.due_at = Some(MonoTime::ORIGIN);
         self.tell_of_exemptions(&before.commanded, now);
         let has_changed = |daemon: &&Name| before.is_paused(daemon) != self.drains.is_paused(daemon);
         for daemon in self.daemons.own.keys().filter(has_changed).cloned().collect::<Vec<_>>() {
-            self.due_daemons.by(&daemon, now.mono_us, "is paused, or not any more");
+            self.due_daemons.by(&daemon, now.mono, "is paused, or not any more");
             self.plan_at_once(&daemon, "is paused, or not any more", now);
         }
         self.take_shard(self.told_shard.clone(), now);
@@ -44,9 +44,10 @@ impl Controller {
 
     /// A sampler is up again: that may be what an operator has waited for. One that was up when it was drained has to have
     /// restarted since; another connection is none.
-    pub(super) fn end_drain(&mut self, daemon: &Name, has_restarted: bool, down_us: Option<u64>, now: Now) {
-        let was_down =
-            |drain: &Exemption| down_us.is_some_and(|down_us| Some(now.ms_since_epoch(down_us)) <= drain.since_ms);
+    pub(super) fn end_drain(&mut self, daemon: &Name, has_restarted: bool, down_since: Option<MonoTime>, now: Now) {
+        let was_down = |drain: &Exemption| {
+            down_since.is_some_and(|down_since| Some(now.wall_at(down_since).as_millis()) <= drain.since_ms)
+        };
         if self.drains.drain_of(daemon).is_some_and(|drain| drain.until_up && (has_restarted || was_down(drain))) {
             self.checkpoint.writes.push(CheckpointWrite::EndDrain(daemon.clone()));
         }
@@ -66,7 +67,7 @@ impl Controller {
         let is_told = |daemon: &Name| *daemon == *EVERY_DAEMON || self.daemons.own.contains_key(daemon);
         let is_sampler = |daemon: &Name| is_told(daemon) && self.site.relations.group_of(daemon).is_none();
         let Exemptions { drained, paused } = &self.drains.commanded;
-        let now_ms = now.wall_us / 1_000;
+        let now_ms = now.wall.as_millis();
         let mut facts = news((&before.drained, drained), is_sampler, ["out of service", "in service again"], now_ms);
         facts.extend(news((&before.paused, paused), is_told, ["paused", "no longer paused"], now_ms));
         self.happened(facts);

@@ -6,19 +6,21 @@
 //! its time stays the same for too long on maestro's own clock.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use super::calendar::{interval_us, slowest_interval_us};
+use super::Controller;
+use super::calendar::{interval_of, slowest_interval};
 use super::daemons::collectors;
 use super::event::Action;
 use super::view::{Collecting, Flow, ProducerView, Views};
-use super::{Controller, Now};
 use crate::agent::{Collected, Message};
 use crate::arrival::{Copy, Shown, is_late};
 use crate::cluster::{AggregatorGroup, Updater, UpdaterMode};
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 
 /// A fetch that is seen under way is late if no sample has come for the interval of the updaters and this.
-const FETCHED_WITHIN_US: u64 = 300_000;
+const FETCHED_WITHIN: Duration = Duration::from_millis(300);
 /// A fetch that is seen under way in more looks than this hangs, even if a sample has come lately.
 const LOOKS_WITHOUT_AGE: u32 = 3;
 
@@ -31,9 +33,9 @@ const PASSED_AT_ONCE: usize = 100_000;
 /// The times of a metric set on its way.
 #[derive(Debug, Clone, Copy)]
 struct Timing {
-    sampled_every_us: u64,
+    sampling_interval: Duration,
     /// How often a new sample arrives at least: after the slowest intervals of the updaters of all levels, too.
-    arrives_every_us: u64,
+    arrival_interval: Duration,
 }
 
 /// A metric set that stands for a producer.
@@ -41,9 +43,9 @@ struct Timing {
 struct Watched<'a> {
     copy: &'a Copy,
     /// How often a new sample arrives at least; `None` if that is not known, or if the producer has no newer one itself.
-    arrives_every_us: Option<u64>,
+    arrival_interval: Option<Duration>,
     /// How long it need not be fetched after a sample, where updaters have different intervals.
-    idle_us: u64,
+    idle: Duration,
 }
 
 impl Controller {
@@ -69,30 +71,30 @@ impl Controller {
         let group = self.site.relations.group_of(aggregator)?;
         let own = self.daemons.own.get(aggregator)?;
         let collecting = self.site.cluster.groups.get(group)?;
-        let slowest_us = fetched_every_us(collecting);
+        let slowest = fetch_interval(collecting);
         // One of the mode `auto` fetches each set as often as it is sampled.
-        let every_us = |updater: &Updater| match updater.mode {
-            UpdaterMode::Auto => 0,
-            _ => interval_us(&updater.interval).unwrap_or_default(),
+        let interval = |updater: &Updater| match updater.mode {
+            UpdaterMode::Auto => Duration::ZERO,
+            _ => interval_of(updater).unwrap_or_default(),
         };
-        let fastest_us = collecting.updaters.iter().map(every_us).min().unwrap_or_default();
-        let is_mixed = slowest_us.is_some_and(|us| us > fastest_us);
+        let fastest = collecting.updaters.iter().map(interval).min().unwrap_or_default();
+        let is_mixed = slowest.is_some_and(|us| us > fastest);
         let watched: Vec<Watched<'_>> = own
             .copies
             .watched(producer)
             .map(|(set, copy)| {
                 let timing = self.timing_of(group, set, copy);
                 let expected = timing.filter(|_| self.is_newer_below(group, set, copy));
-                let arrives_every_us = expected.map(|timing| timing.arrives_every_us);
-                let sampled_every_us = timing.map(|timing| timing.sampled_every_us.max(fastest_us)).or(slowest_us);
-                let idle_us = sampled_every_us.filter(|_| is_mixed).unwrap_or(0);
-                Watched { copy, arrives_every_us, idle_us }
+                let arrival_interval = expected.map(|timing| timing.arrival_interval);
+                let sampling_interval = timing.map(|timing| timing.sampling_interval.max(fastest)).or(slowest);
+                let idle = sampling_interval.filter(|_| is_mixed).unwrap_or_default();
+                Watched { copy, arrival_interval, idle }
             })
             .collect();
-        let soonest_us = watched.iter().map(|watched| watched.idle_us).filter(|us| *us > 0).min();
-        let fetched_every_us = slowest_us.map(|us| us.min(soonest_us.unwrap_or(us)));
+        let soonest = watched.iter().map(|watched| watched.idle).filter(|idle| !idle.is_zero()).min();
+        let fetch_interval = slowest.map(|us| us.min(soonest.unwrap_or(us)));
         let before = own.view.producers.get(producer)?.flow;
-        Some(flow(before, shown, &watched, fetched_every_us, own.copies.looked_us, now))
+        Some(flow(before, shown, &watched, fetch_interval, own.copies.polled_at, now))
     }
 
     /// Whether the producer of a copy may have a newer sample. An aggregator below cannot be blamed for a sampler that
@@ -100,7 +102,7 @@ impl Controller {
     fn is_newer_below(&self, group: &Name, set: &str, copy: &Copy) -> bool {
         let source = self.source_of(group, copy);
         let below = self.daemons.own.get(source).filter(|_| self.site.relations.group_of(source).is_some());
-        below.is_none_or(|below| below.copies.newest(set).is_some_and(|newest| newest.sampled_us > copy.sampled_us))
+        below.is_none_or(|below| below.copies.newest(set).is_some_and(|newest| newest.sampled_at > copy.sampled_at))
     }
 
     /// How often a set is sampled, and fetched on its way to a group; `None` if nobody knows.
@@ -111,13 +113,13 @@ impl Controller {
             Some(below) => self.timing_of(below, set, self.daemons.own.get(source)?.copies.newest(set)?)?,
             // Of one that has never sampled, the plugin is judged.
             None => {
-                let sampled_every_us =
-                    self.sampled_every_us(source, set, &copy.schema).filter(|_| copy.sampled_us > 0)?;
-                Timing { sampled_every_us, arrives_every_us: sampled_every_us }
+                let sampling_interval =
+                    self.sampling_interval(source, set, &copy.schema).filter(|_| copy.sampled_at.is_some())?;
+                Timing { sampling_interval, arrival_interval: sampling_interval }
             }
         };
-        let fetched_every_us = fetched_every_us(self.site.cluster.groups.get(group)?)?;
-        Some(Timing { arrives_every_us: below.arrives_every_us + fetched_every_us, ..below })
+        let fetch_interval = fetch_interval(self.site.cluster.groups.get(group)?)?;
+        Some(Timing { arrival_interval: below.arrival_interval + fetch_interval, ..below })
     }
 
     /// The daemon that a copy is from.
@@ -164,46 +166,44 @@ impl Controller {
 }
 
 /// The flow of a producer after a look. `watched` are the sets that stand for it, of which one is fetched every so often;
-/// `None` if that depends on their values. `looked_us` says when all sets of the aggregator were last looked at.
+/// `None` if that depends on their values. `polled_at` says when all sets of the aggregator were last looked at.
 fn flow(
     before: Flow,
     shown: &Shown,
     watched: &[Watched<'_>],
-    fetched_every_us: Option<u64>,
-    looked_us: u64,
+    fetch_interval: Option<Duration>,
+    polled_at: Option<MonoTime>,
     now: Now,
 ) -> Flow {
-    let since_us = shown.since_us.max(before.since_us);
-    let fetched_after_us = shown.fetched_after_us.max(before.fetched_after_us);
-    let arrives_every_us = watched.iter().filter_map(|watched| watched.arrives_every_us).max();
-    let is_awaited = |Watched { copy, idle_us, .. }: &&Watched<'_>| {
-        copy.fetching_looks > 0 || now.mono_us >= copy.since_us + idle_us
-    };
+    let since = shown.since.max(before.since);
+    let fetched_after = shown.fetched_after.max(before.fetched_after);
+    let arrival_interval = watched.iter().filter_map(|watched| watched.arrival_interval).max();
+    let is_awaited =
+        |Watched { copy, idle, .. }: &&Watched<'_>| copy.fetching_looks > 0 || now.mono >= copy.since + *idle;
     let awaited = watched.iter().filter(is_awaited);
     let fetching_looks = awaited.map(|watched| watched.copy.fetching_looks).min().unwrap_or(0);
-    let is_old = fetched_every_us.is_some_and(|us| now.mono_us - since_us >= us + FETCHED_WITHIN_US);
-    let stuck_looks = match fetched_every_us {
+    let is_old = fetch_interval.is_some_and(|us| now.mono - since >= us + FETCHED_WITHIN);
+    let stuck_looks = match fetch_interval {
         Some(_) if is_old => fetching_looks,
         Some(_) => fetching_looks.saturating_sub(LOOKS_WITHOUT_AGE),
         None => 0,
     };
-    let is_late = arrives_every_us.is_some_and(|us| is_late(looked_us.saturating_sub(since_us), us));
-    let newest_us = watched.iter().map(|watched| watched.copy.sampled_us).max().filter(|sampled_us| *sampled_us > 0);
+    let is_late = arrival_interval.is_some_and(|us| is_late(polled_at.unwrap_or(since) - since, us));
+    let newest = watched.iter().filter_map(|watched| watched.copy.sampled_at).max();
     // By the clocks of both hosts, corrected by what maestro has seen itself.
-    let age_us = newest_us.map(|newest_us| {
-        let most_us = now.mono_us - fetched_after_us + arrives_every_us.unwrap_or(0);
-        let most_us = if fetched_after_us > 0 { most_us } else { u64::MAX };
-        now.wall_us.saturating_sub(newest_us).min(most_us).max(now.mono_us - since_us)
+    let age = newest.map(|newest| {
+        let most = fetched_after.map_or(Duration::MAX, |at| now.mono - at + arrival_interval.unwrap_or_default());
+        (now.wall - newest).min(most).max(now.mono - since)
     });
     let is_doubtful = is_late || fetching_looks > 0;
-    Flow { fetched_after_us, since_us, age_us, is_late, is_doubtful, stuck_looks }
+    Flow { fetched_after, since, age, is_late, is_doubtful, stuck_looks }
 }
 
 /// How often the aggregators of a group fetch a set at least. Where producers push when a value has changed, samples may
 /// stay away for as long as they like.
-pub(super) fn fetched_every_us(group: &AggregatorGroup) -> Option<u64> {
+pub(super) fn fetch_interval(group: &AggregatorGroup) -> Option<Duration> {
     let is_regular = group.updaters.iter().all(|updater| updater.mode != UpdaterMode::OnChange);
-    is_regular.then(|| slowest_interval_us(&group.updaters))
+    is_regular.then(|| slowest_interval(&group.updaters))
 }
 
 #[cfg(test)]
@@ -212,14 +212,14 @@ mod tests {
     use crate::arrival::Copies;
     use crate::ldmsd::status::{CollectedSet, SetState};
 
-    const SECOND_US: u64 = 1_000_000;
+    const SECOND: Duration = Duration::from_secs(1);
 
     /// The flow of a producer after ten looks in ten seconds. `told` says when the newest samples of its sets were taken,
     /// and whether they are just being fetched.
     fn after_ten_looks(told: impl Fn(u64) -> Vec<(u64, SetState)>) -> Flow {
         let (mut copies, mut before, producer) = (Copies::default(), Flow::default(), Name::from("s-1"));
         for second in 1..=10 {
-            let now = Now { mono_us: second * SECOND_US, wall_us: (1_000 + second) * SECOND_US };
+            let now = Now::from_micros(second * 1_000_000, (1_000 + second) * 1_000_000);
             let set = |(number, (sampled_s, state)): (usize, (u64, SetState))| CollectedSet {
                 instance: format!("s-1/{number}"),
                 schema: "meminfo".into(),
@@ -230,11 +230,10 @@ mod tests {
                 timestamp_us: None,
             };
             let sets = told(second).into_iter().enumerate().map(set).collect();
-            let shown =
-                copies.take_in(Collected { sets, ..Collected::default() }, now.mono_us).remove(&producer).unwrap();
-            let watched = |(_, copy)| Watched { copy, arrives_every_us: Some(SECOND_US), idle_us: 0 };
+            let shown = copies.take_in(Collected { sets, ..Collected::default() }, now.mono).remove(&producer).unwrap();
+            let watched = |(_, copy)| Watched { copy, arrival_interval: Some(SECOND), idle: Duration::ZERO };
             let watched: Vec<Watched<'_>> = copies.watched(&producer).map(watched).collect();
-            before = flow(before, &shown, &watched, Some(SECOND_US), copies.looked_us, now);
+            before = flow(before, &shown, &watched, Some(SECOND), copies.polled_at, now);
         }
         before
     }
@@ -243,9 +242,9 @@ mod tests {
     fn a_sample_is_late_when_no_newer_one_comes_whatever_the_clocks_say() {
         for clock_s in [500, 1_000, 4_000] {
             let fresh = after_ten_looks(|second| vec![(clock_s + second, SetState::Ready)]);
-            assert!(!fresh.is_late && fresh.age_us <= Some(2 * SECOND_US), "{fresh:?}");
+            assert!(!fresh.is_late && fresh.age <= Some(2 * SECOND), "{fresh:?}");
             let late = after_ten_looks(|second| vec![(clock_s + second.min(2), SetState::Ready)]);
-            assert!(late.is_late && late.age_us >= Some(8 * SECOND_US), "{late:?}");
+            assert!(late.is_late && late.age >= Some(8 * SECOND), "{late:?}");
         }
     }
 
@@ -258,13 +257,13 @@ mod tests {
     #[test]
     fn a_set_that_is_seldom_fetched_does_not_hide_that_another_hangs() {
         let (slow, fast) = (Copy::default(), Copy { fetching_looks: 3, ..Copy::default() });
-        let stuck_looks = |idle_us| {
-            let watched = [(&slow, idle_us), (&fast, SECOND_US)];
-            let watched = watched.map(|(copy, idle_us)| Watched { copy, arrives_every_us: None, idle_us });
-            let now = Now { mono_us: 2 * SECOND_US, wall_us: 0 };
-            flow(Flow::default(), &Shown::default(), &watched, Some(SECOND_US), 0, now).stuck_looks
+        let stuck_looks = |idle| {
+            let watched = [(&slow, idle), (&fast, SECOND)];
+            let watched = watched.map(|(copy, idle)| Watched { copy, arrival_interval: None, idle });
+            let now = Now::from_micros(2_000_000, 0);
+            flow(Flow::default(), &Shown::default(), &watched, Some(SECOND), None, now).stuck_looks
         };
-        assert_eq!((stuck_looks(5 * SECOND_US), stuck_looks(SECOND_US)), (3, 0));
+        assert_eq!((stuck_looks(5 * SECOND), stuck_looks(SECOND)), (3, 0));
     }
 
     #[test]

@@ -9,31 +9,32 @@
 //! A connection that was closed or refused never waits.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::daemons::collectors;
-use super::time::Now;
 use super::view::{Collecting, Views};
 use crate::agent::DownReason;
 use crate::desired::Site;
 use crate::facts::Fact;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 
 /// The time for which an answer is missing when an agent reports that a silence begins.
-const LATE_US: u64 = 1_000_000;
+const LATE: Duration = Duration::from_secs(1);
 /// While it is not known whether a silent aggregator works, the level above is asked so often. A fetch of an aggregator
 /// that is well takes 45 ms at most.
-const ASK_EVERY_US: u64 = 150_000;
+const ASK_EVERY: Duration = Duration::from_millis(150);
 /// So long after a loss, the level above is still asked so often: its connection has to be ended once that is sure.
-const ASK_AFTER_LOSS_US: u64 = 1_500_000;
+const ASK_AFTER_LOSS: Duration = Duration::from_millis(1_500);
 /// Aggregators that fall silent within this time of each other do so together.
-const TOGETHER_US: u64 = 10_000_000;
+const TOGETHER: Duration = Duration::from_secs(10);
 /// How long a loss is withheld without proof that the aggregator works.
-const WITHHELD_US: u64 = 30_000_000;
+const WITHHELD: Duration = Duration::from_secs(30);
 /// If none of a group answers and one comes back, the others have so long to do the same.
-const BACK_TOGETHER_US: u64 = 5_000_000;
+const BACK_TOGETHER: Duration = Duration::from_secs(5);
 /// The operator is told of an aggregator that works and does not answer if that lasts. One that is only slow answers
 /// sooner.
-const TOLD_AFTER_US: u64 = 10_000_000;
+const TOLD_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Silences {
@@ -43,18 +44,18 @@ pub(super) struct Silences {
 #[derive(Debug, Default, Clone)]
 pub(super) struct Silent {
     /// When it was sent the question that it has not answered.
-    pub(super) since_us: u64,
+    pub(super) since: MonoTime,
     /// Why it counts as lost unless it is proven to work; `None` while its answer is only late.
     reason: Option<DownReason>,
     /// From this time on it counts as lost without proof.
-    lost_from_us: u64,
+    lost_from: Option<MonoTime>,
     /// No other aggregator of its group answers, so that nobody could take over.
     is_last: bool,
-    /// After this time the level above has fetched new samples of it; 0 without such a proof.
-    proven_us: u64,
-    lost_us: Option<u64>,
+    /// After this time the level above has fetched new samples of it; `None` without such a proof.
+    proven_at: Option<MonoTime>,
+    lost_at: Option<MonoTime>,
     /// When the level above was last asked about it at once.
-    asked_us: u64,
+    queried_at: MonoTime,
     /// The agent still waits for the answer on its connection.
     pub(super) is_connected: bool,
     /// The operator has been told that nobody takes over.
@@ -64,7 +65,7 @@ pub(super) struct Silent {
 /// A sign that the level above gives of a silent aggregator.
 enum Sign {
     /// New samples have come since that time.
-    Works { since_us: u64 },
+    Works { since: MonoTime },
     /// A fetch of its samples hangs, or the connection to it is lost.
     Lost,
 }
@@ -73,8 +74,7 @@ impl Silences {
     /// An aggregator is late with an answer.
     pub(super) fn begin(&mut self, aggregator: &Name, now: Now) {
         self.silent.entry(aggregator.clone()).or_insert(Silent {
-            since_us: now.mono_us.saturating_sub(LATE_US),
-            lost_from_us: u64::MAX,
+            since: now.mono - LATE,
             is_connected: true,
             ..Silent::default()
         });
@@ -92,45 +92,45 @@ impl Silences {
         self.begin(aggregator, now);
         let group = site.group_of(aggregator).map_or(&[][..], |group| &group.aggregators);
         let fell_silent =
-            |other: &&Name| self.silent.get(*other).is_some_and(|silence| now.mono_us < silence.since_us + TOGETHER_US);
+            |other: &&Name| self.silent.get(*other).is_some_and(|silence| now.mono < silence.since + TOGETHER);
         let silent = group.iter().filter(fell_silent).count();
         let others = group.iter().filter(|other| views.is_up(other) && !self.silent.contains_key(*other)).count();
         let are_many = silent > 1 && silent >= others;
         let Some(silence) = self.silent.get_mut(aggregator) else { return };
         if silence.reason.is_none() {
-            silence.lost_from_us = now.mono_us + if are_many { WITHHELD_US } else { 0 };
+            silence.lost_from = Some(if are_many { now.mono + WITHHELD } else { now.mono });
         }
         (silence.reason, silence.is_connected) = (Some(reason), is_connected);
     }
 
     /// An aggregator answers. Says whether the operator had been told that nobody takes over.
     pub(super) fn end(&mut self, aggregator: &Name) -> bool {
-        self.silent.remove(aggregator).is_some_and(|silence| silence.is_told && silence.lost_us.is_none())
+        self.silent.remove(aggregator).is_some_and(|silence| silence.is_told && silence.lost_at.is_none())
     }
 
     /// Why an aggregator that still counts as up does not answer, and since when; if the operator has been told.
-    pub(super) fn loss_of(&self, aggregator: &Name) -> Option<(String, u64)> {
+    pub(super) fn loss_of(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
         let silence = self.withheld(aggregator).filter(|silence| silence.is_told)?;
-        let why = if silence.proven_us > 0 {
+        let why = if silence.proven_at.is_some() {
             "the level above gets its samples, so it keeps its producers"
         } else {
             "maestro may be cut off from it, so nobody takes over yet"
         };
-        Some((format!("{}; {why}", silence.reason.as_ref()?), silence.since_us))
+        Some((format!("{}; {why}", silence.reason.as_ref()?), silence.since))
     }
 
     /// Since when an aggregator that still counts as up has not answered, if nothing has proven since then that it works.
-    pub(super) fn unproven_since_us(&self, aggregator: &Name) -> Option<u64> {
-        self.withheld(aggregator).filter(|silence| silence.proven_us == 0).map(|silence| silence.since_us)
+    pub(super) fn unproven_since(&self, aggregator: &Name) -> Option<MonoTime> {
+        self.withheld(aggregator).filter(|silence| silence.proven_at.is_none()).map(|silence| silence.since)
     }
 
     /// Takes what the operator has to be told now: aggregators do not answer, and nobody takes over.
     pub(super) fn take_news(&mut self, now: Now) -> Vec<Fact> {
         let due =
-            self.silent.iter_mut().filter(|(_, silence)| silence.told_at_us().is_some_and(|at| at <= now.mono_us));
+            self.silent.iter_mut().filter(|(_, silence)| silence.report_deadline().is_some_and(|at| at <= now.mono));
         due.filter_map(|(aggregator, silence)| {
             silence.is_told = true;
-            Some(out_of_reach(aggregator, silence.reason.as_ref()?, silence.proven_us > 0))
+            Some(out_of_reach(aggregator, silence.reason.as_ref()?, silence.proven_at.is_some()))
         })
         .collect()
     }
@@ -144,23 +144,23 @@ impl Silences {
         let mut lost = Vec::new();
         let are_all_silent: BTreeSet<Name> =
             self.silent.keys().filter(|name| self.is_last(name, site, views)).cloned().collect();
-        for (aggregator, silence) in self.silent.iter_mut().filter(|(_, silence)| silence.lost_us.is_none()) {
+        for (aggregator, silence) in self.silent.iter_mut().filter(|(_, silence)| silence.lost_at.is_none()) {
             let was_last = std::mem::replace(&mut silence.is_last, are_all_silent.contains(aggregator));
             if was_last && !silence.is_last {
-                silence.lost_from_us = silence.lost_from_us.max(now.mono_us + BACK_TOGETHER_US);
+                silence.lost_from = silence.lost_from.map(|at| at.max(now.mono + BACK_TOGETHER));
             }
-            let is_lost = match sign(aggregator, silence.since_us, site, views) {
+            let is_lost = match sign(aggregator, silence.since, site, views) {
                 Some(Sign::Lost) => true,
-                Some(Sign::Works { since_us }) => {
-                    silence.proven_us = silence.proven_us.max(since_us);
+                Some(Sign::Works { since }) => {
+                    silence.proven_at = silence.proven_at.max(Some(since));
                     false
                 }
-                None => silence.reason.is_some() && !silence.is_last && now.mono_us >= silence.until_us(),
+                None => !silence.is_last && silence.until().is_some_and(|until| now.mono >= until),
             };
             if is_lost {
                 let stands_still = "no answer within 1s, and the level above gets no samples of it";
                 let reason = silence.reason.get_or_insert_with(|| DownReason::Silent(stands_still.to_owned())).clone();
-                silence.lost_us = Some(now.mono_us);
+                silence.lost_at = Some(now.mono);
                 lost.push((aggregator.clone(), reason, silence.clone()));
             }
         }
@@ -177,21 +177,21 @@ impl Silences {
 
     /// The aggregators that the level above is to be asked about now.
     pub(super) fn take_to_ask(&mut self, now: Now) -> Vec<Name> {
-        let is_due = |silence: &Silent| silence.asks_at_us().is_some_and(|at_us| at_us <= now.mono_us);
+        let is_due = |silence: &Silent| silence.next_query_at().is_some_and(|at| at <= now.mono);
         let due = self.silent.iter_mut().filter(|(_, silence)| is_due(silence));
         due.map(|(aggregator, silence)| {
-            silence.asked_us = now.mono_us;
+            silence.queried_at = now.mono;
             aggregator.clone()
         })
         .collect()
     }
 
     /// When to look at the silent aggregators again, even if nothing happens before.
-    pub(super) fn next_us(&self) -> Option<u64> {
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
         let waiting = self.silent.values();
         let next = waiting.filter_map(|silence| {
-            let until_us = (silence.is_withheld() && !silence.is_last).then(|| silence.until_us());
-            until_us.into_iter().chain(silence.asks_at_us()).chain(silence.told_at_us()).min()
+            let until = (silence.is_withheld() && !silence.is_last).then(|| silence.until()).flatten();
+            until.into_iter().chain(silence.next_query_at()).chain(silence.report_deadline()).min()
         });
         next.min()
     }
@@ -200,42 +200,43 @@ impl Silences {
 impl Silent {
     /// Whether it has not answered in time, and still counts as up.
     fn is_withheld(&self) -> bool {
-        self.reason.is_some() && self.lost_us.is_none()
+        self.reason.is_some() && self.lost_at.is_none()
     }
 
-    fn told_at_us(&self) -> Option<u64> {
-        (self.is_withheld() && !self.is_told).then_some(if self.proven_us > 0 {
-            self.since_us + TOLD_AFTER_US
+    fn report_deadline(&self) -> Option<MonoTime> {
+        (self.is_withheld() && !self.is_told).then_some(if self.proven_at.is_some() {
+            self.since + TOLD_AFTER
         } else {
-            0
+            MonoTime::ORIGIN
         })
     }
 
-    fn until_us(&self) -> u64 {
-        if self.proven_us > 0 { self.lost_from_us.max(self.proven_us + WITHHELD_US) } else { self.lost_from_us }
+    fn until(&self) -> Option<MonoTime> {
+        let lost_from = self.lost_from?;
+        Some(self.proven_at.map_or(lost_from, |proven_at| lost_from.max(proven_at + WITHHELD)))
     }
 
     /// When the level above is to be asked next; `None` if it is known enough of the aggregator.
-    fn asks_at_us(&self) -> Option<u64> {
-        let at_us = self.asked_us + ASK_EVERY_US;
-        match self.lost_us {
-            Some(lost_us) => (at_us < lost_us + ASK_AFTER_LOSS_US).then_some(at_us),
-            None => (self.proven_us == 0 && self.reason.is_none()).then_some(at_us),
+    fn next_query_at(&self) -> Option<MonoTime> {
+        let at = self.queried_at + ASK_EVERY;
+        match self.lost_at {
+            Some(lost_at) => (at < lost_at + ASK_AFTER_LOSS).then_some(at),
+            None => (self.proven_at.is_none() && self.reason.is_none()).then_some(at),
         }
     }
 }
 
 /// The sign that the level above has given of an aggregator since that fell silent. An aggregator above that does not
 /// answer, or has not fetched anything since, gives none.
-fn sign(aggregator: &Name, since_us: u64, site: &Site, views: &dyn Views) -> Option<Sign> {
+fn sign(aggregator: &Name, since: MonoTime, site: &Site, views: &dyn Views) -> Option<Sign> {
     let mut works = None;
     for found in collectors(site, aggregator).filter_map(|(above, producer)| views.running(above, producer)) {
-        let has_lost_it = !found.is_connected && found.connection_since_us > since_us;
+        let has_lost_it = !found.is_connected && found.connection_since > Some(since);
         if matches!(found.collecting(), Collecting::Stuck { .. }) || has_lost_it {
             return Some(Sign::Lost);
         }
-        if found.flow.fetched_after_us >= since_us {
-            works = Some(Sign::Works { since_us: found.flow.fetched_after_us });
+        if let Some(fetched_after) = found.flow.fetched_after.filter(|at| *at >= since) {
+            works = Some(Sign::Works { since: fetched_after });
         }
     }
     works

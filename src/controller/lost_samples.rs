@@ -4,42 +4,50 @@
 use std::cell::LazyCell;
 use std::collections::HashMap;
 use std::iter::successors;
+use std::time::Duration;
 
+use super::Controller;
 use super::calendar::ticks;
 use super::plan::TakenOver;
-use super::{Controller, Now};
-use crate::arrival::{GapEstimate, arrived_us};
+use crate::arrival::{GapEstimate, newest_arrived};
 use crate::cluster::{AggregatorGroup, Ticks};
 use crate::facts::Gap;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now, WallTime};
 
 /// A daemon does not update a metric set during the first second after the set is ready
 /// ([`crate::ldmsd::operations::ticks`]), and maestro sees some 0.2 s late that it is. The levels above look it up
 /// meanwhile.
-const FIRST_FETCH_AFTER_US: u64 = 900_000;
+const FIRST_FETCH_AFTER: Duration = Duration::from_millis(900);
 /// Samplers that sample at the same time do so within this time.
-const AT_THE_SAME_TIME_US: u64 = 50_000;
+const AT_THE_SAME_TIME: Duration = Duration::from_millis(50);
 
 impl Controller {
     /// An aggregator has fetched nothing since some time, on the monotonic clock.
-    pub(super) fn note_interruption(&mut self, aggregator: &Name, since_us: u64, now: Now) {
+    pub(super) fn note_interruption(&mut self, aggregator: &Name, since: MonoTime, now: Now) {
         let copies = self.daemons.own.get_mut(aggregator).map(|own| std::mem::take(&mut own.copies));
-        if let Some(copies) = copies.filter(|copies| copies.looked_us > 0) {
-            let arrived_us = match self.seen_above_us(aggregator).filter(|_| since_us < now.mono_us) {
-                Some(seen_us) => seen_us + AT_THE_SAME_TIME_US,
-                None => arrived_us(&self.levels_from(aggregator), now.wall_at_us(since_us)),
+        if let Some(copies) = copies.filter(|copies| copies.polled_at.is_some()) {
+            let arrived = match self.newest_sample_above(aggregator).filter(|_| since < now.mono) {
+                Some(seen_at) => seen_at + AT_THE_SAME_TIME,
+                None => newest_arrived(&self.levels_from(aggregator), now.wall_at(since)),
             };
-            self.arrivals.interrupted.insert(aggregator.clone(), (arrived_us, copies));
+            self.arrivals.interrupted.insert(aggregator.clone(), (arrived, copies));
         }
     }
 
     /// When the newest sample was taken that the level above has of an aggregator, which it is asked for all the time
     /// while the aggregator is silent.
-    fn seen_above_us(&self, aggregator: &Name) -> Option<u64> {
-        let newest_us = |(above, producer): (Name, Name)| {
-            self.daemons.own.get(&above)?.copies.watched(&producer).map(|(_, copy)| copy.sampled_us).max()
+    fn newest_sample_above(&self, aggregator: &Name) -> Option<WallTime> {
+        let newest = |(above, producer): (Name, Name)| {
+            self.daemons
+                .own
+                .get(&above)?
+                .copies
+                .watched(&producer)
+                .map(|(_, copy)| copy.sampled_at.unwrap_or(WallTime::ORIGIN))
+                .max()
         };
-        self.collectors_of(aggregator).into_iter().filter_map(newest_us).max()
+        self.collectors_of(aggregator).into_iter().filter_map(newest).max()
     }
 
     /// When the group of an aggregator fetches, and those above it, the lowest first.
@@ -53,24 +61,27 @@ impl Controller {
 
     /// The samples lost until others had taken over; `None` if none were lost, or nobody knows.
     pub(super) fn gap_of(&mut self, group: &Name, taken: &TakenOver, now: Now) -> Option<Gap> {
-        let (from_us, copies) = self.arrivals.interrupted.remove(&taken.aggregator)?;
+        let (from, copies) = self.arrivals.interrupted.remove(&taken.aggregator)?;
         let group = self.site.cluster.groups.get(group)?;
         let fetched = slowest(group)?;
         let mut estimate = GapEstimate::default();
         // An aggregator does not tell who samples what it offers.
         let samplers = LazyCell::new(|| self.samplers_of_sets());
-        for (producer, ready_us) in &taken.ready_us {
+        for (producer, ready_at) in &taken.ready_at {
             let Some(daemon) = group.producers.get(producer).map(|producer| &producer.daemon) else { continue };
             let below = self.daemons.own.get(daemon).filter(|_| self.site.relations.group_of(daemon).is_some());
             // The aggregator below may have taken over some sets just before.
             let sets = below.map_or(&copies, |below| &below.copies).all();
             let sets = sets.filter(|(_, copy)| below.is_some() || copy.producer == *producer);
-            for (set, copy) in sets.filter(|(_, copy)| copy.is_ready && copy.sampled_us > 0) {
+            for (set, copy) in sets.filter(|(_, copy)| copy.is_ready && copy.sampled_at.is_some()) {
                 let sampler = if below.is_some() { samplers.get(&**set).copied() } else { Some(daemon) };
-                let every_us = sampler.and_then(|sampler| self.sampled_every_us(sampler, set, &copy.schema));
-                let Some((sampler, every_us)) = sampler.zip(every_us).filter(|(_, us)| *us > 0) else { continue };
-                let until_us = now.wall_at_us(ready_us + FIRST_FETCH_AFTER_US);
-                estimate.add(sampler, copy.ticks(every_us), fetched, from_us..until_us);
+                let interval = sampler.and_then(|sampler| self.sampling_interval(sampler, set, &copy.schema));
+                let Some((sampler, interval)) = sampler.zip(interval).filter(|(_, interval)| !interval.is_zero())
+                else {
+                    continue;
+                };
+                let until = now.wall_at(*ready_at + FIRST_FETCH_AFTER);
+                estimate.add(sampler, copy.ticks(interval), fetched, from..until);
             }
         }
         estimate.gap()

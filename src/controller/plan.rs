@@ -7,12 +7,12 @@ use super::calendar::Calendar;
 use super::checkpoint::Checkpoint;
 use super::drains::Drains;
 use super::settings::Settings;
-use super::time::{Now, earlier};
 use super::view::{DaemonView, Health, Views};
 use crate::cluster::{AggregatorGroup, Share};
 use crate::desired::{Assignment, Site};
 use crate::facts::{Fact, Moving};
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now, earlier};
 
 #[derive(Clone, Copy)]
 pub(super) struct Circumstances<'a> {
@@ -37,7 +37,7 @@ pub(super) struct Circumstances<'a> {
     /// Whether the group is balanced by what the metric sets weigh.
     pub(super) is_weighed: bool,
     /// Until when no hand-over may begin, because producers are being handed over on the level above or below.
-    pub(super) moves_beside_until_us: Option<u64>,
+    pub(super) moves_beside_until: Option<MonoTime>,
     pub(super) now: Now,
 }
 
@@ -77,15 +77,15 @@ pub(super) struct PlanChanges {
     /// The group waits for metric sets that its aggregators do not have yet.
     pub(super) awaits_sets: bool,
     /// When to plan again although nothing else has changed.
-    pub(super) again_us: Option<u64>,
+    pub(super) again_at: Option<MonoTime>,
     /// Some producers belong to another aggregator from now on, or to none: the checkpoint has to note that.
     pub(super) has_new_homes: bool,
 }
 
 impl PlanChanges {
     /// Has the group planned again by that time.
-    pub(super) fn look_again(&mut self, at_us: impl Into<Option<u64>>) {
-        self.again_us = earlier(self.again_us, at_us.into());
+    pub(super) fn look_again(&mut self, at: impl Into<Option<MonoTime>>) {
+        self.again_at = earlier(self.again_at, at.into());
     }
 }
 
@@ -94,7 +94,7 @@ impl PlanChanges {
 pub(super) struct TakenOver {
     pub(super) aggregator: Name,
     /// Since when each of its producers has had ready metric sets on another one, on the monotonic clock.
-    pub(super) ready_us: BTreeMap<Name, u64>,
+    pub(super) ready_at: BTreeMap<Name, MonoTime>,
     /// It lacks what was lost meanwhile.
     pub(super) fact: Fact,
 }
@@ -115,7 +115,7 @@ pub(super) enum MovePhase {
 #[derive(Debug)]
 pub(super) struct Release {
     /// When it ends at the latest.
-    pub(super) until_us: u64,
+    pub(super) until: MonoTime,
     /// All connections have ended.
     pub(super) is_free: bool,
     /// The daemons whose changes wait for that, and whether the changes have been sent.

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use super::Controller;
 use super::event::Action;
-use super::time::Now;
 use super::view::{ProducerView, SourceView, Views};
 use crate::agent::DownReason;
 use crate::notation::Name;
+use crate::notation::time::Now;
 
 impl Controller {
     /// The [`SourceView`] of a daemon has changed. Has the groups planned that wait for its services or weigh its sets,
@@ -53,12 +53,12 @@ impl Controller {
             self.site.relations.group_of(daemon).is_none() && (is_silent || self.published.contains_key(daemon));
         // It tells whom it does not hear, and also that it hears everybody.
         let is_listening = self.site.group_of(daemon).is_some_and(|group| !group.listeners.is_empty());
-        let is_of_interest = is_waited_for || is_weighed || is_missed || is_listening || source.moved_us > 0;
+        let is_of_interest = is_waited_for || is_weighed || is_missed || is_listening || source.moved_at.is_some();
         is_of_interest.then(|| SourceView {
             down: source.down.clone(),
             is_configured: is_waited_for && source.is_configured,
-            services_since_us: if is_waited_for { source.services_since_us } else { 0 },
-            moved_us: source.moved_us,
+            services_since: if is_waited_for { source.services_since } else { None },
+            moved_at: source.moved_at,
             sets: source.sets.clone().filter(|_| is_weighed),
             unheard: source.unheard.clone(),
         })
@@ -80,7 +80,7 @@ impl Controller {
         for sampler in samplers {
             if let Some(reconciler) = self.daemons.own.get_mut(&sampler) {
                 reconciler.look_at_sets(now);
-                self.due_daemons.by(&sampler, now.mono_us, (aggregator, "sees other sets"));
+                self.due_daemons.by(&sampler, now.mono, (aggregator, "sees other sets"));
             }
         }
     }

@@ -1,5 +1,7 @@
 //! The settings of an operator, and the limits that keep each step of the controller short.
 
+use std::time::Duration;
+
 use crate::placement::Band;
 
 /// The load that is balanced over the aggregators of a group.
@@ -18,9 +20,9 @@ pub struct Settings {
     /// The name of the cluster in etcd, or the path of its file.
     pub cluster: String,
     /// How long the first placement waits for aggregators that neither answer nor refuse.
-    pub settle_us: u64,
+    pub settle_timeout: Duration,
     /// How long a returned aggregator must stay up before it gets work back.
-    pub return_delay_us: u64,
+    pub return_delay: Duration,
     /// Whether each producer is kept connected on the aggregator that would take it over.
     pub standby: bool,
     pub rebalance: Rebalance,
@@ -36,8 +38,8 @@ impl Default for Settings {
     fn default() -> Settings {
         Settings {
             cluster: String::new(),
-            settle_us: 3_000_000,
-            return_delay_us: 5_000_000,
+            settle_timeout: Duration::from_secs(3),
+            return_delay: Duration::from_secs(5),
             standby: false,
             rebalance: Rebalance::default(),
             band: Band::default(),

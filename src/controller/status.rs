@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::time::Now;
 use super::view::Health;
 use super::{Controller, circumstances};
 use crate::cluster::StoragePolicy;
 use crate::desired::Subject;
 use crate::facts::TOGETHER_MS;
+use crate::notation::time::Now;
 use crate::notation::{Name, NameSet};
 use crate::status::{Configuration, Down, Group, Refusal, Samplers, Status};
 
@@ -18,11 +18,11 @@ impl Controller {
         let refusals: Vec<Refusal> = self.daemons.own.keys().flat_map(|name| self.refusals_of(name)).collect();
         let [out_of_service, paused] = self.status_of_exemptions();
         Status {
-            at_ms: now.wall_us / 1_000,
+            at_ms: now.wall.as_millis(),
             out_of_service,
             paused,
             configuration: Configuration {
-                since_ms: now.ms_since_epoch(self.configured_us),
+                since_ms: now.wall_at(self.configured_at).as_millis(),
                 daemons: self.configured.daemons.len(),
                 ..Configuration::default()
             },
@@ -72,7 +72,7 @@ impl Controller {
             match (view.health, &view.source.down) {
                 (Health::Up, _) => samplers.up.insert(name.clone()),
                 (Health::Down, Some(reason)) => {
-                    let since_ms = view.since_us.map_or(0, |since_us| now.ms_since_epoch(since_us));
+                    let since_ms = view.since.map_or(0, |since| now.wall_at(since).as_millis());
                     let alike = (reason.to_string(), view.is_time_unknown, since_ms / TOGETHER_MS);
                     down.entry(alike).or_insert((since_ms, NameSet::default())).1.insert(name.clone())
                 }

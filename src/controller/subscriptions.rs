@@ -8,25 +8,27 @@
 //!
 //! Both ends of a connection need their services switched on before the connection is made.
 
+use std::time::Duration;
+
 use super::Controller;
 use super::daemons::collectors;
-use super::time::Now;
 use crate::cluster::AggregatorGroup;
 use crate::notation::Name;
+use crate::notation::time::Now;
 
 /// So long after an aggregator is seen to be connected, it has subscribed.
-const SUBSCRIBED_AFTER_US: u64 = 500_000;
+const SUBSCRIBED_AFTER: Duration = Duration::from_millis(500);
 
 impl Controller {
     /// An aggregator has told that some of its producers have connected since it last told: the counters of their daemons
     /// have to be read again.
     pub(super) fn expect_subscriptions(&mut self, aggregator: &Name, connected: &[Name], now: Now) {
         let Some(group) = self.site.group_of(aggregator).filter(|group| streams_of(group) > 0) else { return };
-        let due_us = now.mono_us + SUBSCRIBED_AFTER_US;
+        let due_at = now.mono + SUBSCRIBED_AFTER;
         for source in connected.iter().filter_map(|producer| Some(&group.producers.get(producer)?.daemon)) {
             if let Some(daemon) = self.daemons.own.get_mut(source) {
-                daemon.count_again_us = Some(due_us);
-                self.due_daemons.by(source, due_us, (aggregator, "may have subscribed"));
+                daemon.read_counter_at = Some(due_at);
+                self.due_daemons.by(source, due_at, (aggregator, "may have subscribed"));
             }
         }
     }
@@ -34,7 +36,7 @@ impl Controller {
     /// How many commands the subscriptions of aggregators may have added to the counter of a daemon. Only aggregators that
     /// are connecting to it or have just connected are counted.
     pub(super) fn subscriptions_under_way(&self, source: &Name) -> u64 {
-        let just_connected = self.daemons.own.get(source).is_some_and(|daemon| daemon.count_again_us.is_some());
+        let just_connected = self.daemons.own.get(source).is_some_and(|daemon| daemon.read_counter_at.is_some());
         let under_way = self.site.relations.collected_by(source).iter().filter_map(|(group, producer)| {
             let group = self.site.cluster.groups.get(group).filter(|group| streams_of(group) > 0)?;
             let own = group.aggregators.iter().filter_map(|aggregator| self.daemons.own.get(aggregator));
@@ -52,7 +54,7 @@ impl Controller {
             let is_subscribing = self.site.group_of(aggregator).is_some_and(|group| !group.subscriptions.is_empty());
             if let Some(daemon) = self.daemons.own.get_mut(aggregator).filter(|_| is_subscribing) {
                 daemon.doubt_connection(producer, now);
-                self.due_daemons.by(aggregator, now.mono_us, (source, "has switched its services on"));
+                self.due_daemons.by(aggregator, now.mono, (source, "has switched its services on"));
             }
         }
     }

@@ -11,7 +11,9 @@ use crate::ldmsd::observation::{ObservedProducer, ProducerState};
 use crate::ldmsd::{Attribute, Numbering, Verb};
 use crate::spec;
 
-const SECOND_US: u64 = 1_000_000;
+fn at(second: u64) -> Now {
+    Now::from_micros(second * 1_000_000, second * 1_000_000)
+}
 
 /// The cluster of a reference case.
 fn reference_cluster(case: &str) -> Cluster {
@@ -52,7 +54,7 @@ fn count_of_told(actions: &[Action], words: &str) -> usize {
 fn what_a_former_connection_said_is_ignored() {
     let daemon = Name::from("sampler-1");
     let mut controller = Controller::new(Settings::default());
-    let now = Now { mono_us: SECOND_US, wall_us: SECOND_US };
+    let now = at(1);
     controller.handle(Event::Configured(Arc::new(reference_cluster("basic-current"))), now);
     controller.handle(up(daemon.clone(), 1, Observed::default()), now);
     controller.handle(up(daemon.clone(), 2, Observed::default()), now);
@@ -68,11 +70,11 @@ fn a_line_that_dies_of_push_updaters_pulls_instead() {
     let cluster = Arc::new(spec::read_cluster(&path, &yaml).0.unwrap());
     for (development_line, pushes, told) in [(true, false, 1), (false, true, 0)] {
         let mut controller = Controller::new(Settings::default());
-        let now = Now { mono_us: SECOND_US, wall_us: SECOND_US };
+        let now = at(1);
         controller.handle(Event::Configured(Arc::clone(&cluster)), now);
         let observed = Observed { development_line: Some(development_line), ..Observed::default() };
         let mut actions = controller.handle(up("l2-agg".into(), 1, observed), now);
-        let later = Now { mono_us: 2 * SECOND_US, wall_us: 2 * SECOND_US };
+        let later = at(2);
         actions.extend(controller.handle(Event::Wake, later));
         let added = actions.iter().flat_map(changes);
         let added = added.flat_map(|change| &change.steps).filter(|step| step.command.verb == Verb::UpdtrAdd);
@@ -87,7 +89,7 @@ fn a_line_that_dies_of_push_updaters_pulls_instead() {
 fn told_of_a_foreign_command(case: &str, is_among_those_of_maestro: bool) -> usize {
     let cluster = reference_cluster(case);
     let mut controller = Controller::new(Settings::default());
-    let now = Now { mono_us: SECOND_US, wall_us: SECOND_US };
+    let now = at(1);
     controller.handle(Event::Configured(Arc::new(cluster)), now);
     let daemon = Name::from("sampler-1");
     let observed = |cfg_cntr| Box::new(Observed { cfg_cntr: Some(cfg_cntr), ..Observed::default() });
@@ -126,10 +128,10 @@ fn an_advertiser_that_is_refused_for_good_is_started_anew_less_and_less_often() 
         Event::Sharded(Shard { daemons: Some([sampler.clone()].into()), is_suspended: false }),
     ];
     let mut advertisers = BTreeMap::new();
-    let (mut now_us, mut stops) = (SECOND_US, Vec::new());
-    while now_us < 300 * SECOND_US {
+    let (mut now, mut stops) = (at(1).mono, Vec::new());
+    while now < at(300).mono {
         let event = events.pop().unwrap_or(Event::Wake);
-        for action in controller.handle(event, Now { mono_us: now_us, wall_us: now_us }) {
+        for action in controller.handle(event, Now::from_micros(now.as_micros(), now.as_micros())) {
             let Action::Tell { message: Message::Order(order), .. } = action else { continue };
             for command in order.changes.iter().flat_map(|change| &change.steps).map(|step| &step.command) {
                 let state = match command.verb {
@@ -137,7 +139,7 @@ fn an_advertiser_that_is_refused_for_good_is_started_anew_less_and_less_often() 
                     Verb::AdvertiserStop => ProducerState::Stopped,
                     _ => continue,
                 };
-                stops.extend((state == ProducerState::Stopped).then_some(now_us / SECOND_US));
+                stops.extend((state == ProducerState::Stopped).then_some((now - MonoTime::ORIGIN).as_secs()));
                 let name = command.get(Attribute::Name).unwrap();
                 let host = name.trim_start_matches("sampler-1-").to_owned();
                 let found = ObservedProducer { host, port: 10101, kind: "advertiser".into(), ..producer(true, 0, 0) };
@@ -147,7 +149,7 @@ fn an_advertiser_that_is_refused_for_good_is_started_anew_less_and_less_often() 
             events.push(done(sampler.clone(), 1, vec![Outcome::Applied; order.changes.len()], observed));
         }
         if events.is_empty() {
-            now_us = controller.next_wake_us().unwrap().max(now_us);
+            now = controller.next_wake().unwrap().max(now);
         }
     }
     let last = |within_s: u64| stops.iter().filter(|at_s| **at_s <= within_s).count();

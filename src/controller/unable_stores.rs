@@ -2,23 +2,23 @@
 //! are full. It comes back by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::Controller;
-use super::time::Now;
 use super::view::Views;
+use crate::notation::time::{Now, WallTime};
 use crate::notation::{Name, NameSet};
 
 /// How long an aggregator must have refused a storage policy.
-const REFUSED_FOR_MS: u64 = 60_000;
-const EVERY_US: u64 = 5_000_000;
+const REFUSED_FOR: Duration = Duration::from_secs(60);
+const EVERY: Duration = Duration::from_secs(5);
 
 impl Controller {
     pub(super) fn review_stores(&mut self, now: Now) {
-        if now.mono_us < self.stores_reviewed_us + EVERY_US {
+        if now.mono < self.stores_checked_at + EVERY {
             return;
         }
-        self.stores_reviewed_us = now.mono_us;
-        let now_ms = now.wall_us / 1_000;
+        self.stores_checked_at = now.mono;
         let mut refusing = BTreeSet::new();
         let stored = self.groups.keys().filter_map(|name| self.site.cluster.groups.get(name));
         for group in stored.filter(|group| !group.stores.is_empty() && group.aggregators.len() > 1) {
@@ -28,19 +28,20 @@ impl Controller {
                 .filter(|name| self.daemons.is_up(name))
                 .map(|name| match self.storing_nothing.contains(name) {
                     true => (name, group.stores.keys().cloned().collect()),
-                    false => (name, self.refused_stores(name, now_ms)),
+                    false => (name, self.refused_stores(name, now.wall)),
                 })
                 .collect();
             refusing.extend(outdone(&up).cloned());
         }
-        for aggregator in self.drains.spare(refusing, now_ms) {
+        for aggregator in self.drains.spare(refusing, now.wall) {
             self.plan_at_once(&aggregator, "cannot store, or can again", now);
         }
     }
 
     /// The storage policies for which an aggregator has stored nothing for long, because it refuses them or their plugin.
-    fn refused_stores(&self, aggregator: &Name, now_ms: u64) -> NameSet {
-        let long = self.refusals_of(aggregator).filter(|refusal| now_ms >= refusal.since_ms + REFUSED_FOR_MS);
+    fn refused_stores(&self, aggregator: &Name, now: WallTime) -> NameSet {
+        let long =
+            self.refusals_of(aggregator).filter(|refusal| now >= WallTime::from_millis(refusal.since_ms) + REFUSED_FOR);
         long.flat_map(|refusal| refusal.policies.iter().cloned().collect::<Vec<_>>()).collect()
     }
 }

@@ -12,6 +12,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{DaemonConfig, PluginWanted, Schedule};
@@ -106,11 +107,11 @@ pub(super) fn changes(
 
 /// The plugins that sample, by their names on the daemon, with their intervals in microseconds and whether each has a
 /// thread of its own.
-pub fn samplers(config: &DaemonConfig, numbering: Numbering) -> impl Iterator<Item = (Name, u64, bool)> {
+pub fn samplers(config: &DaemonConfig, numbering: Numbering) -> impl Iterator<Item = (Name, Duration, bool)> {
     config.plugins.iter().filter_map(move |(instance, wanted)| {
         let schedule = wanted.schedule.as_ref()?;
-        let interval_us = u64::try_from(schedule.interval.us()?).ok()?;
-        Some((instance_name(instance, &wanted.plugin, numbering), interval_us, schedule.exclusive_thread))
+        let interval = schedule.interval.duration()?;
+        Some((instance_name(instance, &wanted.plugin, numbering), interval, schedule.exclusive_thread))
     })
 }
 

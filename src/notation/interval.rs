@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Mistake;
 
@@ -38,6 +39,11 @@ impl Interval {
     /// The value in microseconds; `None` for a text with `${VAR}`, which only the daemon can expand.
     pub fn us(&self) -> Option<i64> {
         self.us
+    }
+
+    /// Returns the value, or `None` if it is negative or contains a variable.
+    pub fn duration(&self) -> Option<Duration> {
+        u64::try_from(self.us?).ok().map(Duration::from_micros)
     }
 
     pub fn as_written(&self) -> &str {

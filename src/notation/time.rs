@@ -78,6 +78,12 @@ time_point! {
     WallTime
 }
 
+impl Default for MonoTime {
+    fn default() -> MonoTime {
+        MonoTime::ORIGIN
+    }
+}
+
 impl MonoTime {
     /// Returns the time halfway between `self` and `other`, rounded down.
     pub fn midpoint(self, other: MonoTime) -> MonoTime {
@@ -132,6 +138,26 @@ pub fn micros(duration: Duration) -> u64 {
 /// Converts a duration to whole milliseconds, saturating at `u64::MAX`.
 pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Divides a duration and rounds down to whole microseconds, the resolution of both clocks.
+pub fn fraction(duration: Duration, divisor: u64) -> Duration {
+    Duration::from_micros(micros(duration) / divisor)
+}
+
+/// Serializes an optional [`WallTime`] as microseconds since the epoch, with 0 for `None`.
+pub mod timestamp {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::WallTime;
+
+    pub fn serialize<S: Serializer>(time: &Option<WallTime>, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u64(time.map_or(0, WallTime::as_micros))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<WallTime>, D::Error> {
+        u64::deserialize(deserializer).map(WallTime::from_timestamp)
+    }
 }
 
 /// Returns the earlier of two deadlines. `None` means "no deadline".

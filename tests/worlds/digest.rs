@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use maestro::agent::{Batch, Message};
 use maestro::controller::{Action, CheckpointWrite, Controller, Now};
 use maestro::facts::Fact;
-use maestro::notation::Name;
+use maestro::notation::{MonoTime, Name};
 use serde::Serialize;
 
 /// The environment variable that names the output file. Without it, nothing is hashed.
@@ -34,7 +34,7 @@ impl Digest {
     /// Adds the controller's reaction to one event.
     pub(crate) fn record_step(&mut self, controller: &Controller, actions: &[Action], now: Now) {
         self.events += 1;
-        self.json(&(now.mono_us, controller.next_wake_us()));
+        self.json(&(now.mono.as_micros(), controller.next_wake().map(MonoTime::as_micros)));
         for action in actions {
             self.action(action);
         }

@@ -203,7 +203,7 @@ impl World {
 
     /// The time as a controller is told it.
     pub(crate) fn now(&self) -> Now {
-        Now { mono_us: self.now_us() - BEGIN_US, wall_us: self.now_us() }
+        Now::from_micros(self.now_us() - BEGIN_US, self.now_us())
     }
 
     /// Seconds since the world began, for messages.
@@ -249,7 +249,7 @@ impl World {
 
     /// The status that operators get from the instance whose turn it is. It is empty if that instance does not run.
     pub(crate) fn status(&self) -> Status {
-        let now = Now { mono_us: self.now_us() - BEGIN_US, wall_us: self.now_us() };
+        let now = self.now();
         let status = self.controller.as_ref().map(|controller| controller.status(now)).unwrap_or_default();
         Status { findings: self.facts.values().cloned().collect(), ..status }
     }
@@ -314,7 +314,9 @@ impl World {
         let running = others.chain([(self.instance, &self.controller)]);
         let running = running.filter(|(instance, _)| !self.is_paused(*instance));
         running
-            .filter_map(|(instance, controller)| Some((controller.as_ref()?.next_wake_us()? + BEGIN_US, instance)))
+            .filter_map(|(instance, controller)| {
+                Some((controller.as_ref()?.next_wake()?.as_micros() + BEGIN_US, instance))
+            })
             .min()
     }
 }

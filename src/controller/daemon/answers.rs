@@ -1,20 +1,21 @@
 //! Takes in what the daemon tells of itself, and keeps its view up to date.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::{News, Reconciler};
 use crate::agent::Observed;
-use crate::controller::calendar::interval_us;
-use crate::controller::time::Now;
+use crate::controller::calendar::interval_of;
 use crate::controller::view::{Flow, ProducerView, SetsView};
 use crate::desired::Site;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
 use crate::notation::Name;
+use crate::notation::time::{Now, WallTime, micros};
 use crate::placement::{Load, Weight};
 
 /// How often the sets of a sampler are taken to be fetched if nothing tells it.
-const SECOND_US: u64 = 1_000_000;
+const SECOND: Duration = Duration::from_secs(1);
 
 impl Reconciler {
     pub(super) fn take_in(&mut self, observed: Observed, now: Now) -> News {
@@ -28,12 +29,12 @@ impl Reconciler {
             None => observed.some_producers.keys().cloned().collect(),
         };
         let updaters_told = observed.updaters.is_some();
-        let samples = observed.newest.as_ref().map(|newest| self.sampling.take_in(newest, now.mono_us));
-        let newest_us = observed
+        let samples = observed.newest.as_ref().map(|newest| self.sampling.take_in(newest, now.mono));
+        let newest = observed
             .newest
             .as_ref()
             .map(|newest| newest.values().map(|sample| sample.time_us).max().unwrap_or_default());
-        let has_other_clock = newest_us.is_some_and(|newest_us| self.clock.take_in(newest_us, now));
+        let has_other_clock = newest.is_some_and(|newest| self.clock.take_in(WallTime::from_timestamp(newest), now));
         let may_release_changes = samples.is_some() && !self.withheld.is_empty();
         let is_known = !observed.update(&mut self.observed) && !counts_more && !has_other_clock && !may_release_changes;
         let is_awaited = |name: &Name| self.assignment.as_ref().is_some_and(|plan| plan.awaited.contains(name));
@@ -64,11 +65,11 @@ impl Reconciler {
     pub(super) fn weigh_sets(&self, site: &Site) -> SetsView {
         let group = site.relations.collected_by(self.name()).first();
         let group = group.and_then(|(group, _)| site.cluster.groups.get(group));
-        let intervals = group.into_iter().flat_map(|group| &group.updaters).map(|updater| &updater.interval);
-        let fetched_every_us = intervals.filter_map(interval_us).min().unwrap_or(SECOND_US);
+        let intervals = group.into_iter().flat_map(|group| &group.updaters);
+        let fetch_interval = intervals.filter_map(interval_of).min().unwrap_or(SECOND);
         let weigh = |(name, set): (&String, &PublishedSet)| {
-            let every_us = self.made_by(name).map_or(fetched_every_us, |(_, every_us)| every_us);
-            (name.clone(), (set.schema.clone(), Weight::of(set.data_size_bytes, every_us)))
+            let interval = self.made_by(name).map_or(fetch_interval, |(_, interval)| interval);
+            (name.clone(), (set.schema.clone(), Weight::of(set.data_size_bytes, micros(interval))))
         };
         let each: BTreeMap<String, (String, Weight)> = self.observed.published.iter().map(weigh).collect();
         let weight = each.values().map(|(_, weight)| *weight).sum();
@@ -86,10 +87,10 @@ impl Reconciler {
         let ready = found.ready_sets().count();
         let goes_on = before.filter(|before| ready > 0 && ready <= before.ready);
         let is_connected = found.state == ProducerState::Connected;
-        let connection_since_us = match before {
-            Some(before) if before.is_connected == is_connected => before.connection_since_us,
-            None if !is_connected => 0,
-            _ => now.mono_us,
+        let connection_since = match before {
+            Some(before) if before.is_connected == is_connected => before.connection_since,
+            None if !is_connected => None,
+            _ => Some(now.mono),
         };
         let was_unready = before.filter(|before| before.ready == 0);
         // An answer that comes before the answers to changes is older than these changes.
@@ -97,16 +98,16 @@ impl Reconciler {
         let mut view = ProducerView {
             is_started: found.state.is_started(),
             is_connected,
-            connection_since_us,
+            connection_since,
             is_advertised: found.is_advertised(),
             is_waiting: found.state == ProducerState::Standby,
             is_idle: false,
             offered: found.sets.len(),
             ready,
-            unready_since_us: was_unready.map_or(now.mono_us, |before| before.unready_since_us),
+            unready_since: was_unready.map_or(now.mono, |before| before.unready_since),
 
-            ready_since_us: goes_on.map_or(now.mono_us, |before| before.ready_since_us),
-            seen_us: if is_outdated { before.map_or(0, |before| before.seen_us) } else { now.mono_us },
+            ready_since: goes_on.map_or(now.mono, |before| before.ready_since),
+            seen_at: if is_outdated { before.and_then(|before| before.seen_at) } else { Some(now.mono) },
             flow: before.filter(|before| before.is_connected).map_or_else(Flow::default, |before| before.flow),
         };
         view.is_idle = is_idle(&view, name, &self.observed);

@@ -7,28 +7,29 @@
 //! ends. The daemon need not be asked whether that is so.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::cluster::Updater;
-use crate::controller::calendar::slowest_interval_us;
-use crate::controller::time::Now;
+use crate::controller::calendar::slowest_interval;
 use crate::controller::view::SETS_OF_A_NEW_PRODUCER;
 use crate::desired::{BoostConfig, Coverage, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now, micros};
 
 /// How long a temporary updater runs, and how many ticks it has at least.
-const LASTS_US: u64 = 3_500_000;
-const LEAST_TICKS: u64 = 4;
+const LASTS: Duration = Duration::from_millis(3_500);
+const LEAST_TICKS: u32 = 4;
 /// How long a daemon may take to start a temporary updater. A busy daemon takes seconds, and a daemon that refuses must
 /// not be asked for ever.
-const TO_START_US: u64 = 15_000_000;
+const TO_START: Duration = Duration::from_secs(15);
 /// With more sets than this, the updater takes all that the lasting ones take of its producers: a long regular
 /// expression costs a daemon more than some unnecessary updates ([`crate::ldmsd::operations::updaters`]).
 const MOST_SETS: usize = 500;
 /// So many new producers of an aggregator are fetched twice a second at first, and not ten times: a set is looked up at
 /// one tick, and updated at the second tick after it.
 const MANY_NEW: usize = 100;
-const MANY_NEW_EACH_US: i64 = JUST_MORE_THAN_A_SECOND_US.cast_signed() / 2;
+const MANY_NEW_EACH: Duration = Duration::from_micros(JUST_MORE_THAN_A_SECOND_US / 2);
 
 #[derive(Debug, Default)]
 pub(super) struct Boosts {
@@ -39,7 +40,7 @@ pub(super) struct Boosts {
 #[derive(Debug)]
 struct Boost {
     config: BoostConfig,
-    end_us: u64,
+    ends_at: MonoTime,
     has_started: bool,
     /// It is for many new producers, which may take longer to connect: it goes on while more and more of them have metric sets.
     is_for_many: bool,
@@ -81,13 +82,13 @@ impl Boosts {
             }
             let named = if named.len() > MOST_SETS { BTreeSet::new() } else { named };
             let expected = offered.unwrap_or(producers.len() * SETS_OF_A_NEW_PRODUCER);
-            let quick_us = boost_interval_us(named.len(), expected.max(named.len()));
+            let quick = Duration::from_micros(boost_interval_us(named.len(), expected.max(named.len())).unsigned_abs());
             // New producers have no gap to be shortened, and when a large cluster starts, all hosts have more to do.
             let is_urgent = offered.is_some() || producers.len() < MANY_NEW;
-            let interval_us = if is_urgent { quick_us } else { quick_us.max(MANY_NEW_EACH_US) };
+            let interval = if is_urgent { quick } else { quick.max(MANY_NEW_EACH) };
             // A temporary updater that is hardly faster than the usual ones would cost time and gain nothing.
-            let usual_interval_us = slowest_interval_us(theirs.iter().map(|(updater, _)| *updater));
-            if usual_interval_us <= interval_us.unsigned_abs().saturating_mul(2) {
+            let usual_interval = slowest_interval(theirs.iter().map(|(updater, _)| *updater));
+            if usual_interval <= 2 * interval {
                 continue;
             }
             let sets = if !named.is_empty() {
@@ -100,11 +101,11 @@ impl Boosts {
             };
             self.made += 1;
             // The time makes the name differ from what an earlier maestro may have left behind.
-            let name = Name::from(format!("{}{}-{}", BoostConfig::PREFIX, now.wall_us / 1000, self.made));
-            let config = BoostConfig { name, producers, sets, interval_us };
+            let name = Name::from(format!("{}{}-{}", BoostConfig::PREFIX, now.wall.as_millis(), self.made));
+            let config = BoostConfig { name, producers, sets, interval_us: micros(interval).cast_signed() };
             self.active.push(Boost {
                 config,
-                end_us: now.mono_us + TO_START_US,
+                ends_at: now.mono + TO_START,
                 has_started: false,
                 is_for_many: !is_urgent,
                 ready: None,
@@ -117,22 +118,23 @@ impl Boosts {
         for boost in self.active.iter_mut().filter(|boost| !boost.has_started) {
             if observed.updaters.get(&boost.config.name).is_some_and(|updater| updater.running) {
                 boost.has_started = true;
-                boost.end_us = now.mono_us + LASTS_US.max(LEAST_TICKS * boost.config.interval_us.unsigned_abs());
+                boost.ends_at =
+                    now.mono + LASTS.max(LEAST_TICKS * Duration::from_micros(boost.config.interval_us.unsigned_abs()));
             }
         }
-        for boost in self.active.iter_mut().filter(|boost| boost.is_for_many && boost.end_us <= now.mono_us) {
+        for boost in self.active.iter_mut().filter(|boost| boost.is_for_many && boost.ends_at <= now.mono) {
             let found = boost.config.producers.iter().filter_map(|producer| observed.producers.get(producer));
             let ready = found.filter(|found| found.ready_sets().next().is_some()).count();
             if boost.ready.replace(ready) < Some(ready) && ready < boost.config.producers.len() {
-                boost.end_us = now.mono_us + LASTS_US;
+                boost.ends_at = now.mono + LASTS;
             }
         }
-        self.active.retain(|boost| boost.end_us > now.mono_us);
+        self.active.retain(|boost| boost.ends_at > now.mono);
         self.active.iter().map(|boost| boost.config.clone()).collect()
     }
 
-    pub(super) fn next_end_us(&self) -> Option<u64> {
-        self.active.iter().map(|boost| boost.end_us).min()
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        self.active.iter().map(|boost| boost.ends_at).min()
     }
 
     pub(super) fn clear(&mut self) {
@@ -150,7 +152,7 @@ mod tests {
     const SECOND_US: u64 = 1_000_000;
 
     fn at(us: u64) -> Now {
-        Now { mono_us: us, wall_us: us }
+        Now::from_micros(us, us)
     }
 
     fn updater(producers: &str, interval_us: u64, schemas: &[&str]) -> Updater {

@@ -1,57 +1,97 @@
 //! Whether the clock of a daemon's host is right: its samples carry that time, and whoever compares hosts by it would get a
 //! wrong answer.
 
-use crate::controller::time::Now;
+use std::time::Duration;
+
 use crate::facts::{Finding, Loss};
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now, WallTime, millis};
 use crate::notation::words::lasting;
 
 /// A clock that is off by less is right enough.
-const WRONG_FROM_US: i64 = 5_000_000;
+const WRONG_FROM: Duration = Duration::from_secs(5);
+
+/// The offset of a host's clock from maestro's clock.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Skew {
+    #[default]
+    None,
+    Ahead(Duration),
+    Behind(Duration),
+}
+
+impl Skew {
+    /// Returns the smallest skew that explains the timestamp of a sample taken between `earliest` and `latest`.
+    fn of(timestamp: WallTime, earliest: WallTime, latest: WallTime) -> Skew {
+        let ahead = timestamp - latest;
+        let behind = earliest - timestamp;
+        if ahead >= behind + WRONG_FROM {
+            Skew::Ahead(ahead - behind)
+        } else if behind >= ahead + WRONG_FROM {
+            Skew::Behind(behind - ahead)
+        } else {
+            Skew::None
+        }
+    }
+
+    fn has_direction_of(self, other: Skew) -> bool {
+        std::mem::discriminant(&self) == std::mem::discriminant(&other)
+    }
+
+    fn distance(self, other: Skew) -> Duration {
+        if self.has_direction_of(other) { self.size().abs_diff(other.size()) } else { self.size() + other.size() }
+    }
+
+    fn size(self) -> Duration {
+        match self {
+            Skew::None => Duration::ZERO,
+            Skew::Ahead(size) | Skew::Behind(size) => size,
+        }
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct HostClock {
-    /// When the newest sample was taken, by this clock; 0 for none.
-    newest_us: u64,
+    /// When the newest sample was taken, by this clock.
+    newest: Option<WallTime>,
     /// When that was last looked at, on maestro's clock.
-    looked_us: u64,
-    /// By how much it seemed to be ahead at the last new sample, and by how much it has been found to be.
-    seems_us: i64,
-    ahead_us: i64,
+    polled_at: MonoTime,
+    /// The skew that the last new sample suggested.
+    suspected: Skew,
+    /// The skew that two consecutive samples have shown.
+    confirmed: Skew,
 }
 
 impl HostClock {
     /// The daemon answers again, and may have been without samples meanwhile.
     pub(super) fn begin_anew(&mut self) {
-        self.newest_us = 0;
+        self.newest = None;
     }
 
     /// Takes in when the newest sample was taken. Says whether the clock is found to be right or wrong now, unlike before.
-    pub(super) fn take_in(&mut self, newest_us: u64, now: Now) -> bool {
-        let looked_us = std::mem::replace(&mut self.looked_us, now.mono_us);
-        let before_us = std::mem::replace(&mut self.newest_us, newest_us);
-        if newest_us == 0 || newest_us == before_us {
-            return false;
-        }
+    pub(super) fn take_in(&mut self, newest: Option<WallTime>, now: Now) -> bool {
+        let polled_at = std::mem::replace(&mut self.polled_at, now.mono);
+        let previous = std::mem::replace(&mut self.newest, newest);
+        let Some(newest) = newest.filter(|newest| Some(*newest) != previous) else { return false };
         // The look before has not shown it yet, so it was taken after that.
-        let earliest_us = if before_us > 0 { now.wall_at_us(looked_us) } else { 0 };
-        let since = |moment_us: u64| newest_us.cast_signed().saturating_sub(moment_us.cast_signed());
-        let ahead_us = since(now.wall_us).max(0) + since(earliest_us).min(0);
-        let ahead_us = if ahead_us.abs() < WRONG_FROM_US { 0 } else { ahead_us };
+        let earliest = if previous.is_some() { now.wall_at(polled_at) } else { WallTime::ORIGIN };
+        let skew = Skew::of(newest, earliest, now.wall);
         // One answer may have come late.
-        let is_sure = ahead_us.signum() == std::mem::replace(&mut self.seems_us, ahead_us).signum();
-        let is_news = is_sure && (ahead_us - self.ahead_us).abs() >= WRONG_FROM_US;
-        self.ahead_us = if is_news { ahead_us } else { self.ahead_us };
+        let is_sure = skew.has_direction_of(std::mem::replace(&mut self.suspected, skew));
+        let is_news = is_sure && skew.distance(self.confirmed) >= WRONG_FROM;
+        if is_news {
+            self.confirmed = skew;
+        }
         is_news
     }
 
     pub(super) fn finding(&self, daemon: &Name) -> Option<Finding> {
-        let how = match self.ahead_us {
-            0 => return None,
-            1.. => " is ahead",
-            _ => " is behind",
+        let how = match self.confirmed {
+            Skew::None => return None,
+            Skew::Ahead(_) => " is ahead",
+            Skew::Behind(_) => " is behind",
         };
-        let off_ms = self.ahead_us.unsigned_abs() / 1_000;
+        let off_ms = millis(self.confirmed.size());
         let cure = format!(
             "it is {} off on {daemon}, by the clock of maestro's host, and each sample carries that time. `timedatectl` tells \
              whether a time service sets it",
@@ -72,8 +112,8 @@ mod tests {
     fn found(sampled_s: impl Fn(u64) -> u64) -> Option<[String; 2]> {
         let mut clock = HostClock::default();
         for second in (10_000..10_030).step_by(5) {
-            let now = Now { mono_us: second * SECOND_US - 7, wall_us: second * SECOND_US };
-            clock.take_in(sampled_s(second) * SECOND_US, now);
+            let now = Now::from_micros(second * SECOND_US - 7, second * SECOND_US);
+            clock.take_in(WallTime::from_timestamp(sampled_s(second) * SECOND_US), now);
         }
         clock.finding(&"node-2".into()).map(|finding| finding.what)
     }

@@ -5,38 +5,40 @@
 //! for sets with lists last. Who kills it alone, for the second time, is left out until the configuration changes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::notation::Name;
+use crate::notation::time::MonoTime;
 
 /// A policy that was started so long before a daemon died may have killed it. Some samples are stored within this time.
-const TRIED_US: u64 = 6_000_000;
+const TRIED: Duration = Duration::from_secs(6);
 
 #[derive(Debug, Default)]
 pub(super) struct Suspects {
     /// When each policy was started in this run of the daemon, on the monotonic clock.
-    started_us: BTreeMap<Name, u64>,
+    started_at: BTreeMap<Name, MonoTime>,
     /// How often in succession the daemon has died soon after the start of a policy.
     deaths: BTreeMap<Name, u32>,
-    lost_us: Option<u64>,
+    lost_at: Option<MonoTime>,
     /// The policies that have killed the daemon.
     pub(super) killers: BTreeSet<Name>,
 }
 
 impl Suspects {
-    pub(super) fn start(&mut self, policy: Name, now_us: u64) {
-        self.started_us.insert(policy, now_us);
+    pub(super) fn start(&mut self, policy: Name, now: MonoTime) {
+        self.started_at.insert(policy, now);
     }
 
-    pub(super) fn lose(&mut self, now_us: u64) {
-        self.lost_us.get_or_insert(now_us);
+    pub(super) fn lose(&mut self, now: MonoTime) {
+        self.lost_at.get_or_insert(now);
     }
 
     /// The daemon answers again. If it has not restarted, it has not died.
     pub(super) fn come_up(&mut self, has_restarted: bool) {
-        let Some(lost_us) = self.lost_us.take().filter(|_| has_restarted) else { return };
+        let Some(lost_at) = self.lost_at.take().filter(|_| has_restarted) else { return };
         let mut last = Vec::new();
-        for (policy, started_us) in std::mem::take(&mut self.started_us) {
-            if lost_us < started_us + TRIED_US {
+        for (policy, started_at) in std::mem::take(&mut self.started_at) {
+            if lost_at < started_at + TRIED {
                 *self.deaths.entry(policy.clone()).or_default() += 1;
                 last.push(policy);
             } else {
@@ -57,12 +59,12 @@ impl Suspects {
         &mut self,
         policies: &BTreeSet<Name>,
         has_lists: impl Fn(&Name) -> bool,
-        now_us: u64,
-    ) -> (BTreeSet<Name>, Option<u64>) {
-        let tried_until_us = |policy: &Name| self.started_us.get(policy).map(|started_us| started_us + TRIED_US);
-        self.deaths.retain(|policy, _| tried_until_us(policy).is_none_or(|until_us| now_us < until_us));
+        now: MonoTime,
+    ) -> (BTreeSet<Name>, Option<MonoTime>) {
+        let tried_until = |policy: &Name| self.started_at.get(policy).map(|started_at| *started_at + TRIED);
+        self.deaths.retain(|policy, _| tried_until(policy).is_none_or(|until| now < until));
         let waiting =
-            policies.iter().filter(|policy| self.deaths.contains_key(*policy) && tried_until_us(policy).is_none());
+            policies.iter().filter(|policy| self.deaths.contains_key(*policy) && tried_until(policy).is_none());
         let mut waiting: Vec<(bool, &Name)> = waiting.map(|policy| (has_lists(policy), policy)).collect();
         waiting.sort_unstable();
         let is_first_death = self.deaths.values().all(|deaths| *deaths == 1);
@@ -70,12 +72,12 @@ impl Suspects {
             several if is_first_death && several < waiting.len() => several.max(1),
             _ => 1,
         };
-        let until_us = self.deaths.keys().filter_map(tried_until_us).max();
-        let next = if until_us.is_none() { at_once } else { 0 };
+        let until = self.deaths.keys().filter_map(tried_until).max();
+        let next = if until.is_none() { at_once } else { 0 };
         let waiting = waiting.into_iter().skip(next).map(|(_, policy)| policy);
         let withheld: BTreeSet<Name> = waiting.chain(&self.killers).cloned().collect();
         // Those that begin now are told when they have been started.
-        (withheld, until_us)
+        (withheld, until)
     }
 }
 
@@ -87,18 +89,18 @@ mod tests {
     /// that it has at last, and how often it died.
     fn outlived(policies: &[&str], killer: &str) -> (BTreeSet<Name>, usize) {
         let all: BTreeSet<Name> = policies.iter().map(|policy| Name::from(*policy)).collect();
-        let (mut suspects, mut running, mut dies_us, mut deaths) = (Suspects::default(), BTreeSet::new(), None, 0);
-        for now_us in (0..300_000_000).step_by(500_000) {
-            if dies_us.is_some_and(|dies_us| now_us >= dies_us) {
-                suspects.lose(now_us);
+        let (mut suspects, mut running, mut dies, mut deaths) = (Suspects::default(), BTreeSet::new(), None, 0);
+        for now in (0..300_000_000).step_by(500_000).map(MonoTime::from_micros) {
+            if dies.is_some_and(|dies| now >= dies) {
+                suspects.lose(now);
                 suspects.come_up(true);
-                (running, dies_us, deaths) = (BTreeSet::new(), None, deaths + 1);
+                (running, dies, deaths) = (BTreeSet::new(), None, deaths + 1);
             }
-            let (withheld, _) = suspects.withheld(&all, |policy| policy.starts_with("list"), now_us);
+            let (withheld, _) = suspects.withheld(&all, |policy| policy.starts_with("list"), now);
             for policy in all.difference(&withheld) {
                 if running.insert(policy.clone()) {
-                    suspects.start(policy.clone(), now_us);
-                    dies_us = if **policy == *killer { Some(now_us + 2_000_000) } else { dies_us };
+                    suspects.start(policy.clone(), now);
+                    dies = if **policy == *killer { Some(now + Duration::from_secs(2)) } else { dies };
                 }
             }
         }
@@ -120,9 +122,13 @@ mod tests {
     fn a_daemon_that_died_of_something_else_has_all_policies_soon() {
         let all: BTreeSet<Name> = ["a", "b"].map(Name::from).into();
         let mut suspects = Suspects::default();
-        all.iter().for_each(|policy| suspects.start(policy.clone(), 0));
-        suspects.lose(TRIED_US);
+        all.iter().for_each(|policy| suspects.start(policy.clone(), MonoTime::ORIGIN));
+        suspects.lose(MonoTime::ORIGIN + TRIED);
         suspects.come_up(true);
-        assert_eq!(suspects.withheld(&all, |_| false, 0), (BTreeSet::new(), None), "it had worked for a while");
+        assert_eq!(
+            suspects.withheld(&all, |_| false, MonoTime::ORIGIN),
+            (BTreeSet::new(), None),
+            "it had worked for a while"
+        );
     }
 }

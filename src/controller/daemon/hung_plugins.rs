@@ -4,27 +4,28 @@
 //! can cost all samples of the daemon ([`crate::ldmsd::operations::blocking`]).
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use litemap::LiteMap;
 
 use super::Reconciler;
-use crate::controller::time::Now;
 use crate::desired::{Change, Subject};
 use crate::facts::Finding;
 use crate::ldmsd::Verb;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 
 /// `stop` needs an observation that was at most this old when the change became necessary. In a large cluster, the regular
 /// observations are minutes apart.
-const FRESH_US: u64 = 100_000;
+const FRESH: Duration = Duration::from_millis(100);
 /// A plugin that stays in one sample for this long no longer delays the changes of other plugins, and is reported.
-const CONFIRMED_US: u64 = 5_000_000;
+const CONFIRMED: Duration = Duration::from_secs(5);
 
 /// The withheld plugin changes of one daemon.
 #[derive(Debug, Default)]
 pub(super) struct Withheld {
     /// The plugins with a pending `stop`, and since when it is pending.
-    stops: LiteMap<Name, u64>,
+    stops: LiteMap<Name, MonoTime>,
     /// The plugins that get no changes because they hang.
     hung: BTreeSet<Name>,
     /// The changes of all samplers wait for another observation.
@@ -53,15 +54,15 @@ impl Reconciler {
         for change in changes.iter() {
             let Some(plugin) = sampler_of(change) else { continue };
             if change.steps.iter().any(|step| step.command.verb == Verb::Stop) {
-                let since_us = self.withheld.stops.get(plugin).copied().unwrap_or(now.mono_us);
-                withheld.stops.insert(plugin.clone(), since_us);
-                withheld.is_undecided |= self.sampling.observed_us() + FRESH_US < since_us;
+                let since = self.withheld.stops.get(plugin).copied().unwrap_or(now.mono);
+                withheld.stops.insert(plugin.clone(), since);
+                withheld.is_undecided |= self.sampling.observed_at() + FRESH < since;
             }
-            let unfinished_us = self.sampling.unfinished_for_us(plugin);
-            if self.sampling.runs_without_samples(plugin) || unfinished_us.is_some_and(|us| us >= CONFIRMED_US) {
+            let unfinished = self.sampling.unfinished_for(plugin);
+            if self.sampling.runs_without_samples(plugin) || unfinished.is_some_and(|duration| duration >= CONFIRMED) {
                 withheld.hung.insert(plugin.clone());
             } else {
-                withheld.is_undecided |= unfinished_us.is_some();
+                withheld.is_undecided |= unfinished.is_some();
             }
         }
         changes.retain(|change| {

@@ -15,6 +15,7 @@ use crate::desired::{Assignment, LastApplied, Subject};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::Name;
+use crate::notation::time::MonoTime;
 
 /// The producers of one aggregator that may have been connected too early.
 #[derive(Debug, Default)]
@@ -26,15 +27,15 @@ pub(super) struct Reconnections {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     /// The services were switched on at this time. What the aggregator says after it will tell.
-    Asked { since_us: u64 },
+    Asked { since: MonoTime },
     /// The producer was connected too early, or its connection is dead: it is stopped, and then started again.
     Stopping,
 }
 
 impl Reconnections {
     /// A producer may have been connected before the services were switched on.
-    pub(super) fn doubt(&mut self, producer: Name, since_us: u64) {
-        self.doubtful.insert(producer, Stage::Asked { since_us });
+    pub(super) fn doubt(&mut self, producer: Name, since: MonoTime) {
+        self.doubtful.insert(producer, Stage::Asked { since });
     }
 
     /// The connection to a producer is dead: it is stopped, and then started again.
@@ -66,16 +67,16 @@ impl Reconnections {
         Arc::new(applied)
     }
 
-    /// Looks at what the aggregator has said of these producers, for which it was last asked at `asked_us`. Says
+    /// Looks at what the aggregator has said of these producers, for which it was last asked at `queried_at`. Says
     /// whether one of them has stopped, which means that its subscriptions have been forgotten.
-    pub(super) fn review(&mut self, observed: &Observation, assignment: &Assignment, asked_us: u64) -> bool {
+    pub(super) fn review(&mut self, observed: &Observation, assignment: &Assignment, queried_at: MonoTime) -> bool {
         let mut has_stopped = false;
         self.doubtful.retain(|producer, stage| {
             let found = observed.producers.get(producer).map(|found| found.state);
             let is_ours = assignment.started.contains(producer);
             let before = *stage;
             let stays = match (before, found) {
-                (Stage::Asked { since_us }, _) if asked_us < since_us => true,
+                (Stage::Asked { since }, _) if queried_at < since => true,
                 (Stage::Asked { .. }, Some(ProducerState::Connected)) if is_ours => {
                     *stage = Stage::Stopping;
                     true

@@ -8,53 +8,74 @@
 //! allowed at once, and after that one a minute. A doubt that is not allowed yet is made up for later, because nothing
 //! else would reveal what was undone.
 
-use crate::controller::time::Now;
+use std::time::Duration;
+
 use crate::desired::{BoostConfig, Change};
 use crate::facts::{Finding, Loss};
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::Patience;
+use crate::notation::ExponentialBackoff;
+use crate::notation::time::{MonoTime, Now};
 
 /// A few rounds are an operator at work. After each further one, there is a truce.
-const TRUCES: Patience = Patience { forgiven: 3, first_us: 60_000_000, longest_us: 3_600_000_000 };
+const TRUCES: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
 /// A round counts together with those before if it follows so soon after them, or after the last truce.
-const REMEMBERED_US: u64 = 600_000_000;
+const REMEMBERED: Duration = Duration::from_secs(600);
 /// So long after a new assignment, everything is sent.
-const ASSIGNED_US: u64 = 30_000_000;
+const ASSIGNED: Duration = Duration::from_secs(30);
+
+/// A new assignment or configuration bypasses the conflict backoff, so that a failover is not delayed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Bypass {
+    #[default]
+    Off,
+    /// Starts with the next change that stops something.
+    Armed,
+    Until(MonoTime),
+}
+
+impl Bypass {
+    fn is_active(self, now: MonoTime) -> bool {
+        match self {
+            Bypass::Off => false,
+            Bypass::Armed => true,
+            Bypass::Until(end) => now < end,
+        }
+    }
+}
 
 /// The fight about one daemon, if there is one.
 #[derive(Debug, Default)]
 pub(super) struct Contest {
     /// Whether the last change of the daemon was another's, not maestro's.
     pub(super) has_foreign_change: bool,
-    /// Until when everything is sent, because there is a new assignment or another configuration; `u64::MAX` until the
-    /// first changes for it are judged.
-    pub(super) urgent_until_us: u64,
+    pub(super) bypass: Bypass,
     /// How often maestro has had to undo what somebody else did.
     rounds: u32,
     /// When it last had to, or when the last truce ended or will end.
-    last_us: u64,
+    last_at: MonoTime,
     /// Nothing of the daemon is stopped until the end of the truce.
     is_truce: bool,
 }
 
 impl Contest {
     pub(super) fn is_on(&self) -> bool {
-        self.rounds > TRUCES.forgiven
+        self.rounds > TRUCES.free_retries
     }
 
     /// Whether what is to be sent undoes what somebody else did, and not for another configuration or plan.
     pub(super) fn is_undoing(&self, now: Now) -> bool {
-        self.has_foreign_change && self.urgent_until_us <= now.mono_us
+        self.has_foreign_change && !self.bypass.is_active(now.mono)
     }
 
     /// When the fight is over if nobody goes on with it.
-    pub(super) fn ends_us(&self) -> Option<u64> {
-        self.is_on().then_some(self.last_us + REMEMBERED_US)
+    pub(super) fn ends_at(&self) -> Option<MonoTime> {
+        self.is_on().then_some(self.last_at + REMEMBERED)
     }
 
     /// Whether the fight has just ended.
     pub(super) fn take_end(&mut self, now: Now) -> bool {
-        let is_over = self.ends_us().is_some_and(|end_us| end_us <= now.mono_us);
+        let is_over = self.ends_at().is_some_and(|ends_at| ends_at <= now.mono);
         if is_over {
             self.rounds = 0;
         }
@@ -62,29 +83,29 @@ impl Contest {
     }
 
     /// Until when those of the changes have to wait that stop something; `None` if all are to be sent now.
-    pub(super) fn waits_until_us(&mut self, changes: &[Change], now: Now) -> Option<u64> {
+    pub(super) fn waits_until(&mut self, changes: &[Change], now: Now) -> Option<MonoTime> {
         if !changes.iter().any(stops_something) {
             return None;
         }
-        if self.urgent_until_us == u64::MAX {
-            self.urgent_until_us = now.mono_us + ASSIGNED_US;
+        if self.bypass == Bypass::Armed {
+            self.bypass = Bypass::Until(now.mono + ASSIGNED);
         }
-        let is_urgent = now.mono_us < self.urgent_until_us;
-        if self.is_truce && now.mono_us < self.last_us && !is_urgent {
-            return Some(self.last_us);
+        let is_urgent = self.bypass.is_active(now.mono);
+        if self.is_truce && now.mono < self.last_at && !is_urgent {
+            return Some(self.last_at);
         }
         let is_truce_over = std::mem::take(&mut self.is_truce);
         let undoes = std::mem::take(&mut self.has_foreign_change);
         if !undoes || is_urgent || is_truce_over {
             return None;
         }
-        if now.mono_us > self.last_us + REMEMBERED_US {
+        if now.mono > self.last_at + REMEMBERED {
             self.rounds = 0;
         }
         self.rounds += 1;
-        self.last_us = now.mono_us + TRUCES.wait_us(self.rounds);
+        self.last_at = now.mono + TRUCES.delay(self.rounds);
         self.is_truce = self.is_on();
-        self.is_truce.then_some(self.last_us)
+        self.is_truce.then_some(self.last_at)
     }
 }
 
@@ -106,14 +127,14 @@ pub(super) fn stops_something(change: &Change) -> bool {
 }
 
 /// So many doubts are allowed without a pause.
-const AT_ONCE: u64 = 3;
+const AT_ONCE: u32 = 3;
 /// One more doubt is allowed after this time.
-const AGAIN_US: u64 = 60_000_000;
+const AGAIN: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(super) struct Doubts {
     /// When all `AT_ONCE` doubts are allowed again.
-    all_allowed_us: u64,
+    all_allowed_at: MonoTime,
     /// A change by somebody else has not been followed by a doubt yet.
     pub(super) waiting: bool,
 }
@@ -121,16 +142,16 @@ pub(super) struct Doubts {
 impl Doubts {
     /// When the next doubt is due; may be in the past. `None` if nobody else has changed the daemon since the last
     /// doubt.
-    pub(super) fn due_us(&self) -> Option<u64> {
-        self.waiting.then_some(self.all_allowed_us.saturating_sub((AT_ONCE - 1) * AGAIN_US))
+    pub(super) fn due_at(&self) -> Option<MonoTime> {
+        self.waiting.then_some(self.all_allowed_at - AT_ONCE.saturating_sub(1) * AGAIN)
     }
 
     /// Whether a doubt is due. If so, it is counted.
     pub(super) fn take_due(&mut self, now: Now) -> bool {
-        let is_due = self.due_us().is_some_and(|due_us| due_us <= now.mono_us);
+        let is_due = self.due_at().is_some_and(|due_at| due_at <= now.mono);
         if is_due {
             self.waiting = false;
-            self.all_allowed_us = self.all_allowed_us.max(now.mono_us) + AGAIN_US;
+            self.all_allowed_at = self.all_allowed_at.max(now.mono) + AGAIN;
         }
         is_due
     }
@@ -141,10 +162,8 @@ mod tests {
     use super::*;
     use crate::desired::Subject;
 
-    const SECOND_US: u64 = 1_000_000;
-
     fn at(second: u64) -> Now {
-        Now { mono_us: second * SECOND_US, wall_us: 0 }
+        Now::from_micros(second * 1_000_000, 0)
     }
 
     fn restart() -> Vec<Change> {
@@ -160,7 +179,7 @@ mod tests {
                 is_wrong = true;
                 contest.has_foreign_change = true;
             }
-            let corrects = is_wrong && contest.waits_until_us(&restart(), at(*second)).is_none();
+            let corrects = is_wrong && contest.waits_until(&restart(), at(*second)).is_none();
             is_wrong &= !corrects;
             corrects
         };
@@ -183,10 +202,10 @@ mod tests {
         let mut contest = Contest::default();
         corrected(&mut contest, 1..50);
         contest.has_foreign_change = true;
-        assert!(contest.waits_until_us(&restart(), at(60)).is_some());
-        contest.urgent_until_us = u64::MAX;
-        assert_eq!(contest.waits_until_us(&restart(), at(61)), None);
-        assert_eq!(contest.waits_until_us(&restart(), at(70)), None, "it may take several steps");
+        assert!(contest.waits_until(&restart(), at(60)).is_some());
+        contest.bypass = Bypass::Armed;
+        assert_eq!(contest.waits_until(&restart(), at(61)), None);
+        assert_eq!(contest.waits_until(&restart(), at(70)), None, "it may take several steps");
     }
 
     #[test]
@@ -195,7 +214,7 @@ mod tests {
         let addition = [Change::visible(Subject::Plugin("meminfo".into()), vec![Command::new(Verb::Load).into()])];
         for second in 0..100 {
             contest.has_foreign_change = true;
-            assert_eq!(contest.waits_until_us(&addition, at(second)), None);
+            assert_eq!(contest.waits_until(&addition, at(second)), None);
         }
     }
 
@@ -209,8 +228,7 @@ mod tests {
                 if changed.pop_if(|next| next == second).is_some() {
                     doubts.waiting = true;
                 }
-                let us = 5_000 * SECOND_US + second * SECOND_US;
-                doubts.take_due(Now { mono_us: us, wall_us: us })
+                doubts.take_due(at(5_000 + second))
             })
             .collect()
     }

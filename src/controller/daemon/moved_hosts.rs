@@ -5,17 +5,20 @@
 //! connect to a daemon that is up. The retries cover a resolver that still returns the previous address.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::desired::DaemonConfig;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::{Name, Patience};
+use crate::notation::time::MonoTime;
+use crate::notation::{ExponentialBackoff, Name};
 
 /// For this long after a move, a producer is re-created as soon as it is not connected. This includes the time that
 /// maestro needs to find a dead connection.
-const RECENT_US: u64 = 15_000_000;
+const RECENT: Duration = Duration::from_secs(15);
 /// How long a producer may fail to connect, in addition to its `reconnect` interval, before it is re-created.
-const RETRIES: Patience = Patience { forgiven: 0, first_us: 15_000_000, longest_us: 1_920_000_000 };
+const RETRIES: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(15), max: Duration::from_secs(1_920) };
 /// The retries take a little more than an hour, which is how long nscd caches a host by default.
 const MAX_RETRIES: u32 = 8;
 
@@ -32,18 +35,18 @@ struct Move {
     /// The producer is to be re-created unless it is connected.
     is_stale: bool,
     /// A connected producer stops being stale at this time.
-    recent_until_us: Option<u64>,
+    recent_until: Option<MonoTime>,
     /// The connection from before the move has ended, so the next connection proves that the address works.
     was_disconnected: bool,
     retries: u32,
-    retry_us: Option<u64>,
+    retry_at: Option<MonoTime>,
 }
 
 impl MovedHosts {
-    /// Records a move that was detected `age_us` ago. A previous leader has probably handled an old move already.
-    pub(in crate::controller) fn insert(&mut self, producer: Name, age_us: u64, now_us: u64) {
-        let is_stale = age_us < RECENT_US;
-        self.moves.insert(producer, Move { is_stale, recent_until_us: Some(now_us + RECENT_US), ..Move::default() });
+    /// Records a move that was detected `age` ago. A previous leader has probably handled an old move already.
+    pub(in crate::controller) fn insert(&mut self, producer: Name, age: Duration, now: MonoTime) {
+        let is_stale = age < RECENT;
+        self.moves.insert(producer, Move { is_stale, recent_until: Some(now + RECENT), ..Move::default() });
     }
 
     pub(in crate::controller) fn producers(&self) -> impl Iterator<Item = &Name> {
@@ -59,7 +62,7 @@ impl MovedHosts {
     }
 
     /// Updates the moves from the states of the producers, and returns the producers with a stale address.
-    pub(super) fn review(&mut self, config: &DaemonConfig, observed: &Observation, now_us: u64) -> BTreeSet<Name> {
+    pub(super) fn review(&mut self, config: &DaemonConfig, observed: &Observation, now: MonoTime) -> BTreeSet<Name> {
         self.moves.retain(|name, entry| {
             let Some(wanted) = config.producers.get(name) else { return false };
             // With `cache_ip: false`, the aggregator resolves the host for each connection.
@@ -67,22 +70,22 @@ impl MovedHosts {
                 return false;
             }
             let state = observed.producers.get(name).map(|found| found.state);
-            let reconnect_us = wanted.producer.reconnect.us().map_or(0, i64::unsigned_abs);
-            entry.advance(state, self.down.contains(name), reconnect_us, now_us)
+            let reconnect = Duration::from_micros(wanted.producer.reconnect.us().map_or(0, i64::unsigned_abs));
+            entry.advance(state, self.down.contains(name), reconnect, now)
         });
         self.moves.iter().filter(|(_, entry)| entry.is_stale).map(|(name, _)| name.clone()).collect()
     }
 
-    pub(super) fn next_review_us(&self) -> Option<u64> {
-        self.moves.values().flat_map(|entry| [entry.recent_until_us, entry.retry_us]).flatten().min()
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        self.moves.values().flat_map(|entry| [entry.recent_until, entry.retry_at]).flatten().min()
     }
 }
 
 impl Move {
     /// Takes in the state of the producer, `None` if it does not exist. Returns whether the move still needs watching.
-    fn advance(&mut self, state: Option<ProducerState>, is_down: bool, reconnect_us: u64, now_us: u64) -> bool {
-        let retry_us = self.retry_us.take();
-        let is_no_longer_recent = self.recent_until_us.take_if(|until_us| *until_us <= now_us).is_some();
+    fn advance(&mut self, state: Option<ProducerState>, is_down: bool, reconnect: Duration, now: MonoTime) -> bool {
+        let retry_at = self.retry_at.take();
+        let is_no_longer_recent = self.recent_until.take_if(|until| *until <= now).is_some();
         match state {
             Some(ProducerState::Connected) => {
                 self.is_stale &= !is_no_longer_recent;
@@ -94,9 +97,9 @@ impl Move {
                 if self.retries == MAX_RETRIES {
                     return false;
                 }
-                let retry_us = retry_us.unwrap_or(now_us + reconnect_us + RETRIES.wait_us(self.retries + 1));
-                if now_us < retry_us {
-                    self.retry_us = Some(retry_us);
+                let retry_at = retry_at.unwrap_or(now + reconnect + RETRIES.delay(self.retries + 1));
+                if now < retry_at {
+                    self.retry_at = Some(retry_at);
                 } else {
                     (self.is_stale, self.retries) = (true, self.retries + 1);
                 }

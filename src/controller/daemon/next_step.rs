@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tracing::debug;
 
@@ -11,9 +12,9 @@ use super::questions::scope_of;
 use super::{Orders, PluginAmiss, Reconciler};
 use crate::agent::{Order, Scope};
 use crate::arrival::Habits;
+use crate::notation::time::{MonoTime, Now, earlier, micros};
 
-use crate::controller::calendar::{Calendar, FAR_FROM_A_TICK_US, calm_in_us, until_next_tick_us, until_ticked_us};
-use crate::controller::time::{Now, earlier};
+use crate::controller::calendar::{Calendar, FAR_FROM_A_TICK, until_calm, until_next_tick, until_ticked};
 use crate::controller::view::{Collecting, ProducerView, SETS_OF_A_NEW_PRODUCER};
 
 use crate::desired::{
@@ -25,20 +26,20 @@ use crate::ldmsd::{Attribute, Verb};
 use crate::notation::Name;
 
 /// How long maestro waits before it asks whether a producer has stopped or connected again.
-const SHORT_PAUSE_US: u64 = 100_000;
+const SHORT_PAUSE: Duration = Duration::from_millis(100);
 /// How often maestro asks for producers that have no connection or no ready set, and for how many at a time. No cheap
 /// question shows that they are well again if others have fallen ill meanwhile.
-const ILL_PAUSE_US: u64 = 1_000_000;
+const ILL_PAUSE: Duration = Duration::from_secs(1);
 const ILL_AT_ONCE: usize = 50;
 /// How long a producer may take to offer its first metric sets.
-const SETS_MADE_WITHIN_US: u64 = 5_000_000;
+const SETS_MADE_WITHIN: Duration = Duration::from_secs(5);
 /// A set becomes ready at a tick, and maestro asks for it so much later.
-const AFTER_A_TICK_US: u64 = 60_000;
+const AFTER_A_TICK: Duration = Duration::from_millis(60);
 /// The shortest pause between two questions for a producer that is being handed over, and the longest, while a temporary
 /// updater looks sets up and otherwise.
-const SHORTEST_MOVE_PAUSE_US: u64 = 250_000;
-const BOOSTED_MOVE_PAUSE_US: u64 = 1_000_000;
-const LONGEST_MOVE_PAUSE_US: u64 = 10_000_000;
+const SHORTEST_MOVE_PAUSE: Duration = Duration::from_millis(250);
+const BOOSTED_MOVE_PAUSE: Duration = Duration::from_secs(1);
+const LONGEST_MOVE_PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 struct Due {
@@ -72,7 +73,7 @@ impl Reconciler {
         self.follow_reconnections(&assignment);
         let config = self.should_be(site, &assignment, habits, &mut orders, now);
         let wanted = self.wanted(&config, habits, is_paused, now);
-        let due = self.due(wanted, &config, self.until_sets_may_go_us(site, calendar, now), &mut orders, now);
+        let due = self.due(wanted, &config, self.until_sets_may_go(site, calendar, now), &mut orders, now);
         if !due.changes.is_empty() {
             self.order(due, &config, &mut orders);
         } else if due.is_untimely {
@@ -89,14 +90,14 @@ impl Reconciler {
 
     /// A producer that has stopped in order to connect anew has forgotten its subscriptions.
     fn follow_reconnections(&mut self, assignment: &Assignment) {
-        if self.reconnections.review(&self.observed, assignment, self.questions.last_round_us) {
+        if self.reconnections.review(&self.observed, assignment, self.questions.last_round_at) {
             doubt_messages(&mut self.last_applied);
         }
     }
 
     /// All that differs from the configuration, and what revives the plugins that ldmsd has stopped.
     fn wanted(&mut self, config: &DaemonConfig, habits: &Habits, is_paused: bool, now: Now) -> Vec<Change> {
-        self.sampling.note_wanted(samplers(config, self.numbering), now.mono_us);
+        self.sampling.note_wanted(samplers(config, self.numbering), now.mono);
         if is_paused {
             return Vec::new();
         }
@@ -106,7 +107,7 @@ impl Reconciler {
         for PluginAmiss { plugin, amiss, .. } in
             self.amiss(habits).into_iter().filter(|one| one.amiss.is_interruption())
         {
-            let is_anew = self.sampling.cure(&plugin, amiss, start_is_safe, now.mono_us);
+            let is_anew = self.sampling.cure(&plugin, amiss, start_is_safe, now.mono);
             if wanted.iter().all(|change| change.subject != Subject::Plugin(plugin.clone())) {
                 wanted.extend(
                     is_anew.and_then(|is_anew| revival(config, &self.observed, &plugin, is_anew, self.numbering)),
@@ -121,33 +122,35 @@ impl Reconciler {
         &mut self,
         wanted: Vec<Change>,
         config: &DaemonConfig,
-        until_calm_us: u64,
+        calm_delay: Duration,
         orders: &mut Orders,
         now: Now,
     ) -> Due {
         self.retries.note_wanted(&wanted, now);
         let mut due = Due { is_undoing: self.view.in_sync && self.contest.is_undoing(now), ..Due::default() };
         for change in wanted {
-            let wait_us = match &change.subject {
+            let wait = match &change.subject {
                 // Its fetch hangs, so no sample of it is on its way to a store; and each moment costs samples.
-                Subject::ProducerStopped(name) if self.collecting(name) == (Collecting::Stuck { is_sure: true }) => 0,
-                _ if deletes_sets(&change) => until_calm_us,
-                _ => goes_on_for_us(&change, config, now),
+                Subject::ProducerStopped(name) if self.collecting(name) == (Collecting::Stuck { is_sure: true }) => {
+                    Duration::ZERO
+                }
+                _ if deletes_sets(&change) => calm_delay,
+                _ => removal_delay(&change, config, now),
             };
-            if let Some(at_us) = self.retries.postponed_to_us(&change, now) {
+            if let Some(at) = self.retries.postponed_until(&change, now) {
                 due.is_postponed = true;
-                orders.look_again(at_us);
-            } else if wait_us > 0 {
+                orders.look_again(at);
+            } else if !wait.is_zero() {
                 due.is_untimely = true;
-                orders.look_again(now.mono_us + wait_us);
+                orders.look_again(now.mono + wait);
             } else {
                 due.changes.push(change);
             }
         }
-        if let Some(until_us) = self.contest.waits_until_us(&due.changes, now) {
+        if let Some(until) = self.contest.waits_until(&due.changes, now) {
             due.changes.retain(|change| !stops_something(change));
             due.is_postponed = true;
-            orders.look_again(until_us);
+            orders.look_again(until);
         }
         due
     }
@@ -156,7 +159,7 @@ impl Reconciler {
         self.tell_of_removals(&changes, orders);
         (self.view.in_sync, self.is_undoing) = (false, is_undoing);
         let scope = scope_of(&changes, config, &self.observed);
-        let within_us = changes.iter().any(deletes_sets).then_some(Calendar::SETS_MAY_GO_FOR_US);
+        let within_us = changes.iter().any(deletes_sets).then_some(micros(Calendar::SETS_MAY_GO_FOR));
         orders.order = Some(Order { session: self.session, changes: changes.into(), scope, within_us });
     }
 
@@ -164,8 +167,8 @@ impl Reconciler {
     pub(in crate::controller) fn sets_deleted_by(&self, changes: &[Change], now: Now) -> usize {
         let is_new = |name: &Name| {
             let is_untold = matches!(self.collecting(name), Collecting::Connecting | Collecting::NoSets);
-            let since_us = self.view.producers.get(name).map_or(0, |found| found.unready_since_us);
-            is_untold && now.mono_us < since_us + SETS_MADE_WITHIN_US
+            let since = self.view.producers.get(name).map_or(MonoTime::ORIGIN, |found| found.unready_since);
+            is_untold && now.mono < since + SETS_MADE_WITHIN
         };
         let deleted = changes.iter().filter(|change| deletes_sets(change)).map(|change| match &change.subject {
             Subject::Plugin(plugin) => self.observed.plugins.get(plugin).map_or(0, |found| found.sets.len()),
@@ -195,7 +198,7 @@ impl Reconciler {
         if self.contest.take_end(now) {
             orders.facts.push(Fact::news(format!("nobody undoes any more what maestro does to {}", self.name())));
         }
-        orders.look_again(earlier(self.doubts.due_us().filter(|_| !is_paused), self.contest.ends_us()));
+        orders.look_again(earlier(self.doubts.due_at().filter(|_| !is_paused), self.contest.ends_at()));
     }
 
     /// Tells of the updaters that go because they are called like maestro's, although no maestro is known to have made them.
@@ -212,10 +215,10 @@ impl Reconciler {
         self.view.producers.get(producer).map_or(Collecting::Stopped, ProducerView::collecting)
     }
 
-    fn until_sets_may_go_us(&self, site: &Site, calendar: &Calendar, now: Now) -> u64 {
+    fn until_sets_may_go(&self, site: &Site, calendar: &Calendar, now: Now) -> Duration {
         // If its process was stopped for a while, it first answers what others have asked meanwhile.
-        let rest_us = (self.up_since_us + FAR_FROM_A_TICK_US).saturating_sub(now.mono_us);
-        rest_us + calm_in_us(now.wall_us + rest_us, &calendar.of_sets(&site.relations, self.name()))
+        let rest = self.up_since + FAR_FROM_A_TICK - now.mono;
+        rest + until_calm(now.wall + rest, &calendar.of_sets(&site.relations, self.name()))
     }
 
     /// Takes note that there is nothing to send now.
@@ -247,40 +250,40 @@ impl Reconciler {
         };
         let mut unready: Vec<_> = self.view.producers.iter().filter(|(_, found)| is_unready(found)).collect();
         if !self.awaits_sets && unready.len() > ILL_AT_ONCE {
-            unready.select_nth_unstable_by_key(ILL_AT_ONCE, |(_, found)| found.seen_us);
+            unready.select_nth_unstable_by_key(ILL_AT_ONCE, |(_, found)| found.seen_at);
             unready.truncate(ILL_AT_ONCE);
         }
         awaited.extend(unready.into_iter().map(|(producer, _)| producer.clone()));
         awaited.extend(self.unheard_advertisers(site).map(|(advertiser, _)| advertiser.clone()));
-        let scope = if self.look_again_us.take_if(|at_us| *at_us <= now.mono_us).is_some() {
-            self.looked_us = now.mono_us;
+        let scope = if self.poll_sets_at.take_if(|at| *at <= now.mono).is_some() {
+            self.polled_at = Some(now.mono);
             Some(Scope { plugins: true, ..Scope::default() })
-        } else if self.count_again_us.take_if(|at_us| *at_us <= now.mono_us).is_some() {
+        } else if self.read_counter_at.take_if(|at| *at <= now.mono).is_some() {
             Some(Scope::default())
         } else {
-            let pause_us = if is_urgent {
-                SHORT_PAUSE_US
+            let pause = if is_urgent {
+                SHORT_PAUSE
             } else if is_calm && !self.awaits_sets {
-                ILL_PAUSE_US
+                ILL_PAUSE
             } else {
-                self.until_a_set_may_be_ready_us(site, now)
+                self.until_a_set_may_be_ready(site, now)
             };
-            let question = self.questions.next(&awaited, &self.observed, pause_us, now);
-            question.map_err(|at_us| orders.look_again(at_us)).ok()
+            let question = self.questions.next(&awaited, &self.observed, pause, now);
+            question.map_err(|at| orders.look_again(at)).ok()
         };
-        orders.look_again(earlier(self.look_again_us, self.count_again_us));
+        orders.look_again(earlier(self.poll_sets_at, self.read_counter_at));
         if let Some(scope) = scope {
             orders.order = Some(Order { session: self.session, changes: Arc::default(), scope, within_us: None });
         }
     }
 
     /// How long until another set may be ready. Updaters look sets up at their ticks.
-    fn until_a_set_may_be_ready_us(&self, site: &Site, now: Now) -> u64 {
+    fn until_a_set_may_be_ready(&self, site: &Site, now: Now) -> Duration {
         let updaters = site.group_of(self.name()).map(|group| group.updaters.as_slice()).unwrap_or_default();
-        let until_tick_us = until_next_tick_us(updaters, now.wall_us);
-        let is_boosted = self.boosts.next_end_us().is_some();
-        let longest_us = if is_boosted { BOOSTED_MOVE_PAUSE_US } else { LONGEST_MOVE_PAUSE_US };
-        (until_tick_us + AFTER_A_TICK_US).clamp(SHORTEST_MOVE_PAUSE_US, longest_us)
+        let until_tick = until_next_tick(updaters, now.wall);
+        let is_boosted = self.boosts.next_deadline().is_some();
+        let longest = if is_boosted { BOOSTED_MOVE_PAUSE } else { LONGEST_MOVE_PAUSE };
+        (until_tick + AFTER_A_TICK).clamp(SHORTEST_MOVE_PAUSE, longest)
     }
 }
 
@@ -310,10 +313,10 @@ fn removed_updater(change: &Change) -> Option<Name> {
 
 /// How long a change that removes an updater has to wait, because that updater still has to make the tick that its
 /// successor misses; 0 for any other change.
-fn goes_on_for_us(change: &Change, config: &DaemonConfig, now: Now) -> u64 {
-    let Some(on_daemon) = removed_updater(change) else { return 0 };
+fn removal_delay(change: &Change, config: &DaemonConfig, now: Now) -> Duration {
+    let Some(on_daemon) = removed_updater(change) else { return Duration::ZERO };
     let successors = config.updaters.iter().filter(|wanted| belongs_to(&on_daemon, &wanted.name));
-    successors.map(|successor| until_ticked_us(successor, now.wall_us)).max().unwrap_or(0)
+    successors.map(|successor| until_ticked(successor, now.wall)).max().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -340,7 +343,7 @@ mod tests {
     #[test]
     fn only_an_updater_that_has_a_successor_waits_for_its_tick() {
         let config = DaemonConfig { updaters: vec![updater().into()], ..DaemonConfig::default() };
-        let now = Now { mono_us: 0, wall_us: 7_100_000 };
+        let now = Now::from_micros(0, 7_100_000);
         let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name).into();
         let removal = |name: &str| {
             Change::visible(
@@ -348,10 +351,10 @@ mod tests {
                 vec![command(Verb::UpdtrStop, name), command(Verb::UpdtrDel, name)],
             )
         };
-        assert_eq!(goes_on_for_us(&removal("updtr_0.1"), &config, now), 300_000);
-        assert_eq!(goes_on_for_us(&removal("updtr_1"), &config, now), 0, "nothing takes its place");
-        assert_eq!(goes_on_for_us(&removal("boost-1"), &config, now), 0);
+        assert_eq!(removal_delay(&removal("updtr_0.1"), &config, now), Duration::from_millis(300));
+        assert_eq!(removal_delay(&removal("updtr_1"), &config, now), Duration::ZERO, "nothing takes its place");
+        assert_eq!(removal_delay(&removal("boost-1"), &config, now), Duration::ZERO);
         let start = Change::visible(Subject::Updater("updtr_0".into()), vec![command(Verb::UpdtrStart, "updtr_0")]);
-        assert_eq!(goes_on_for_us(&start, &config, now), 0);
+        assert_eq!(removal_delay(&start, &config, now), Duration::ZERO);
     }
 }

@@ -6,13 +6,14 @@
 //! of a second and 10 MB for each answer), so it is asked for some thousand sets at a time, in rounds.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use crate::agent::Scope;
-use crate::controller::time::Now;
 use crate::desired::{Change, DaemonConfig, Run, Subject};
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Observation, Verb};
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 
 /// With more producers than this, asking for all of them costs less than asking for each.
 pub(super) const MOST_PRODUCERS_BY_NAME: usize = 250;
@@ -25,47 +26,47 @@ const MOST_ENTRIES: usize = 5_000;
 const MOST_ENTRIES_IN_ALL: usize = 60_000;
 /// The pause after an answer, for each of its entries: a daemon takes some microseconds to tell an entry, and has other
 /// things to do.
-const PAUSE_US: u64 = 20;
+const PAUSE: Duration = Duration::from_micros(20);
 
 /// How far one daemon has been asked.
 #[derive(Debug, Default)]
 pub(super) struct Questions {
     /// When the daemon is asked again; `None` while no producer is awaited.
-    due_us: Option<u64>,
+    due_at: Option<MonoTime>,
     /// Until when it rests after a long answer.
-    rests_until_us: u64,
+    rests_until: MonoTime,
     /// The last producer that was asked for, if the present round has not ended.
     reached: Option<Name>,
-    round_began_us: u64,
+    round_began_at: MonoTime,
     /// When the last complete round began. Every awaited producer has been asked for since then.
-    pub(super) last_round_us: u64,
+    pub(super) last_round_at: MonoTime,
 }
 
 impl Questions {
     /// The next question, while some producers are awaited; if it is not time yet, when it will be. No answer changes
-    /// before `pause_us` have passed.
+    /// before `pause` have passed.
     pub(super) fn next(
         &mut self,
         awaited: &BTreeSet<Name>,
         known: &Observation,
-        pause_us: u64,
+        pause: Duration,
         now: Now,
-    ) -> Result<Scope, Option<u64>> {
+    ) -> Result<Scope, Option<MonoTime>> {
         if awaited.is_empty() {
-            self.due_us = None;
+            self.due_at = None;
             return Err(None);
         }
         // The producers awaited now may have to be known sooner than those before.
-        let soonest_us = (now.mono_us + pause_us).max(self.rests_until_us);
-        let due_us = self.due_us.map_or(soonest_us, |due_us| due_us.min(soonest_us));
-        self.due_us = Some(due_us);
-        if now.mono_us < due_us {
-            return Err(Some(due_us));
+        let soonest = (now.mono + pause).max(self.rests_until);
+        let due_at = self.due_at.map_or(soonest, |due_at| due_at.min(soonest));
+        self.due_at = Some(due_at);
+        if now.mono < due_at {
+            return Err(Some(due_at));
         }
         let (scope, entries) = self.portion(awaited, known, now);
-        let rest_us = PAUSE_US.saturating_mul(u64::try_from(entries).unwrap_or(u64::MAX));
-        self.rests_until_us = now.mono_us.saturating_add(rest_us);
-        self.due_us = Some(self.rests_until_us.max(now.mono_us + pause_us));
+        let rest = PAUSE.saturating_mul(u32::try_from(entries).unwrap_or(u32::MAX));
+        self.rests_until = now.mono + rest;
+        self.due_at = Some(self.rests_until.max(now.mono + pause));
         Ok(scope)
     }
 
@@ -76,14 +77,14 @@ impl Questions {
             let entries = entries_of(known);
             if entries <= MOST_ENTRIES_IN_ALL {
                 self.reached = None;
-                (self.round_began_us, self.last_round_us) = (now.mono_us, now.mono_us);
+                (self.round_began_at, self.last_round_at) = (now.mono, now.mono);
                 return (Scope { all_producers: true, ..Scope::default() }, entries);
             }
         }
         let is_left = |producer: &&Name| self.reached.as_ref().is_some_and(|reached| *producer > reached);
         let mut left: Vec<&Name> = awaited.iter().filter(is_left).collect();
         if left.is_empty() {
-            self.round_began_us = now.mono_us;
+            self.round_began_at = now.mono;
             left = awaited.iter().collect();
         }
         let mut entries = 0;
@@ -98,7 +99,7 @@ impl Questions {
         }
         self.reached = producers.last().filter(|_| producers.len() < left.len()).cloned();
         if self.reached.is_none() {
-            self.last_round_us = self.round_began_us;
+            self.last_round_at = self.round_began_at;
         }
         (Scope { producers, ..Scope::default() }, entries)
     }
@@ -166,10 +167,10 @@ mod tests {
     use super::*;
     use crate::controller::fakes::producer;
 
-    const SECOND_US: u64 = 1_000_000;
+    const SECOND: Duration = Duration::from_secs(1);
 
     /// The questions within some time to a daemon whose `producers` producers have `sets` sets each.
-    fn asked(producers: usize, sets: usize, within_us: u64) -> Vec<(u64, Scope)> {
+    fn asked(producers: usize, sets: usize, within: Duration) -> Vec<(MonoTime, Scope)> {
         let name = |number: usize| Name::from(format!("s-{number}"));
         let known = Observation {
             producers: (1..=producers).map(|number| (name(number), producer(true, sets, 0))).collect(),
@@ -178,12 +179,12 @@ mod tests {
         let awaited = (1..=producers).map(name).collect();
         let mut questions = Questions::default();
         let mut asked = Vec::new();
-        let mut now = Now { mono_us: SECOND_US, wall_us: SECOND_US };
-        while now.mono_us < SECOND_US + within_us {
-            match questions.next(&awaited, &known, 100_000, now) {
+        let mut now = Now::from_micros(1_000_000, 1_000_000);
+        while now.mono < MonoTime::ORIGIN + SECOND + within {
+            match questions.next(&awaited, &known, SECOND / 10, now) {
                 Err(None) => break,
-                Err(Some(at_us)) => now.mono_us = at_us,
-                Ok(scope) => asked.push((now.mono_us, scope)),
+                Err(Some(at)) => now.mono = at,
+                Ok(scope) => asked.push((now.mono, scope)),
             }
         }
         asked
@@ -191,7 +192,7 @@ mod tests {
 
     #[test]
     fn very_many_sets_are_asked_for_in_portions_and_each_in_its_turn() {
-        let asked = asked(100, 200, SECOND_US);
+        let asked = asked(100, 200, SECOND);
         assert!(asked.iter().all(|(_, scope)| !scope.all_producers && scope.producers.len() * 200 <= 5_000));
         assert!(asked.len() <= 11, "{}", asked.len());
         let all: BTreeSet<&Name> = asked.iter().flat_map(|(_, scope)| &scope.producers).collect();
@@ -200,13 +201,13 @@ mod tests {
 
     #[test]
     fn a_producer_with_very_many_sets_is_asked_for_less_often() {
-        let times: Vec<u64> = asked(1, 30_000, 3 * SECOND_US).iter().map(|(at_us, _)| *at_us).collect();
-        assert!(times.len() >= 3 && times.windows(2).all(|pair| pair[1] - pair[0] >= SECOND_US / 2), "{times:?}");
+        let times: Vec<MonoTime> = asked(1, 30_000, 3 * SECOND).iter().map(|(at, _)| *at).collect();
+        assert!(times.len() >= 3 && times.windows(2).all(|pair| pair[1] - pair[0] >= SECOND / 2), "{times:?}");
     }
 
     #[test]
     fn many_producers_with_few_sets_are_asked_for_all_at_once() {
-        let asked = asked(600, 2, SECOND_US);
+        let asked = asked(600, 2, SECOND);
         assert!(asked.len() >= 8 && asked.iter().all(|(_, scope)| scope.all_producers));
     }
 }

@@ -3,16 +3,17 @@
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
 
 use litemap::LiteMap;
 
 use super::meddling::stops_something;
 use crate::agent::Outcome;
-use crate::controller::time::Now;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
 use crate::facts::{Fact, Measured};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 use crate::status::Refusal;
 
 /// EBUSY.
@@ -22,20 +23,20 @@ const EXISTS: i32 = 17;
 /// EINVAL.
 const INVALID: i32 = 22;
 /// The first delay after EBUSY, which passes by itself, and the first delay after any other outcome.
-const BUSY_DELAY_US: u64 = 100_000;
-const REFUSED_DELAY_US: u64 = 1_000_000;
-const LONGEST_DELAY_US: u64 = 60_000_000;
+const BUSY_DELAY: Duration = Duration::from_millis(100);
+const REFUSED_DELAY: Duration = Duration::from_secs(1);
+const LONGEST_DELAY: Duration = Duration::from_secs(60);
 /// A change that stops something costs samples each time, so it is not repeated every minute if the daemon does not
 /// keep it.
-const LONGEST_DELAY_OF_A_STOP_US: u64 = 3_600_000_000;
+const LONGEST_DELAY_OF_A_STOP: Duration = Duration::from_secs(3_600);
 /// How long a change that is not wanted any more is remembered, from the time of its next try.
-const REMEMBERED_US: u64 = 60_000_000;
+const REMEMBERED: Duration = Duration::from_secs(60);
 /// After three rounds of two changes each, such as a deletion and an addition, the next change of an object waits.
 const FORGIVEN: u32 = 6;
 /// An object that has been as wanted for so long has been kept by the daemon.
-const KEPT_US: u64 = 10_000_000;
+const KEPT: Duration = Duration::from_secs(10);
 /// An object that is still refused as busy at this delay is taken to stay busy.
-const BUSY_FOR_GOOD_US: u64 = 8 * BUSY_DELAY_US;
+const BUSY_FOR_GOOD: Duration = BUSY_DELAY.saturating_mul(8);
 
 /// The last tries of the changes of one daemon.
 #[derive(Debug, Default)]
@@ -54,13 +55,13 @@ struct Attempt {
     refusal: Option<Box<(i32, Refusal)>>,
     is_wanted: bool,
     /// Since when the object has been as wanted; only of use while that is so.
-    right_since_us: u64,
+    right_since: MonoTime,
     /// How many changes of the object, of whatever kind, were sent without bringing it to where it is wanted for good.
     tries: u32,
     /// The daemon accepted the last one.
     was_accepted: bool,
-    next_try_us: u64,
-    delay_us: u64,
+    next_try_at: MonoTime,
+    delay: Duration,
 }
 
 impl Attempt {
@@ -68,7 +69,7 @@ impl Attempt {
     fn begin_anew(&mut self) {
         self.tries = 0;
         if self.was_accepted {
-            (self.next_try_us, self.delay_us) = (0, 0);
+            (self.next_try_at, self.delay) = (MonoTime::ORIGIN, Duration::ZERO);
         }
     }
 
@@ -107,7 +108,7 @@ impl Retries {
         self.attempts.retain(|_, attempt| attempt.refusal.is_some());
         for (_, attempt) in self.attempts.iter_mut() {
             (attempt.steps, attempt.tries) = (0, 0);
-            (attempt.next_try_us, attempt.delay_us) = (now.mono_us, 0);
+            (attempt.next_try_at, attempt.delay) = (now.mono, Duration::ZERO);
         }
     }
 
@@ -117,8 +118,8 @@ impl Retries {
         for (subject, attempt) in self.attempts.iter_mut() {
             let was_wanted = std::mem::replace(&mut attempt.is_wanted, subjects.contains(subject));
             match (was_wanted, attempt.is_wanted) {
-                (true, false) => attempt.right_since_us = now.mono_us,
-                (false, true) if now.mono_us >= attempt.right_since_us + KEPT_US => attempt.begin_anew(),
+                (true, false) => attempt.right_since = now.mono,
+                (false, true) if now.mono >= attempt.right_since + KEPT => attempt.begin_anew(),
                 _ => {}
             }
         }
@@ -128,7 +129,7 @@ impl Retries {
     /// Forgets changes that have not been wanted for a while. A change that is wanted again soon is the same trouble as
     /// before.
     pub(super) fn forget(&mut self, now: Now) {
-        let is_recent = |attempt: &Attempt| now.mono_us < attempt.next_try_us + REMEMBERED_US;
+        let is_recent = |attempt: &Attempt| now.mono < attempt.next_try_at + REMEMBERED;
         self.attempts.retain(|_, attempt| attempt.is_wanted || is_recent(attempt));
         if self.attempts.is_empty() {
             self.attempts = LiteMap::new();
@@ -136,9 +137,9 @@ impl Retries {
     }
 
     /// When a change may be tried; `None` for at once.
-    pub(super) fn postponed_to_us(&self, change: &Change, now: Now) -> Option<u64> {
+    pub(super) fn postponed_until(&self, change: &Change, now: Now) -> Option<MonoTime> {
         let attempt = self.attempts.get(&change.subject).filter(|attempt| attempt.is_followed_by(change))?;
-        Some(attempt.next_try_us).filter(|at_us| *at_us > now.mono_us)
+        Some(attempt.next_try_at).filter(|at| *at > now.mono)
     }
 
     /// Whether a storage policy is for a plugin that the daemon refuses.
@@ -166,16 +167,16 @@ impl Retries {
                 (*code, change.steps.get(*step).map(|step| &step.command))
             }
         };
-        let first_delay_us = if code == BUSY { BUSY_DELAY_US } else { REFUSED_DELAY_US };
+        let first_delay = if code == BUSY { BUSY_DELAY } else { REFUSED_DELAY };
         let tries = before.as_ref().map_or(1, |attempt| attempt.tries + 1);
-        let longest_us = if outcome == Outcome::Applied && stops_something(change) {
-            LONGEST_DELAY_OF_A_STOP_US
+        let longest = if outcome == Outcome::Applied && stops_something(change) {
+            LONGEST_DELAY_OF_A_STOP
         } else {
-            LONGEST_DELAY_US
+            LONGEST_DELAY
         };
-        // This is no `Patience`: the limits change with the outcome, so the last delay is doubled, whatever it was for.
-        let delay_us = same_again
-            .map_or(first_delay_us, |attempt| attempt.delay_us.saturating_mul(2).clamp(first_delay_us, longest_us));
+        // This is no `ExponentialBackoff`: the limits change with the outcome, so the last delay is doubled, whatever it was for.
+        let delay =
+            same_again.map_or(first_delay, |attempt| attempt.delay.saturating_mul(2).clamp(first_delay, longest));
         let refusal = before.and_then(|attempt| attempt.refusal);
         let first = change.steps.first().filter(|_| tries >= FORGIVEN);
         let mut attempt = Attempt {
@@ -183,14 +184,14 @@ impl Retries {
             in_vain: first.map(|step| step.command.clone()),
             refusal,
             is_wanted: true,
-            right_since_us: now.mono_us,
+            right_since: now.mono,
             tries,
             was_accepted: outcome == Outcome::Applied,
-            next_try_us: now.mono_us + delay_us,
-            delay_us,
+            next_try_at: now.mono + delay,
+            delay,
         };
         let is_refused = |verb: Verb| refused.is_some_and(|command| command.verb == verb);
-        let is_busy_for_good = code == BUSY && delay_us >= BUSY_FOR_GOOD_US;
+        let is_busy_for_good = code == BUSY && delay >= BUSY_FOR_GOOD;
         let is_taken = code == EXISTS && matches!(change.subject, Subject::Listener(_));
         match &change.subject {
             Subject::Producer(producer) if is_busy_for_good && is_refused(Verb::PrdcrDel) => {
@@ -221,7 +222,7 @@ impl Retries {
             Outcome::Refused { .. } if code == BUSY && (!is_busy_for_good || is_refused(Verb::UpdtrDel)) => None,
             // If it is for a plugin that the daemon lacks, the operator has been told of that.
             Outcome::Refused { text, .. } => refused.filter(|command| !self.lacks_plugin(command)).map(|command| {
-                let since_ms = attempt.refusal.as_ref().map_or(now.wall_us / 1_000, |told| told.1.since_ms);
+                let since_ms = attempt.refusal.as_ref().map_or(now.wall.as_millis(), |told| told.1.since_ms);
                 let (subject, words) = (change.subject.to_string(), command.without_secrets());
                 let refusal = Refusal::by(daemon, subject, words, (code, &text), since_ms);
                 let fact = refusal.begins().measured(Measured::Refusal(command.verb.word()));
@@ -252,7 +253,7 @@ mod tests {
     }
 
     fn at(mono_us: u64) -> Now {
-        Now { mono_us, wall_us: mono_us }
+        Now::from_micros(mono_us, mono_us)
     }
 
     /// Sends whatever is due for an object that a daemon never keeps as it was wanted, for a while. Returns how many
@@ -263,7 +264,7 @@ mod tests {
             let verb = if sent % 2 == 0 { Verb::PrdcrDel } else { Verb::PrdcrAdd };
             let wanted = change(verb, "node-1");
             retries.note_wanted(std::slice::from_ref(&wanted), now);
-            if retries.postponed_to_us(&wanted, now).is_none() {
+            if retries.postponed_until(&wanted, now).is_none() {
                 retries.note(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
                 sent += 1;
             }
@@ -280,7 +281,7 @@ mod tests {
         let not_kept: Vec<String> = retries.not_kept().map(|(subject, _)| subject.to_string()).collect();
         assert_eq!(not_kept, ["producer node-1"]);
         retries.begin_anew();
-        assert!(retries.postponed_to_us(&change(Verb::PrdcrDel, "node-1"), at(minutes[3])).is_none());
+        assert!(retries.postponed_until(&change(Verb::PrdcrDel, "node-1"), at(minutes[3])).is_none());
         assert_eq!(retries.not_kept().count(), 0);
     }
 
@@ -291,7 +292,7 @@ mod tests {
             let (now, later) = (at(round * 30 * SECOND_US), at((round * 30 + 1) * SECOND_US));
             let wanted = change(Verb::PrdcrAdd, "node-1");
             retries.note_wanted(std::slice::from_ref(&wanted), now);
-            assert_eq!(retries.postponed_to_us(&wanted, now), None, "round {round}");
+            assert_eq!(retries.postponed_until(&wanted, now), None, "round {round}");
             retries.note(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
             retries.note_wanted(&[], later);
         }

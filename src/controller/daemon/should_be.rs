@@ -1,12 +1,12 @@
 //! Says what a daemon should be now: its part of the configuration and of the plan, without what would harm it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{Orders, Reconciler};
 use crate::arrival::Habits;
 use crate::cluster::UpdaterMode;
-use crate::controller::time::Now;
-use crate::desired::startup::log_file_lasts_us;
+use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, PluginWanted, Roles, Schedule, Site, UpdaterWanted, has_levels_of_logs,
     is_shared, needing_restart, review,
@@ -14,9 +14,10 @@ use crate::desired::{
 use crate::facts::Fact;
 use crate::ldmsd::Numbering;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 
 /// An aggregator that has taken a daemon's advertisement is known to be connected within this time.
-const HEARD_WITHIN_US: u64 = 1_500_000;
+const HEARD_WITHIN: Duration = Duration::from_millis(1_500);
 
 impl Reconciler {
     pub(super) fn should_be(
@@ -30,8 +31,8 @@ impl Reconciler {
         let mut config = self.config(site, assignment, orders, now);
         self.leave_out_deadly(&mut config, habits, orders, now);
         review(&config, &self.observed, &mut self.last_applied, self.numbering);
-        config.stale_addresses = self.moved.review(&config, &self.observed, now.mono_us);
-        orders.look_again(self.moved.next_review_us());
+        config.stale_addresses = self.moved.review(&config, &self.observed, now.mono);
+        orders.look_again(self.moved.next_deadline());
         self.tell_of_needed_restart(&config, orders);
         config
     }
@@ -47,7 +48,7 @@ impl Reconciler {
         let is_advertised = |name: &Name| self.observed.producers.get(name).is_some_and(|found| found.is_advertised());
         to_prune.producers.retain(|name| !is_advertised(name));
         // As they are wanted, they are started again when they have stopped.
-        let refused = self.unheard_advertisers(site).filter(|(name, since_us)| self.is_refused(name, *since_us));
+        let refused = self.unheard_advertisers(site).filter(|(name, since)| self.is_refused(name, *since));
         to_prune.advertisers.extend(refused.map(|(name, _)| name.clone()));
         to_prune.advertisers.extend(self.take_cut_off(site));
         let roles = Roles {
@@ -56,16 +57,16 @@ impl Reconciler {
             advertising: Some(advertising),
             boosts: self.boosts.at(&self.observed, now),
         };
-        orders.look_again(self.boosts.next_end_us());
+        orders.look_again(self.boosts.next_deadline());
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
         if is_shared(&self.observed) {
             site.keep_to_own(self.name(), &mut config, &self.observed);
         }
         let options = site.cluster.daemons.get(self.name()).map(|daemon| &daemon.options);
-        if let Some(lasts_us) = options.and_then(log_file_lasts_us) {
-            let written_us = now.wall_us % lasts_us;
-            config.log_file_since_us = Some(now.wall_us - written_us);
-            orders.look_again(now.mono_us + lasts_us - written_us);
+        if let Some(lasts) = options.and_then(log_rotation_interval) {
+            let written = now.wall.phase(lasts);
+            config.log_file_since_us = Some((now.wall - written).as_micros());
+            orders.look_again(now.mono + lasts - written);
         }
         if self.observed.development_line {
             let pushing =
@@ -95,9 +96,9 @@ impl Reconciler {
         let policies = config.policies.keys().cloned().collect();
         let schema = |policy: &Name| config.policies.get(policy)?.policy.schema.as_deref();
         let has_lists = |policy: &Name| schema(policy).is_some_and(|schema| habits.has_lists(schema));
-        let (withheld, again_us) = self.suspects.withheld(&policies, has_lists, now.mono_us);
+        let (withheld, again_at) = self.suspects.withheld(&policies, has_lists, now.mono);
         config.policies.retain(|policy, _| !withheld.contains(policy));
-        orders.look_again(again_us);
+        orders.look_again(again_at);
     }
 
     /// The advertisers of the daemon, each with the aggregator that it advertises the daemon to.
@@ -108,7 +109,7 @@ impl Reconciler {
     }
 
     /// The advertisers to aggregators that have no connection to the daemon, each with since when that is known.
-    pub(super) fn unheard_advertisers<'a>(&'a self, site: &'a Site) -> impl Iterator<Item = (&'a Name, u64)> {
+    pub(super) fn unheard_advertisers<'a>(&'a self, site: &'a Site) -> impl Iterator<Item = (&'a Name, MonoTime)> {
         self.advertisers(site).filter_map(|(name, aggregator)| Some((name, *self.deaf.get(aggregator)?)))
     }
 
@@ -124,11 +125,11 @@ impl Reconciler {
 
     /// Whether an advertiser goes on saying that it is connected, although the aggregator is known to have no connection.
     /// If it has been started anew in vain, that takes as long again as it has lasted.
-    fn is_refused(&self, advertiser: &Name, deaf_since_us: u64) -> bool {
+    fn is_refused(&self, advertiser: &Name, deaf_since: MonoTime) -> bool {
         self.view.producers.get(advertiser).is_some_and(|found| {
-            let connected_us = found.connection_since_us.max(deaf_since_us);
-            let lasts_us = HEARD_WITHIN_US.max(connected_us - deaf_since_us);
-            found.is_connected && found.seen_us >= connected_us + lasts_us
+            let connected = found.connection_since.map_or(deaf_since, |since| since.max(deaf_since));
+            let lasts = HEARD_WITHIN.max(connected - deaf_since);
+            found.is_connected && found.seen_at >= Some(connected + lasts)
         })
     }
 

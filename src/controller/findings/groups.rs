@@ -5,6 +5,7 @@
 //! be, and is silent where it cannot. Here they are known, each with its producer.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use regex::Regex;
 
@@ -12,20 +13,20 @@ use super::Place;
 use crate::arrival::schemas_of;
 use crate::cluster::{AggregatorGroup, Collision, MatchField, StoragePolicy, Updater};
 use crate::controller::Controller;
-use crate::controller::time::Now;
 use crate::controller::view::Views;
 use crate::desired::Coverage;
 use crate::facts::{Finding, Loss};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedPlugin, ObservedProducer, ObservedProducerSet};
+use crate::notation::time::{MonoTime, Now};
 use crate::notation::words::{NAMES_WIDTH, fitted};
 use crate::notation::{Name, NameSet};
 use crate::spec::diagnostic::nearest;
 
 /// How long the metric sets of a group must have arrived. Plugins that have just been loaded may have more to come.
-pub(in crate::controller) const AFTER_ARRIVAL_US: u64 = 10_000_000;
+pub(in crate::controller) const AFTER_ARRIVAL: Duration = Duration::from_secs(10);
 /// How often a group is looked at in which something was found, or in which many producers deliver nothing.
-const AGAIN_US: u64 = 20_000_000;
+const AGAIN: Duration = Duration::from_secs(20);
 /// The beginnings of the names of plugins that make no metric sets.
 const MAKE_NO_SETS: [&str; 4] = ["store_", "blob_", "stream_", "hello_"];
 /// So many of the producers have to deliver metric sets: all but one of this number.
@@ -35,14 +36,14 @@ impl Controller {
     /// The configuration has changed: what is still wrong is stated again.
     pub(in crate::controller) fn look_at_groups_anew(&mut self, now: Now) {
         self.findings.found.retain(|place, _| matches!(place, Place::Daemon(_)));
-        self.findings.due_us = Some(0);
+        self.findings.due_at = Some(MonoTime::ORIGIN);
         for group in self.groups.keys().cloned().collect::<Vec<_>>() {
-            self.due_looks.by(&group, now.mono_us + AFTER_ARRIVAL_US, "");
+            self.due_looks.by(&group, now.mono + AFTER_ARRIVAL, "");
         }
     }
 
     pub(in crate::controller) fn look_at_groups(&mut self, now: Now) {
-        while let Some((name, _)) = self.due_looks.pop_due(now.mono_us) {
+        while let Some((name, _)) = self.due_looks.pop_due(now.mono) {
             let (Some(planner), Some(group)) = (self.groups.get(&name), self.site.cluster.groups.get(&name)) else {
                 continue;
             };
@@ -51,7 +52,7 @@ impl Controller {
                 continue;
             }
             // A finding was true all the time, so it need not last once more.
-            let since = Now { mono_us: now.mono_us.saturating_sub(AFTER_ARRIVAL_US), ..now };
+            let since = Now { mono: now.mono - AFTER_ARRIVAL, ..now };
             let together = self.collisions.iter().filter(|found| found.group == name && found.after_us == 0);
             let together = together.map(|found| {
                 let finding = Finding::new("an updater of ", &format!(" {}", found.told()), Collision::CURE);
@@ -64,7 +65,7 @@ impl Controller {
             let (all, delivering) = (planner.owners().len(), planner.owners().iter().filter(delivers).count());
             if ALL_BUT_ONE_OF * (all - delivering) > all {
                 self.findings.add(Place::Group(name.clone()), findings, since);
-                self.due_looks.by(&name, now.mono_us + AGAIN_US, "");
+                self.due_looks.by(&name, now.mono + AGAIN, "");
                 continue;
             }
             let up = group.aggregators.iter().filter(|aggregator| self.daemons.is_up(aggregator));
@@ -80,7 +81,7 @@ impl Controller {
             let schemas = (!is_any_silent).then(|| self.habits.schemas().collect());
             let unmatched = unmatched(group, &observed, schemas);
             if !unmatched.is_empty() {
-                self.due_looks.by(&name, now.mono_us + AGAIN_US, "");
+                self.due_looks.by(&name, now.mono + AGAIN, "");
             }
             findings.extend(unmatched);
             self.findings.review(Place::Group(name), findings, since);

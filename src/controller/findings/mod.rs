@@ -6,18 +6,19 @@
 mod groups;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-pub(super) use self::groups::AFTER_ARRIVAL_US;
+pub(super) use self::groups::AFTER_ARRIVAL;
 use super::Controller;
 use super::event::Action;
-use super::time::{Now, earlier};
 use crate::facts::{Fact, Finding, Loss, Tone};
+use crate::notation::time::{MonoTime, Now, earlier};
 use crate::notation::words::{NAMES_WIDTH, fitted};
 use crate::notation::{Name, NameSet};
 
 /// A finding is stated when it has lasted for so long. By then, the same has been found on all daemons that are alike,
 /// and one fact is for them all.
-const PATIENCE_US: u64 = 10_000_000;
+const PATIENCE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Place {
@@ -29,15 +30,15 @@ pub(in crate::controller) enum Place {
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     /// Each with since when it has been there, on the monotonic clock.
-    found: BTreeMap<Place, Vec<(u64, Finding)>>,
+    found: BTreeMap<Place, Vec<(MonoTime, Finding)>>,
     /// The keys of the facts: they stay the same while the places change.
     keys: BTreeMap<[String; 2], String>,
     /// When to state anew all that lasts.
-    pub(super) due_us: Option<u64>,
+    pub(super) due_at: Option<MonoTime>,
 }
 
 /// A finding at one place, and since when.
-type Found<'f> = (&'f Place, &'f (u64, Finding));
+type Found<'f> = (&'f Place, &'f (MonoTime, Finding));
 
 impl Findings {
     /// Takes in everything that is found at a place now.
@@ -56,8 +57,8 @@ impl Findings {
             if let Some((_, known)) = here.iter_mut().find(|(_, known)| known.what == finding.what) {
                 *known = finding;
             } else {
-                here.push((now.mono_us, finding));
-                self.due_us = earlier(self.due_us, Some(now.mono_us + PATIENCE_US));
+                here.push((now.mono, finding));
+                self.due_at = earlier(self.due_at, Some(now.mono + PATIENCE));
             }
         }
     }
@@ -66,7 +67,7 @@ impl Findings {
     pub(super) fn end(&mut self, place: &Place, is_over: impl Fn(&Finding) -> bool) {
         let Some(here) = self.found.get_mut(place) else { return };
         if here.extract_if(.., |(_, known)| is_over(known)).count() > 0 {
-            self.due_us = Some(0);
+            self.due_at = Some(MonoTime::ORIGIN);
         }
         if here.is_empty() {
             self.found.remove(place);
@@ -79,18 +80,18 @@ impl Findings {
         for (place, here) in &self.found {
             here.iter().for_each(|found| alike.entry(&found.1.what).or_default().push((place, found)));
         }
-        self.due_us = None;
+        self.due_at = None;
         let (mut facts, mut keys) = (Vec::new(), BTreeMap::new());
         for (what, found) in alike {
-            let since_us = found.iter().map(|(_, (since_us, _))| *since_us).min().unwrap_or_default();
-            if now.mono_us < since_us + PATIENCE_US {
-                self.due_us = earlier(self.due_us, Some(since_us + PATIENCE_US));
+            let since = found.iter().map(|(_, (since, _))| *since).min().unwrap_or_default();
+            if now.mono < since + PATIENCE {
+                self.due_at = earlier(self.due_at, Some(since + PATIENCE));
                 continue;
             }
             let fact = as_fact(what, &found);
             let key = self.keys.remove(what).unwrap_or_else(|| format!("found {}", fact.what));
             keys.insert(what.clone(), key.clone());
-            facts.push(Fact { key, since_ms: Some(now.ms_since_epoch(since_us)), ..fact });
+            facts.push(Fact { key, since_ms: Some(now.wall_at(since).as_millis()), ..fact });
         }
         self.keys = keys;
         facts
@@ -136,7 +137,7 @@ fn as_fact([before, after]: &[String; 2], found: &[Found<'_>]) -> Fact {
 impl Controller {
     /// States all that lasts, if that may have changed.
     pub(super) fn state_lasting(&mut self, now: Now) {
-        if self.findings.due_us.is_some_and(|due_us| due_us <= now.mono_us) {
+        if self.findings.due_at.is_some_and(|due_at| due_at <= now.mono) {
             let found = self.findings.lasting(now).into_iter().chain(self.arrivals.lacking().cloned());
             let are_all =
                 |fact: &Fact, are: &dyn Fn(&Name) -> bool| !fact.names.is_empty() && fact.names.iter().all(are);
@@ -154,10 +155,8 @@ impl Controller {
 mod tests {
     use super::*;
 
-    const SECOND_US: u64 = 1_000_000;
-
     fn at(second: u64) -> Now {
-        Now { mono_us: second * SECOND_US, wall_us: 0 }
+        Now::from_micros(second * 1_000_000, 0)
     }
 
     fn review(findings: &mut Findings, place: &str, second: u64, found: &[&str]) {
@@ -176,15 +175,15 @@ mod tests {
             review(&mut findings, place, number, &["mine"]);
         }
         assert_eq!(lasting(&mut findings, 5), [""; 0], "others may follow");
-        assert_eq!(findings.due_us, Some(11 * SECOND_US));
+        assert_eq!(findings.due_at, Some(at(11).mono));
         assert_eq!(lasting(&mut findings, 11), ["mine of agg-[1-3] is odd"]);
-        assert_eq!(findings.due_us, None);
+        assert_eq!(findings.due_at, None);
         review(&mut findings, "agg-1", 12, &["mine"]);
-        assert_eq!(findings.due_us, None, "nothing has changed");
+        assert_eq!(findings.due_at, None, "nothing has changed");
         review(&mut findings, "agg-2", 12, &[]);
         assert_eq!(lasting(&mut findings, 13), ["mine of agg-1,agg-3 is odd"]);
         review(&mut findings, "agg-1", 31, &[]);
         review(&mut findings, "agg-3", 31, &[]);
-        assert_eq!((findings.due_us, lasting(&mut findings, 31)), (Some(0), vec![]));
+        assert_eq!((findings.due_at, lasting(&mut findings, 31)), (Some(MonoTime::ORIGIN), vec![]));
     }
 }

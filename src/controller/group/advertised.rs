@@ -8,18 +8,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
+use std::time::Duration;
 
 use super::GroupPlanner;
 use super::state::GroupState;
 use crate::controller::plan::{Circumstances, PlanChanges};
 use crate::controller::view::{DaemonView, ProducerView, Views};
 use crate::desired::Site;
+use crate::notation::time::MonoTime;
 use crate::notation::{Name, NameSet};
 use crate::placement::{Advertised, Candidate};
 
 /// How long the plan waits for a new producer to appear on the aggregators that do not see it yet. Advertisers connect
 /// at random moments of their first second. A producer that is placed earlier would only move again.
-const ARRIVAL_US: u64 = 2_000_000;
+const ARRIVAL: Duration = Duration::from_secs(2);
 
 /// Takes note of the producers that have advertised themselves, and of where they run.
 pub(super) fn note(state: &mut GroupState, c: Circumstances<'_>, changes: &mut PlanChanges) {
@@ -50,14 +52,14 @@ pub(super) fn note(state: &mut GroupState, c: Circumstances<'_>, changes: &mut P
         state.handovers.retain(|(leaving, _), _| *leaving != producer);
     }
     for (producer, runs_on) in seen {
-        state.advertised.entry(producer.clone()).or_insert(c.now.mono_us);
+        state.advertised.entry(producer.clone()).or_insert(c.now.mono);
         if let Some(owner) = runs_on {
             state.owners.entry(producer.clone()).or_insert_with(|| owner.clone());
         }
     }
     let arriving = state.advertised.iter().filter(|(producer, _)| !state.owners.contains_key(*producer));
-    let arrived_us = arriving.map(|(_, since_us)| since_us + ARRIVAL_US).filter(|at_us| *at_us > c.now.mono_us).min();
-    changes.look_again(arrived_us);
+    let arrived = arriving.map(|(_, since)| *since + ARRIVAL).filter(|at| *at > c.now.mono).min();
+    changes.look_again(arrived);
 }
 
 impl GroupPlanner {
@@ -140,10 +142,10 @@ pub(super) fn placeable(
 ) -> BTreeMap<Name, Advertised> {
     let up: Vec<(u16, &DaemonView)> =
         (0..).zip(candidates).filter_map(|(number, each)| Some((number, c.views.up(&each.name)?))).collect();
-    let place = |(producer, since_us): (&Name, &u64)| {
+    let place = |(producer, since): (&Name, &MonoTime)| {
         let there = up.iter().filter(|(_, view)| view.producers.contains_key(producer)).map(|(number, _)| *number);
         let connected_to: BTreeSet<u16> = there.collect();
-        let may_still_arrive = connected_to.len() < up.len() && c.now.mono_us < since_us + ARRIVAL_US;
+        let may_still_arrive = connected_to.len() < up.len() && c.now.mono < *since + ARRIVAL;
         let owner = state.owners.get(producer);
         let number = || (0..).zip(candidates).find(|(_, each)| Some(&each.name) == owner).map(|(number, _)| number);
         let placeable = || (producer.clone(), Advertised { owner: number(), connected_to });

@@ -4,41 +4,42 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::handover::first_updated_after_us;
+use super::handover::first_update_delay;
 use super::state::GroupState;
 use crate::cluster::{Producer, ProducerKind};
 use crate::controller::plan::{Circumstances, PlanChanges, TakenOver};
 use crate::controller::view::{Collecting, ProducerView};
 use crate::desired::Assignment;
 use crate::facts::{Fact, Measured};
+use crate::notation::time::MonoTime;
 use crate::notation::words::{NAMES_WIDTH, are, fitted, many};
 use crate::notation::{Name, NameSet};
 
 /// If nothing more has arrived for so long, the group counts as balanced without the rest.
-const PATIENCE_US: u64 = 15_000_000;
+const PATIENCE: Duration = Duration::from_secs(15);
 /// After this time, the operator is told what is still not collected.
-const LATE_US: u64 = 60_000_000;
+const LATE: Duration = Duration::from_secs(60);
 
 /// The wait for the metric sets of a group that is at rest.
 #[derive(Debug, Default)]
 pub(super) struct Arrival {
     /// The least that was yet to come, and since when it has not been less.
-    least: Option<(usize, u64)>,
+    least: Option<(usize, MonoTime)>,
 }
 
 impl Arrival {
     /// Until when the group waits for its metric sets, as an error. If they have been fetched, or nothing more is expected,
     /// says which producers deliver none: `; 2 of them are not connected: node-[3,7]-ep`.
-    pub(super) fn review(&mut self, state: &GroupState, c: Circumstances<'_>) -> Result<String, u64> {
+    pub(super) fn review(&mut self, state: &GroupState, c: Circumstances<'_>) -> Result<String, MonoTime> {
         let (mut not_connected, mut without_sets) = (NameSet::default(), NameSet::default());
         // Metric sets that the groups below still wait for cannot arrive in this group.
         let mut to_come = usize::from(!c.is_fed);
-        let mut ready_us = 0;
+        let mut ready_at = MonoTime::ORIGIN;
         for (producer, owner) in &state.owners {
             let found = c.views.running(owner, producer);
             let collecting = found.map_or(Collecting::Stopped, ProducerView::collecting);
             if let Some(found) = found.filter(|_| collecting.is_ready()) {
-                ready_us = found.ready_since_us.max(ready_us);
+                ready_at = found.ready_since.max(ready_at);
                 continue;
             }
             if collecting == Collecting::StandsBy || !should_deliver(c, producer) {
@@ -53,14 +54,13 @@ impl Arrival {
             }
             .insert(producer.clone());
         }
-        let now_us = c.now.mono_us;
-        let (least, since_us) = self.least.filter(|(least, _)| *least <= to_come).unwrap_or((to_come, now_us));
-        self.least = Some((least, since_us));
-        let given_up_us = since_us + PATIENCE_US;
-        let fetched_us = if to_come > 0 { u64::MAX } else { ready_us + first_updated_after_us(c) };
-        let until_us = fetched_us.min(given_up_us);
-        if now_us < until_us {
-            return Err(until_us);
+        let now = c.now.mono;
+        let (least, since) = self.least.filter(|(least, _)| *least <= to_come).unwrap_or((to_come, now));
+        self.least = Some((least, since));
+        let given_up = since + PATIENCE;
+        let until = if to_come > 0 { given_up } else { given_up.min(ready_at + first_update_delay(c)) };
+        if now < until {
+            return Err(until);
         }
         let absent = [
             (not_connected, ["is not connected", "are not connected"]),
@@ -89,7 +89,7 @@ fn should_deliver(c: Circumstances<'_>, producer: &Name) -> bool {
 #[derive(Debug)]
 pub(super) struct Takeover {
     pub(super) aggregator: Name,
-    pub(super) lost_us: u64,
+    pub(super) lost_at: MonoTime,
     pub(super) producers: BTreeSet<Name>,
     /// The operator has been told that some are still not collected.
     is_late: bool,
@@ -104,36 +104,36 @@ impl Takeover {
         let is_configured = |producer: &Name| c.group.producers.contains_key(producer);
         let producers =
             collected.filter(|producer| is_configured(producer) && should_deliver(c, producer)).cloned().collect();
-        Takeover { aggregator: aggregator.clone(), lost_us: c.now.mono_us, producers, is_late: false }
+        Takeover { aggregator: aggregator.clone(), lost_at: c.now.mono, producers, is_late: false }
     }
 
     /// Tells the operator how far the takeover is, if that is news. Says whether it goes on.
     pub(super) fn review(&mut self, state: &GroupState, c: Circumstances<'_>, changes: &mut PlanChanges) -> bool {
         self.producers.retain(|producer| state.owners.contains_key(producer) && !c.is_down(producer));
-        let (mut ready_us, mut missing) = (BTreeMap::new(), BTreeSet::new());
+        let (mut ready_at, mut missing) = (BTreeMap::new(), BTreeSet::new());
         for producer in &self.producers {
             let found = state.owners.get(producer).and_then(|owner| c.views.running(owner, producer));
             match found.filter(|found| found.collecting().is_ready()) {
-                Some(found) => drop(ready_us.insert(producer.clone(), found.ready_since_us)),
+                Some(found) => drop(ready_at.insert(producer.clone(), found.ready_since)),
                 None => drop(missing.insert(producer.clone())),
             }
         }
-        let after_us = c.now.mono_us.saturating_sub(self.lost_us);
+        let elapsed = c.now.mono - self.lost_at;
         let whose = format!("{} of aggregator {}", many(self.producers.len(), "producer"), self.aggregator);
-        let after = format!("{} after its loss", seconds(after_us));
+        let after = format!("{} after its loss", seconds(elapsed));
         if missing.is_empty() {
             let fact = Fact::news(format!("{whose} {} collected again, {after}", are(self.producers.len())));
-            let fact = fact.of([&self.aggregator]).measured(Measured::Takeover(Duration::from_micros(after_us)));
+            let fact = fact.of([&self.aggregator]).measured(Measured::Takeover(elapsed));
             let aggregator = self.aggregator.clone();
-            let taken_over = TakenOver { aggregator, ready_us, fact };
+            let taken_over = TakenOver { aggregator, ready_at, fact };
             changes.taken_over.extend((!self.producers.is_empty()).then_some(taken_over));
             return false;
         }
         if self.is_late {
             return true;
         }
-        if after_us < LATE_US {
-            changes.look_again(self.lost_us + LATE_US);
+        if elapsed < LATE {
+            changes.look_again(self.lost_at + LATE);
             return true;
         }
         self.is_late = true;
@@ -155,7 +155,7 @@ impl Takeover {
 }
 
 /// `0.9 s`
-fn seconds(us: u64) -> String {
-    let tenths = us.div_ceil(100_000);
+fn seconds(duration: Duration) -> String {
+    let tenths = duration.as_micros().div_ceil(100_000);
     format!("{}.{} s", tenths / 10, tenths % 10)
 }

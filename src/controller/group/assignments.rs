@@ -1,12 +1,14 @@
 //! Says what the plan of a group gives to each of its aggregators.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::state::GroupState;
 use crate::controller::plan::{Circumstances, PlanChanges};
 use crate::controller::view::{Collecting, Health, ProducerView};
 use crate::desired::Assignment;
 use crate::notation::Name;
+use crate::notation::time::MonoTime;
 
 /// In groups of up to so many aggregators, each aggregator has all producers, running or not, as in the Python program.
 /// In larger groups, a producer is added only where it runs or stands by. Otherwise every aggregator would have
@@ -14,13 +16,13 @@ use crate::notation::Name;
 const HAS_ALL_UP_TO: usize = 3;
 /// How long the start of producers waits for their daemons to be configured. A subscription needs the services of these
 /// daemons switched on before the connection is made.
-const SERVICES_FIRST_US: u64 = 3_000_000;
+const SERVICES_FIRST: Duration = Duration::from_secs(3);
 
 pub(super) fn assignments(
     state: &GroupState,
     c: Circumstances<'_>,
     keeps_standbys: bool,
-    placed_us: u64,
+    placed_at: MonoTime,
     changes: &mut PlanChanges,
 ) -> BTreeMap<Name, Assignment> {
     let has_shares = c.group.producers.values().any(|producer| producer.share.is_some());
@@ -37,10 +39,10 @@ pub(super) fn assignments(
         ..Assignment::default()
     };
     let mut all: BTreeMap<Name, Assignment> = c.group.aggregators.iter().map(|name| (name.clone(), new())).collect();
-    let services_us = placed_us + SERVICES_FIRST_US;
-    let waits_for_services = !c.group.subscriptions.is_empty() && c.now.mono_us < services_us;
+    let services_deadline = placed_at + SERVICES_FIRST;
+    let waits_for_services = !c.group.subscriptions.is_empty() && c.now.mono < services_deadline;
     if waits_for_services {
-        changes.look_again(services_us);
+        changes.look_again(services_deadline);
     }
     for (producer, owner) in &state.owners {
         let Some(assignment) = all.get_mut(owner) else { continue };

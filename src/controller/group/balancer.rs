@@ -1,20 +1,21 @@
 //! Decides which aggregator of a group should collect each producer.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
 
 use super::state::GroupState;
 use super::{GroupPlanner, advertised};
 use crate::controller::plan::{Circumstances, PlanChanges};
-use crate::controller::time::Now;
 use crate::controller::view::Health;
 use crate::notation::Name;
+use crate::notation::time::Now;
 use crate::placement::{Band, Load, Situation, Unit, Weight};
 
 /// Metric sets are balanced only when every sampler that is up has told of its own, or so long after the first
 /// placement. Before that, each sampler that tells its weight would move sets to and fro.
-const COMPLETE_AFTER_US: u64 = 60_000_000;
+const COMPLETE_AFTER: Duration = Duration::from_secs(60);
 /// While some samplers have not told of their sets, the group is planned again after this time.
-const TRY_AGAIN_US: u64 = 1_000_000;
+const TRY_AGAIN: Duration = Duration::from_secs(1);
 /// With a band as wide as this, only producers without an aggregator are placed.
 const NO_BALANCING: Band = Band { percent: 10_000 };
 
@@ -22,8 +23,8 @@ impl GroupPlanner {
     /// All that decides who should collect what.
     pub(in crate::controller) fn situation(&self, c: Circumstances<'_>) -> Situation {
         let (names, candidates) = (units_of(c), self.eligibility.candidates(c));
-        let is_complete = |placed_us| c.now.mono_us >= placed_us + COMPLETE_AFTER_US || are_sets_known(c);
-        let is_balanced = !c.is_weighed || self.placed_us.is_some_and(is_complete);
+        let is_complete = |placed_at| c.now.mono >= placed_at + COMPLETE_AFTER || are_sets_known(c);
+        let is_balanced = !c.is_weighed || self.placed_at.is_some_and(is_complete);
         Situation {
             units: units(&self.state, c, &names),
             producers: names.into_iter().cloned().collect(),
@@ -44,7 +45,7 @@ pub(super) fn target(
     changes: &mut PlanChanges,
 ) -> BTreeMap<Name, Name> {
     if situation.band == NO_BALANCING {
-        changes.look_again(now.mono_us + TRY_AGAIN_US);
+        changes.look_again(now.mono + TRY_AGAIN);
     }
     let placement = situation.place();
     for ((name, unit), home) in situation.producers.iter().zip(&situation.units).zip(&placement.homes) {

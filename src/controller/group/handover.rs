@@ -12,43 +12,44 @@
 //! The producers of a lost aggregator are taken over at once ([`crate::ldmsd::operations::losing`]).
 
 use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
 
 use super::balancer::load_of;
 use super::state::{GroupState, Handover, Moves, is_cut};
-use crate::controller::calendar::{best_in_us, slowest_interval_us};
+use crate::controller::calendar::{slowest_interval, until_best};
 use crate::controller::daemons::collectors;
 use crate::controller::drains::DrainedBy;
 use crate::controller::plan::{Circumstances, MovePhase, PlanChanges, Release};
-use crate::controller::time::Now;
 use crate::controller::view::{Collecting, ProducerView};
 use crate::facts::{Fact, Measured, Moving};
 use crate::ldmsd::observation::ObservedProducer;
 use crate::notation::Name;
+use crate::notation::time::{MonoTime, Now};
 use crate::notation::words::many;
 
 /// A set is not updated during its first second; a little more for the tick itself.
-const FIRST_UPDATE_US: u64 = 1_200_000;
+const FIRST_UPDATE: Duration = Duration::from_millis(1_200);
 /// The longest time until the next tick of a temporary updater.
-const BOOST_TICK_US: u64 = 200_000;
+const BOOST_TICK: Duration = Duration::from_millis(200);
 /// If sets are fetched less often than this, the new aggregator fetches them quickly at first. Otherwise the second
 /// tick of its updaters comes soon enough.
-const SLOW_INTERVAL_US: u64 = 2_000_000;
+const SLOW_INTERVAL: Duration = Duration::from_secs(2);
 /// One temporary updater fetches up to so many sets in good time.
 const MOST_BOOSTED_SETS: usize = 5_000;
 /// How long a temporary updater can be relied on, from the start of a hand-over. Sets that are ready too late for it
 /// wait for the usual updaters.
-const BOOSTED_US: u64 = 3_400_000;
+const BOOSTED: Duration = Duration::from_millis(3_400);
 /// So long after a producer has moved, the levels above may fetch its sets quickly: as long as a temporary updater runs,
 /// and a second for a busy daemon to start it.
-const BOOSTED_ABOVE_US: u64 = 4_500_000;
+const BOOSTED_ABOVE: Duration = Duration::from_millis(4_500);
 /// So much later than a connection is made, or a set is ready, that is known here.
-const KNOWN_WITHIN_US: u64 = 1_000_000;
+const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 /// How long a new owner may take to become ready before it is taken to be unable to collect the producer.
-const PATIENCE_US: u64 = 60_000_000;
+const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a producer that has been started may take to have metric sets.
-const READY_WITHIN_US: u64 = 5_000_000;
+const READY_WITHIN: Duration = Duration::from_secs(5);
 /// How long a producer that could not be moved stays where it is.
-const PINNED_US: u64 = 300_000_000;
+const PINNED: Duration = Duration::from_secs(300);
 
 /// Finds misplaced producers: they run on another aggregator than their owner, because a hung aggregator woke up or
 /// somebody started them. Their owner must be ready before they are stopped there.
@@ -93,7 +94,7 @@ pub(super) fn hand_over(
     changes: &mut PlanChanges,
 ) -> Vec<Moving> {
     let (mut orphans, mut moving, mut new) = (Moves::default(), Moves::default(), Moves::default());
-    let is_slow = slowest_interval_us(&c.group.updaters) > SLOW_INTERVAL_US;
+    let is_slow = slowest_interval(&c.group.updaters) > SLOW_INTERVAL;
     for (producer, to) in target {
         let from = match state.owners.get(&producer) {
             Some(from) if *from == to => continue,
@@ -108,13 +109,13 @@ pub(super) fn hand_over(
         if !is_lost && c.drained.is_paused(&from) {
             continue;
         }
-        let pinned_until_us = state.pinned.get(&producer).copied();
+        let pinned_until = state.pinned.get(&producer).copied();
         // A producer that has just been taken over would lose as much once more.
         let begun = c.views.running(&from, &producer).filter(|found| found.ready == 0);
-        let ready_by_us = begun.map(|found| found.unready_since_us + READY_WITHIN_US);
-        let waits_until_us = pinned_until_us.max(ready_by_us).filter(|until_us| c.now.mono_us < *until_us);
-        if let Some(until_us) = waits_until_us.or(c.moves_beside_until_us).filter(|_| !is_lost) {
-            changes.look_again(until_us);
+        let ready_by = begun.map(|found| found.unready_since + READY_WITHIN);
+        let waits_until = pinned_until.max(ready_by).filter(|until| c.now.mono < *until);
+        if let Some(until) = waits_until.or(c.moves_beside_until).filter(|_| !is_lost) {
+            changes.look_again(until);
             continue;
         }
         // More producers are handed over when some of the present hand-overs are done.
@@ -203,7 +204,7 @@ enum Verdict {
     /// It is being stopped there, and still runs.
     Stopping,
     /// Not yet; look again at that time on the monotonic clock.
-    Wait(u64),
+    Wait(MonoTime),
     /// The new owner cannot collect it.
     Abandon,
 }
@@ -220,7 +221,7 @@ pub(super) fn review(state: &mut GroupState, c: Circumstances<'_>, changes: &mut
     for (key, is_planned, verdict) in judged {
         let (producer, from) = &key;
         match verdict {
-            Verdict::Wait(at_us) => changes.look_again(at_us),
+            Verdict::Wait(at) => changes.look_again(at),
             Verdict::Stopping => {}
             Verdict::Release => {
                 changes.to_release.insert(from.clone());
@@ -245,8 +246,8 @@ pub(super) fn review(state: &mut GroupState, c: Circumstances<'_>, changes: &mut
                     let what = format!("{to} cannot collect {producer}, which {from} can");
                     changes.facts.push(Fact::warning(what).because("it stays there").of([from, &to]));
                 }
-                state.pinned.insert(producer.clone(), c.now.mono_us + PINNED_US);
-                changes.look_again(c.now.mono_us + PINNED_US);
+                state.pinned.insert(producer.clone(), c.now.mono + PINNED);
+                changes.look_again(c.now.mono + PINNED);
             }
         }
     }
@@ -259,27 +260,23 @@ pub(super) fn review(state: &mut GroupState, c: Circumstances<'_>, changes: &mut
 }
 
 /// How long after sets have become ready they have been updated, by a temporary updater or by the usual ones.
-fn updated_after_us(c: Circumstances<'_>, is_boosted: bool) -> u64 {
-    if is_boosted {
-        FIRST_UPDATE_US + BOOST_TICK_US
-    } else {
-        FIRST_UPDATE_US.max(2 * slowest_interval_us(&c.group.updaters))
-    }
+fn update_delay(c: Circumstances<'_>, is_boosted: bool) -> Duration {
+    if is_boosted { FIRST_UPDATE + BOOST_TICK } else { FIRST_UPDATE.max(2 * slowest_interval(&c.group.updaters)) }
 }
 
 /// How long after the sets of new producers have become ready they have been updated. Where the usual updaters are slow,
 /// new producers get a temporary one.
-pub(super) fn first_updated_after_us(c: Circumstances<'_>) -> u64 {
-    updated_after_us(c, slowest_interval_us(&c.group.updaters) > SLOW_INTERVAL_US)
+pub(super) fn first_update_delay(c: Circumstances<'_>) -> Duration {
+    update_delay(c, slowest_interval(&c.group.updaters) > SLOW_INTERVAL)
 }
 
 /// Takes note of the producers whose sets the levels above fetch quickly from now on. If such a producer moves again, it is
 /// stopped later: no moment is far from the ticks of a temporary updater.
 pub(super) fn note_boosts(state: &mut GroupState, now: Now, moved: &[(MovePhase, Moving)]) {
-    state.boosted.retain(|_, until_us| *until_us > now.mono_us);
+    state.boosted.retain(|_, until| *until > now.mono);
     let reached_anew = moved.iter().filter(|(phase, _)| *phase != MovePhase::Starting);
     let producers = reached_anew.flat_map(|(_, moving)| &moving.producers);
-    state.boosted.extend(producers.map(|producer| (producer.clone(), now.mono_us + BOOSTED_ABOVE_US)));
+    state.boosted.extend(producers.map(|producer| (producer.clone(), now.mono + BOOSTED_ABOVE)));
 }
 
 fn judge(state: &GroupState, c: Circumstances<'_>, (producer, from): &(Name, Name), handover: &Handover) -> Verdict {
@@ -291,47 +288,47 @@ fn judge(state: &GroupState, c: Circumstances<'_>, (producer, from): &(Name, Nam
         // It only stood by here. Were it fetched until it goes, its sets would appear to the level above and vanish.
         return Verdict::Stop;
     }
-    let patience_us = handover.since_us + PATIENCE_US;
+    let give_up_at = handover.since + PATIENCE;
     // The view of the producer is older than the hand-over, because cheap questions do not tell that sets have become
     // ready. The aggregator is being asked.
-    if source.seen_us < handover.since_us {
-        return Verdict::Wait(patience_us);
+    if source.seen_at < Some(handover.since) {
+        return Verdict::Wait(give_up_at);
     }
     if !source.collecting().is_ready() {
         // Nothing is collected here, so there is nothing to lose.
         return Verdict::Stop;
     }
     let successors = state.successors(c.group, producer);
-    let ready = |(unit, owner): &(&Name, &Name)| taken_over_since(c, unit, owner, (from, source), handover.since_us);
-    let all_ready = successors.iter().map(ready).try_fold(0, |latest: u64, since| Some(since?.max(latest)));
+    let ready = |(unit, owner): &(&Name, &Name)| taken_over_since(c, unit, owner, (from, source), handover.since);
+    let all_ready = successors.iter().map(ready).try_fold(MonoTime::ORIGIN, |latest, since| Some(since?.max(latest)));
     let are_heard = || successors.iter().all(|(_, owner)| is_connected_above(c, owner));
     match all_ready.filter(|_| !successors.is_empty() && are_heard()) {
-        Some(ready_us) => {
+        Some(ready_at) => {
             // Sets that an aggregator has kept over an outage of its own are doubted like new connections.
-            let since_us = if handover.is_planned { ready_us.max(handover.since_us) } else { ready_us };
-            let quick_us = since_us + updated_after_us(c, true);
-            let is_quick = handover.is_boosted && quick_us <= handover.since_us + BOOSTED_US;
-            let updated_us = if is_quick { quick_us } else { since_us + updated_after_us(c, false) };
-            let boosted_until_us = state.boosted.get(producer).copied().unwrap_or_default();
-            let earliest_us = updated_us.max(boosted_until_us).max(c.now.mono_us);
-            let both_since_us = ready_us.max(source.ready_since_us);
-            let loses_sets = || c.now.mono_us < patience_us && loses_sets_above(c, producer, from, both_since_us);
+            let since = if handover.is_planned { ready_at.max(handover.since) } else { ready_at };
+            let quick = since + update_delay(c, true);
+            let is_quick = handover.is_boosted && quick <= handover.since + BOOSTED;
+            let updated = if is_quick { quick } else { since + update_delay(c, false) };
+            let boosted_until = state.boosted.get(producer).copied().unwrap_or_default();
+            let earliest = updated.max(boosted_until).max(c.now.mono);
+            let both_since = ready_at.max(source.ready_since);
+            let loses_sets = || c.now.mono < give_up_at && loses_sets_above(c, producer, from, both_since);
             match c.released.get(from) {
-                Some(Release { is_free: false, until_us, .. }) => return Verdict::Wait(*until_us),
-                Some(_) if earliest_us <= c.now.mono_us && !loses_sets() => return Verdict::Stop,
+                Some(Release { is_free: false, until, .. }) => return Verdict::Wait(*until),
+                Some(_) if earliest <= c.now.mono && !loses_sets() => return Verdict::Stop,
                 _ => {}
             }
-            let wall_us = c.now.wall_us + (earliest_us - c.now.mono_us);
-            let stop_us = earliest_us + best_in_us(wall_us, &c.calendar.of_sets(&c.site.relations, from));
-            match stop_us <= c.now.mono_us {
+            let wall = c.now.wall + (earliest - c.now.mono);
+            let stop_at = earliest + until_best(wall, &c.calendar.of_sets(&c.site.relations, from));
+            match stop_at <= c.now.mono {
                 true if loses_sets() => Verdict::Release,
                 true => Verdict::Stop,
-                false => Verdict::Wait(stop_us),
+                false => Verdict::Wait(stop_at),
             }
         }
         // A producer that has been cut into shares is not made whole again, so its hand-over is never abandoned.
-        None if c.now.mono_us >= patience_us && !is_cut(c.group, producer) => Verdict::Abandon,
-        None => Verdict::Wait(patience_us.max(c.now.mono_us + 1)),
+        None if c.now.mono >= give_up_at && !is_cut(c.group, producer) => Verdict::Abandon,
+        None => Verdict::Wait(give_up_at.max(c.now.mono + Duration::from_micros(1))),
     }
 }
 
@@ -347,14 +344,14 @@ fn is_connected_above(c: Circumstances<'_>, aggregator: &Name) -> bool {
 
 /// Whether the level above may have looked the sets of a producer up on its former owner and on the new one at the same
 /// time. It would lose them for good when the former one gives them up ([`crate::ldmsd::operations::moving`]).
-fn loses_sets_above(c: Circumstances<'_>, producer: &Name, from: &Name, both_since_us: u64) -> bool {
+fn loses_sets_above(c: Circumstances<'_>, producer: &Name, from: &Name, both_since: MonoTime) -> bool {
     let observed = |daemon: &Name, producer: &Name| c.views.observed(daemon)?.producers.get(producer);
     let Some(given_up) = observed(from, producer) else { return false };
     collectors(c.site, from).any(|(above, collected)| {
         let Some(found) = c.views.running(above, collected).filter(|found| !found.is_idle) else { return false };
         let updaters = c.site.group_of(above).map_or(&[][..], |group| &group.updaters);
-        let looked_up_us = found.connection_since_us + slowest_interval_us(updaters) + KNOWN_WITHIN_US;
-        if found.is_connected && looked_up_us <= both_since_us {
+        let looked_up = found.connection_since.unwrap_or_default() + slowest_interval(updaters) + KNOWN_WITHIN;
+        if found.is_connected && looked_up <= both_since {
             return false;
         }
         let fetched = observed(above, collected).into_iter().flat_map(ObservedProducer::ready_sets);
@@ -370,16 +367,16 @@ fn taken_over_since(
     unit: &Name,
     owner: &Name,
     (from, source): (&Name, &ProducerView),
-    handed_over_us: u64,
-) -> Option<u64> {
-    let found = c.views.running(owner, unit).filter(|found| found.seen_us >= handed_over_us)?;
+    handed_over_at: MonoTime,
+) -> Option<MonoTime> {
+    let found = c.views.running(owner, unit).filter(|found| found.seen_at >= Some(handed_over_at))?;
     match c.share(unit) {
         // A daemon has each set only once, so a share can only connect while its whole producer runs on the same
         // aggregator. If the whole producer runs on several aggregators, it is stopped on one after the other.
         Some(share) if owner == from || (owner < from && c.views.running(owner, &share.of).is_some()) => {
-            (found.offered > 0).then_some(0)
+            (found.offered > 0).then_some(MonoTime::ORIGIN)
         }
-        Some(_) => (found.ready >= load_of(c, [unit]).sets).then_some(found.ready_since_us),
-        None => (found.ready >= source.ready).then_some(found.ready_since_us),
+        Some(_) => (found.ready >= load_of(c, [unit]).sets).then_some(found.ready_since),
+        None => (found.ready >= source.ready).then_some(found.ready_since),
     }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::AggregatorGroup;
 use crate::controller::heavy_samplers::shares_of;
-use crate::controller::time::Now;
 use crate::facts::Moving;
+use crate::notation::time::{MonoTime, Now};
 use crate::notation::{Name, NameSet};
 
 /// Which aggregator of a group collects which producer, and which hand-overs are under way.
@@ -20,15 +20,15 @@ pub(super) struct GroupState {
     /// The aggregator that each producer stands by on.
     pub(super) standbys: BTreeMap<Name, Name>,
     /// Producers that could not be moved, and until when they stay where they are.
-    pub(super) pinned: BTreeMap<Name, u64>,
+    pub(super) pinned: BTreeMap<Name, MonoTime>,
     /// Producers that advertised themselves, and since when they have been seen.
-    pub(super) advertised: BTreeMap<Name, u64>,
+    pub(super) advertised: BTreeMap<Name, MonoTime>,
     /// The daemons that these stand for, each with its producer, as far as that is known.
     pub(super) advertisers: BTreeMap<Name, Name>,
     /// Aggregators that have come back, or are no longer drained, and may not have all their work yet.
     pub(super) returned: BTreeSet<Name>,
     /// Producers that have just moved, and until when the levels above may fetch their sets quickly.
-    pub(super) boosted: BTreeMap<Name, u64>,
+    pub(super) boosted: BTreeMap<Name, MonoTime>,
     /// Samples of all have come since the group was placed.
     pub(super) has_delivered: bool,
 }
@@ -37,7 +37,7 @@ pub(super) struct GroupState {
 #[derive(Debug)]
 pub(super) struct Handover {
     /// Since when its owner should take over.
-    pub(super) since_us: u64,
+    pub(super) since: MonoTime,
     /// The plan has decided on the move, so the operator is told of it. `false` for a misplaced producer.
     pub(super) is_planned: bool,
     /// The new owner fetches its sets quickly at first.
@@ -49,7 +49,7 @@ pub(super) struct Handover {
 
 impl Handover {
     pub(super) fn since(now: Now) -> Handover {
-        Handover { since_us: now.mono_us, is_planned: false, is_boosted: false, is_stopping: false }
+        Handover { since: now.mono, is_planned: false, is_boosted: false, is_stopping: false }
     }
 }
 

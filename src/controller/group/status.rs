@@ -1,6 +1,7 @@
 //! Says what operators are told of a group: its aggregators, and what they hand over.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::state::{GroupState, Moves};
 use super::uncollected::uncollected;
@@ -12,6 +13,7 @@ use crate::controller::lost_or_out_of_reach::Silences;
 use crate::controller::plan::Circumstances;
 use crate::controller::view::{Collecting, DaemonView, Health};
 use crate::facts::Moving;
+use crate::notation::time::{micros, millis};
 use crate::notation::{Name, NameSet};
 use crate::status::{Aged, Aggregator, DaemonState, Drained, Group, Newest};
 
@@ -24,7 +26,7 @@ impl GroupPlanner {
         silences: &Silences,
     ) -> Group {
         let advertised = self.advertisers(c.site, c.name, c.views).into_iter();
-        let pinned = self.state.pinned.iter().filter(|(_, until_us)| c.now.mono_us < **until_us);
+        let pinned = self.state.pinned.iter().filter(|(_, until)| c.now.mono < **until);
         let (missing, producers) = uncollected(self, c, groups, silences);
         let is_unseen = |(name, _): (&Name, _)| c.views.observed(name).is_some_and(|observed| !tells_rows(observed));
         Group {
@@ -57,16 +59,14 @@ impl GroupPlanner {
             };
             let (newest, stalest) = view.map_or((None, None), ages);
             // An aggregator that does not answer counts as up until others take over from it.
-            let (state, since_us) = match silences.loss_of(name) {
-                Some((reason, since_us)) => (DaemonState::Down { reason }, Some(since_us)),
-                None => {
-                    (self.state_of(c, name), view.filter(|view| !view.is_time_unknown).and_then(|view| view.since_us))
-                }
+            let (state, since) = match silences.loss_of(name) {
+                Some((reason, since)) => (DaemonState::Down { reason }, Some(since)),
+                None => (self.state_of(c, name), view.filter(|view| !view.is_time_unknown).and_then(|view| view.since)),
             };
             Aggregator {
                 name: name.clone(),
                 state,
-                since_ms: since_us.map(|since_us| c.now.ms_since_epoch(since_us)),
+                since_ms: since.map(|since| c.now.wall_at(since).as_millis()),
                 drained: c.drained.of(name).map(drained),
                 weight_percent: c.site.cluster.workload_of(name).weight.percent(),
                 sets: sets_on(c, name),
@@ -85,19 +85,19 @@ impl GroupPlanner {
         let mut ages: BTreeMap<u64, NameSet> = BTreeMap::new();
         for (producer, owner) in &self.state.owners {
             let Some(found) = c.views.of(owner).and_then(|view| view.producers.get(producer)) else { continue };
-            let Some(age_us) = found.flow.age_us else { continue };
-            let stands_us = c.now.mono_us.saturating_sub(found.flow.since_us);
-            let age_us = if found.collecting() == Collecting::Fresh { age_us } else { age_us.max(stands_us) };
-            ages.entry(age_us / 1_000_000).or_default().insert(producer.clone());
+            let Some(age) = found.flow.age else { continue };
+            let stalled_for = c.now.mono - found.flow.since;
+            let age = if found.collecting() == Collecting::Fresh { age } else { age.max(stalled_for) };
+            ages.entry(age.as_secs()).or_default().insert(producer.clone());
         }
         ages.into_iter().map(|(age_s, producers)| Aged { age_s, producers }).collect()
     }
 
     fn state_of(&self, c: Circumstances<'_>, aggregator: &Name) -> DaemonState {
-        let waits_us = self.eligibility.waits_us(aggregator, c.now.mono_us);
+        let remaining_delay = self.eligibility.remaining_delay(aggregator, c.now.mono);
         match c.views.of(aggregator).map(|view| (view.health, &view.source.down)) {
-            Some((Health::Up, _)) if waits_us > 0 && !c.drained.is_paused(aggregator) => {
-                DaemonState::Returning { in_s: waits_us.div_ceil(1_000_000) }
+            Some((Health::Up, _)) if !remaining_delay.is_zero() && !c.drained.is_paused(aggregator) => {
+                DaemonState::Returning { in_s: micros(remaining_delay).div_ceil(1_000_000) }
             }
             Some((Health::Up, _)) => DaemonState::Up,
             Some((Health::Down, Some(reason))) => DaemonState::Down { reason: reason.to_string() },
@@ -117,8 +117,8 @@ fn sets_on(c: Circumstances<'_>, aggregator: &Name) -> usize {
 /// The newest sample of an aggregator, and the producer whose newest sample is the oldest.
 fn ages(view: &DaemonView) -> (Option<Newest>, Option<Newest>) {
     let ready = || view.producers.iter().filter(|(_, found)| found.collecting().is_ready());
-    let ages = || ready().filter_map(|(producer, found)| Some((found.flow.age_us?, producer)));
-    let told = |(age_us, producer): (u64, &Name)| Newest { producer: producer.clone(), age_ms: age_us / 1_000 };
+    let ages = || ready().filter_map(|(producer, found)| Some((found.flow.age?, producer)));
+    let told = |(age, producer): (Duration, &Name)| Newest { producer: producer.clone(), age_ms: millis(age) };
     (ages().min().map(told), ages().max().map(told))
 }
 

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 pub use at_start::{NotInForce, not_in_force};
 pub(super) use options::while_running;
-pub use options::{OptionError, enough_memory, log_file_lasts_us};
+pub use options::{OptionError, enough_memory, log_rotation_interval};
 
 use super::advertising::advertisers;
 use super::config::ListenWanted;

@@ -5,6 +5,7 @@
 //! ldmsd_yaml_parser(5)).
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::cluster::Daemon;
 use crate::ldmsd::{Attribute, Command, Verb};
@@ -76,9 +77,9 @@ const LOGS_FROM_THE_START: [&str; 10] =
 const LOG_ROTATION: &str = "log_rotation";
 
 /// For how long a daemon writes into one log file, if its configuration says so.
-pub fn log_file_lasts_us(options: &BTreeMap<String, String>) -> Option<u64> {
+pub fn log_rotation_interval(options: &BTreeMap<String, String>) -> Option<Duration> {
     let interval = Interval::parse(options.get(LOG_ROTATION)?).ok()?;
-    u64::try_from(interval.us().filter(|us| *us >= SHORTEST_ROTATION_US)?).ok()
+    if interval.us()? >= SHORTEST_ROTATION_US { interval.duration() } else { None }
 }
 
 /// The options that ldmsd takes while it runs, as requests. One that is wrong is left out: `--check` tells of it.
@@ -184,7 +185,7 @@ mod tests {
         let (commands, late) = in_a_file(&given).unwrap();
         assert_eq!(commands.iter().map(ToString::to_string).collect::<Vec<_>>(), ["log_level level=DEBUG name=store"]);
         assert_eq!((late, while_running(&given).len()), (vec!["sampler.meminfo.mem".to_owned()], 2));
-        assert_eq!(log_file_lasts_us(&given), Some(86_400_000_000));
+        assert_eq!(log_rotation_interval(&given), Some(Duration::from_secs(86_400)));
     }
 
     #[test]

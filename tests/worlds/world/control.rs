@@ -68,12 +68,12 @@ impl World {
         let mut lost = None;
         match &event {
             Event::Daemon { daemon, event: agent::Report::Down(reason) } => {
-                self.history.log(now.wall_us, || format!("{daemon} is down: {reason}"));
+                self.history.log(now.wall.as_micros(), || format!("{daemon} is down: {reason}"));
                 lost = Some(daemon.clone());
             }
             Event::Daemon { daemon, event: agent::Report::Up { .. } } => {
-                self.history.log(now.wall_us, || format!("{daemon} is up"));
-                self.history.repetitions.forgive(now.wall_us);
+                self.history.log(now.wall.as_micros(), || format!("{daemon} is up"));
+                self.history.repetitions.forgive(now.wall.as_micros());
             }
             _ => {}
         }
