@@ -115,14 +115,6 @@ impl Room {
     }
 }
 
-/// The code of an error that this host made itself, because it is short of something. Such an error says nothing about
-/// the daemon.
-pub(super) fn own_shortage(error: &anyhow::Error) -> Option<i32> {
-    let mut codes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()?.raw_os_error());
-    // Too many open files of this process or of the host, no memory for a socket, no local port left.
-    codes.find(|&code| matches!(code, libc::EMFILE | libc::ENFILE | libc::ENOBUFS | libc::ENOMEM | libc::EADDRNOTAVAIL))
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -174,13 +166,5 @@ mod tests {
         for agent in agents {
             places.push(timeout(PATIENCE, agent).await.unwrap().unwrap());
         }
-    }
-
-    #[test]
-    fn a_shortage_of_this_host_is_told_from_a_daemon_that_is_away() {
-        let error = |code| anyhow::Error::from(io::Error::from_raw_os_error(code)).context("cannot connect");
-        assert_eq!(own_shortage(&error(libc::EMFILE)), Some(libc::EMFILE));
-        assert_eq!(own_shortage(&error(libc::ECONNREFUSED)), None);
-        assert_eq!(own_shortage(&anyhow::anyhow!("another secret?")), None);
     }
 }

@@ -105,7 +105,41 @@ pub enum Report {
     /// A connected aggregator is late with an answer, or has given it after all.
     Silence(Silence),
     /// The daemon cannot be reached, or was lost.
-    Down(DownReason),
+    Down { reason: DownReason, kind: FailureKind },
+}
+
+/// The class of error behind a [`DownReason`]. Unlike the reason, the kind is not published in etcd.
+///
+/// The classes overlap, so use [`FailureKind::is_local_fault`] and [`FailureKind::is_rejection`] to test for one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailureKind {
+    /// libmunge is missing on maestro's own host, so the daemon was not contacted.
+    LocalFault,
+    /// The daemon was reached, but the authentication failed because munged is unavailable on maestro's own host.
+    /// Counts both as a local fault and as a rejection.
+    LocalFaultInHandshake,
+    /// The daemon refused the connection, or failed to authenticate itself.
+    Rejected,
+    Other,
+}
+
+impl FailureKind {
+    /// Returns whether the fault is on maestro's own host, and so affects many daemons in the same way.
+    pub fn is_local_fault(self) -> bool {
+        matches!(self, FailureKind::LocalFault | FailureKind::LocalFaultInHandshake)
+    }
+
+    /// Returns whether the daemon is running, but the handshake with it failed.
+    pub fn is_rejection(self) -> bool {
+        matches!(self, FailureKind::Rejected | FailureKind::LocalFaultInHandshake)
+    }
+}
+
+impl Report {
+    /// Returns a [`Report::Down`] that is neither a local fault nor a rejection.
+    pub fn down(reason: DownReason) -> Report {
+        Report::Down { reason, kind: FailureKind::Other }
+    }
 }
 
 /// How long a connected aggregator has kept its agent waiting for an answer.
@@ -153,18 +187,6 @@ impl DownReason {
     /// The daemon hangs. The text tells, since releases that run side by side know no other reasons.
     pub fn hangs() -> DownReason {
         DownReason::Unreachable(HANGS.to_owned())
-    }
-
-    /// Whether maestro's own host lacks something, so that it is the same for many daemons.
-    pub fn is_of_own_host(&self) -> bool {
-        matches!(self, DownReason::Unreachable(text) if text.contains("on this host"))
-    }
-
-    /// Whether the daemon runs, and does not take the connection.
-    pub fn is_rejection(&self) -> bool {
-        let says_so =
-            |text: &str| ["the daemon refused", "authentication domain"].iter().any(|begin| text.starts_with(begin));
-        matches!(self, DownReason::Unreachable(text) if says_so(text))
     }
 
     /// Whether the daemon is only silent, so that it may well be alive and out of reach.

@@ -9,6 +9,7 @@
 //!
 //! - [`inquiry`]: what a daemon is asked about itself, and how its answers are read.
 
+mod connect_failure;
 mod connection_limit;
 mod driver;
 mod execution;
@@ -23,7 +24,7 @@ mod turns;
 
 pub use driver::Agent;
 pub use inquiry::{Collected, Observed, Scope};
-pub use messages::{DownReason, LeaseCheck, Message, Order, Outcome, Report, Silence};
+pub use messages::{DownReason, FailureKind, LeaseCheck, Message, Order, Outcome, Report, Silence};
 pub use reconnecting::Backoff;
 pub use session::{Batch, Connected, Session};
 pub use settings::AgentSettings;

@@ -17,7 +17,9 @@ use super::execution::Execution;
 use super::inquiry::{Fingerprint, Inquiry};
 use super::settings::us;
 use super::turns::Pace;
-use super::{AgentSettings, DownReason, LeaseCheck, Message, Order, Report, Scope, Sections, Silence, inquiry};
+use super::{
+    AgentSettings, DownReason, FailureKind, LeaseCheck, Message, Order, Report, Scope, Sections, Silence, inquiry,
+};
 use crate::ldmsd::hazards::Known;
 use crate::ldmsd::status::SetInfo;
 use crate::ldmsd::{Command, Numbering, Response, Verb};
@@ -201,11 +203,11 @@ impl Session {
         self.heard(now_us)
     }
 
-    pub fn broken(&self, reason: String) -> Report {
-        Report::Down(match self.stage {
-            Stage::Starting => DownReason::Unreachable(reason),
-            Stage::New | Stage::Up => DownReason::ConnectionLost(reason),
-        })
+    pub fn broken(&self, reason: String, kind: FailureKind) -> Report {
+        match self.stage {
+            Stage::Starting => Report::Down { reason: DownReason::Unreachable(reason), kind },
+            Stage::New | Stage::Up => Report::down(DownReason::ConnectionLost(reason)),
+        }
     }
 
     /// Gives this session its turn to look at what its changes have done.

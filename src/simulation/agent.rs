@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use super::daemon::Reply;
 use crate::agent::{
-    AgentSettings, Backoff, Batch, Connected, DownReason, LeaseCheck, Message, Report, Session, Silence, Target,
+    AgentSettings, Backoff, Batch, Connected, DownReason, FailureKind, LeaseCheck, Message, Report, Session, Silence,
+    Target,
 };
 use crate::ldmsd::Response;
 use crate::ldmsd::codec::WireAttribute;
@@ -109,9 +110,13 @@ impl VirtualAgent {
 
     /// The host has closed the connection, or has refused it.
     pub fn lose_connection(&mut self) -> Reports {
-        let report = self.session.as_ref().map(|session| match session.broken("connection reset".to_owned()) {
-            Report::Down(DownReason::Unreachable(reason)) => Report::Down(DownReason::Refused(reason)),
-            report => report,
+        let report = self.session.as_ref().map(|session| {
+            match session.broken("connection reset".to_owned(), FailureKind::Other) {
+                Report::Down { reason: DownReason::Unreachable(reason), .. } => {
+                    Report::down(DownReason::Refused(reason))
+                }
+                report => report,
+            }
         });
         self.reports(report)
     }
@@ -123,7 +128,7 @@ impl VirtualAgent {
 
     fn reports(&mut self, report: Option<Report>) -> Reports {
         match &report {
-            Some(Report::Down(_)) => (self.session, self.is_up) = (None, false),
+            Some(Report::Down { .. }) => (self.session, self.is_up) = (None, false),
             Some(Report::Up { .. }) => (self.is_up, self.backoff) = (true, Backoff::default()),
             _ => {}
         }

@@ -74,7 +74,7 @@ impl World {
 
     /// The host has not answered to an attempt to connect.
     pub(crate) fn agent_gives_up(&mut self, name: &Name) {
-        self.agent_tells(name, [Report::Down(DownReason::Unreachable("connecting timed out".to_owned()))]);
+        self.agent_tells(name, [Report::down(DownReason::Unreachable("connecting timed out".to_owned()))]);
     }
 
     fn agent_is_connected(&mut self, name: &Name) {
@@ -131,7 +131,7 @@ impl World {
 
     fn agent_tells(&mut self, name: &Name, reports: impl IntoIterator<Item = Report>) {
         for event in reports {
-            if matches!(event, Report::Down(_)) {
+            if matches!(event, Report::Down { .. }) {
                 self.agent_calls_again(name);
             }
             self.conduct(controller::Event::Daemon { daemon: name.clone(), event });

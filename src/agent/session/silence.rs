@@ -34,10 +34,10 @@ impl Session {
         let awaited = exchange.awaited().map_or("dir", |command| command.verb.word());
         let text = format!("no answer to {awaited} within {}", humantime::format_duration(within));
         let silence = match (self.stage, &self.silence) {
-            (Stage::Starting, _) => return Some(Report::Down(DownReason::Unreachable(text))),
+            (Stage::Starting, _) => return Some(Report::down(DownReason::Unreachable(text))),
             (Stage::Up, None) if self.sections.aggregates => Silence::Begins,
             (Stage::Up, Some(Silence::Begins)) => Silence::Overdue(DownReason::Silent(text)),
-            _ => return Some(Report::Down(DownReason::Silent(text))),
+            _ => return Some(Report::down(DownReason::Silent(text))),
         };
         self.exchange.as_mut()?.last_call_us = None;
         self.silence = Some(silence.clone());

@@ -160,7 +160,7 @@ fn a_daemon_that_answers_slowly_but_steadily_is_not_lost() {
 fn told_of_silence(mut stage: Stage) -> Vec<(u64, Report)> {
     let silent_since_us = stage.now_us;
     let mut told = Vec::new();
-    while !matches!(told.last(), Some((_, Report::Down(_)))) {
+    while !matches!(told.last(), Some((_, Report::Down { .. }))) {
         stage.take_batch();
         stage.now_us = stage.session.deadline_us().unwrap();
         let event = stage.session.timeout(stage.now_us);
@@ -175,7 +175,7 @@ fn a_silent_aggregator_is_told_before_it_is_given_up() {
     let reason = |seconds| DownReason::Silent(format!("no answer to daemon_status within {seconds}s"));
     assert!(matches!(&told[0], (2, Report::Silence(Silence::Begins))), "{told:?}");
     assert!(matches!(&told[1], (4, Report::Silence(Silence::Overdue(why))) if *why == reason(3)), "{told:?}");
-    assert!(matches!(&told[2], (16, Report::Down(why)) if *why == reason(15)), "{told:?}");
+    assert!(matches!(&told[2], (16, Report::Down { reason: why, .. }) if *why == reason(15)), "{told:?}");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn a_silent_sampler_is_lost_in_time() {
     let mut stage = Stage::connected(Sections { aggregates: false, ..AGGREGATES });
     stage.until_event();
     let told = told_of_silence(stage);
-    assert!(matches!(&told[..], [(5, Report::Down(DownReason::Silent(_)))]), "{told:?}");
+    assert!(matches!(&told[..], [(5, Report::Down { reason: DownReason::Silent(_), .. })]), "{told:?}");
 }
 
 #[test]
