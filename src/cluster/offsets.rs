@@ -31,11 +31,14 @@ impl Collision {
     /// The advice against it.
     pub const CURE: &str = "leave `offset` out: then each level fetches some 150 ms after the one below";
 
+    /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
+    pub const SIMULTANEOUS: &str = "ticks at the same instant as the level below, and misses up to 29 % of the samples";
+
     /// A sentence that lacks its subject, the updater: what it does, and what is lost by it.
     pub fn told(&self) -> String {
         let distance_ms = self.after_us.unsigned_abs() as f64 / 1000.0;
         match self.after_us {
-            0 => "ticks at the same instant as the level below, and misses up to 29 % of the samples".to_owned(),
+            0 => Collision::SIMULTANEOUS.to_owned(),
             1.. => format!("ticks only {distance_ms} ms after the level below, and misses a sample now and then"),
             _ => format!("ticks only {distance_ms} ms before the level below, and misses a sample now and then"),
         }

@@ -15,11 +15,12 @@ use std::time::Duration;
 
 use super::daemon::Orders;
 use super::daemons::collectors;
+use super::finding::{Finding, FindingKind};
 use super::group::GroupPlanner;
 use super::plan::{MovePhase, Release};
 use super::view::{Collecting, Health, ProducerView, Views};
 use super::{Controller, News};
-use crate::facts::{Finding, Moving};
+use crate::facts::Moving;
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, Now};
@@ -96,7 +97,7 @@ fn loses_count(version: &str) -> bool {
 fn withheld() -> Finding {
     let cure = "aggregators of several maestros collect from there, and this version of ldmsd would hang if its metric sets \
                 were made anew now. Restart its service: it gets the present configuration then";
-    Finding::new("plugins go on as they were configured before on ", "", cure)
+    Finding::new(FindingKind::DeletionsWithheld, cure)
 }
 
 impl Controller {

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::daemons::collectors;
 use super::view::{Collecting, Views};
-use crate::agent::DownReason;
+use crate::agent::{DownReason, FailureKind};
 use crate::desired::Site;
 use crate::facts::Fact;
 use crate::notation::Name;
@@ -47,6 +47,7 @@ pub(super) struct Silent {
     pub(super) since: MonoTime,
     /// Why it counts as lost unless it is proven to work; `None` while its answer is only late.
     reason: Option<DownReason>,
+    pub(super) kind: Option<FailureKind>,
     /// From this time on it counts as lost without proof.
     lost_from: Option<MonoTime>,
     /// No other aggregator of its group answers, so that nobody could take over.
@@ -84,7 +85,7 @@ impl Silences {
     pub(super) fn miss(
         &mut self,
         aggregator: &Name,
-        (reason, is_connected): (DownReason, bool),
+        (reason, kind, is_connected): (DownReason, FailureKind, bool),
         site: &Site,
         views: &dyn Views,
         now: Now,
@@ -100,6 +101,7 @@ impl Silences {
         if silence.reason.is_none() {
             silence.lost_from = Some(if are_many { now.mono + WITHHELD } else { now.mono });
         }
+        silence.kind = Some(kind);
         (silence.reason, silence.is_connected) = (Some(reason), is_connected);
     }
 

@@ -6,7 +6,6 @@
 mod asked;
 mod event;
 mod fact;
-mod finding;
 mod logged;
 mod phrase;
 mod recent;
@@ -16,7 +15,6 @@ pub use asked::{Asked, select};
 pub use event::{LOG_ONLY, LoggedEvent};
 pub(crate) use event::{in_ms, now_ms};
 pub use fact::{Fact, Gap, Measured, Moving, Tone};
-pub(crate) use finding::{Finding, Loss};
 pub use logged::Logged;
 pub use phrase::{Phrase, TOGETHER_MS};
 pub(crate) use phrase::{clock, utc};

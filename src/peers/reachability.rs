@@ -38,7 +38,7 @@ impl Reachability {
                     self.reach();
                 }
             }
-            Report::Down(_) | Report::Silence(Silence::Overdue(_)) => {
+            Report::Down { .. } | Report::Silence(Silence::Overdue(_)) => {
                 self.unreachable.insert(daemon.clone());
                 let is_lost = |daemon: &Name| self.unreachable.contains(daemon);
                 if !self.is_blind() && self.telling.len() >= FEWEST_DAEMONS && self.telling.iter().all(is_lost) {
@@ -81,7 +81,7 @@ mod tests {
     }
 
     fn down(reachability: &mut Reachability, daemon: &str) {
-        reachability.note(&daemon.into(), &Report::Down(DownReason::Silent("test".into())));
+        reachability.note(&daemon.into(), &Report::down(DownReason::Silent("test".into())));
     }
 
     fn up(reachability: &mut Reachability, daemon: &str) {

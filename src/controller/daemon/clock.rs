@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::facts::{Finding, Loss};
+use crate::controller::finding::{Finding, FindingKind, Loss};
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, Now, WallTime, millis};
 use crate::notation::words::lasting;
@@ -86,10 +86,10 @@ impl HostClock {
     }
 
     pub(super) fn finding(&self, daemon: &Name) -> Option<Finding> {
-        let how = match self.confirmed {
+        let kind = match self.confirmed {
             Skew::None => return None,
-            Skew::Ahead(_) => " is ahead",
-            Skew::Behind(_) => " is behind",
+            Skew::Ahead(_) => FindingKind::ClockAhead,
+            Skew::Behind(_) => FindingKind::ClockBehind,
         };
         let off_ms = millis(self.confirmed.size());
         let cure = format!(
@@ -97,7 +97,7 @@ impl HostClock {
              whether a time service sets it",
             lasting(off_ms + if off_ms > 120_000 { 30_000 } else { 500 })
         );
-        Some(Finding { loss: Loss::Time, ..Finding::new("the clock of ", how, cure) })
+        Some(Finding { loss: Loss::Time, ..Finding::new(kind, cure) })
     }
 }
 
@@ -109,20 +109,19 @@ mod tests {
 
     /// The findings after some looks, one every five seconds. `sampled_s` says when the newest sample was taken, by the clock
     /// of the host, which began at the same time.
-    fn found(sampled_s: impl Fn(u64) -> u64) -> Option<[String; 2]> {
+    fn found(sampled_s: impl Fn(u64) -> u64) -> Option<FindingKind> {
         let mut clock = HostClock::default();
         for second in (10_000..10_030).step_by(5) {
             let now = Now::from_micros(second * SECOND_US - 7, second * SECOND_US);
             clock.take_in(WallTime::from_timestamp(sampled_s(second) * SECOND_US), now);
         }
-        clock.finding(&"node-2".into()).map(|finding| finding.what)
+        clock.finding(&"node-2".into()).map(|finding| finding.kind)
     }
 
     #[test]
     fn a_clock_is_wrong_when_new_samples_come_with_other_times() {
-        let is = |how: &str| Some(["the clock of ".to_owned(), how.to_owned()]);
-        assert_eq!(found(|second| second + 3_600), is(" is ahead"));
-        assert_eq!(found(|second| second - 49), is(" is behind"));
+        assert_eq!(found(|second| second + 3_600), Some(FindingKind::ClockAhead));
+        assert_eq!(found(|second| second - 49), Some(FindingKind::ClockBehind));
         assert_eq!([found(|second| second + 2), found(|second| second - 4)], [None, None]);
         assert_eq!(found(|_| 9_000), None, "nothing is sampled any more");
         assert_eq!(found(|second| if second == 10_020 { 9_500 } else { second }), None, "an answer came late");

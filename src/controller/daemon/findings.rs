@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{Reconciler, meddling};
+use crate::controller::finding::{Finding, FindingKind, Loss};
 use crate::desired::startup::{NotInForce, not_in_force};
 use crate::desired::{DaemonConfig, Renamed, Site, Strangers};
-use crate::facts::{Finding, Loss};
 use crate::notation::Name;
 
 impl Reconciler {
@@ -19,22 +19,18 @@ impl Reconciler {
         };
         let updaters = updaters.first().cloned().map(|first| {
             let cure = alone("", &format!("`updtr_stop name={first}`, then `updtr_del name={first}`"), &first);
-            Finding {
-                objects: updaters,
-                ..Finding::new("updaters on ", " fetch what maestro's updaters fetch, too", cure)
-            }
+            Finding { objects: updaters, ..Finding::new(FindingKind::DuplicateUpdaters, cure) }
         });
         let producers = producers.first().cloned().map(|first| {
             let cure = alone(", and the level above may miss samples", &format!("`prdcr_stop name={first}`"), &first);
-            let collect = " collect from the same daemons as maestro's producers";
-            Finding { objects: producers, ..Finding::new("producers on ", collect, cure) }
+            Finding { objects: producers, ..Finding::new(FindingKind::DuplicateProducers, cure) }
         });
         let renamed = site.renamed(config, &self.observed, self.numbering).map(|Renamed { plugin, now, then }| {
             let cure = format!(
                 "`{now}` becomes `{then}`, because plugin {plugin} will be configured as the YAML says. To keep the names, \
                  write them as `instance` and `producer` into its `config`"
             );
-            Finding::new("the metric sets of ", " will get other names when the daemons restart", cure)
+            Finding::new(FindingKind::SetsRenamedOnRestart, cure)
         });
         found.extend([updaters, producers, renamed].into_iter().flatten());
         found.extend(self.retries.not_kept().map(|(subject, command)| {
@@ -43,14 +39,13 @@ impl Reconciler {
                  its log may say why. Maestro sends it less and less often",
                 command.without_secrets()
             );
-            Finding::new(format!("commands for {subject} are accepted and have no effect on "), "", cure)
+            Finding::new(FindingKind::IneffectiveCommands(subject.clone()), cure)
         }));
         found.extend(self.suspects.killers.iter().map(|policy| {
             let cure = "the other policies store. If its metric sets have lists, one may be empty: add a `decomposition` of \
                         the type `as_is`. maestro tries it again when the configuration changes";
-            let killing = format!("storage policy {policy} kills the ldmsd of ");
             let loss = Loss::NotStored { policy: policy.clone(), sets: 1 };
-            Finding { loss, ..Finding::new(killing, ", and is left out there", cure) }
+            Finding { loss, ..Finding::new(FindingKind::CrashingPolicy(policy.clone()), cure) }
         }));
         found.extend(self.withheld.findings());
         found.extend(self.find_options(site));
@@ -68,7 +63,7 @@ impl Reconciler {
                 "it is {present} there, and ldmsd takes it at its start only. Start it again with `{line}` in its \
                  configuration file"
             );
-            Finding::new(format!("the option `{option}: {value}` is not in force on "), "", cure)
+            Finding::new(FindingKind::OptionNeedsRestart { option, value }, cure)
         })
     }
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use super::Reconciler;
+use crate::controller::finding::{Finding, FindingKind};
 use crate::desired::{Change, Subject};
-use crate::facts::Finding;
 use crate::ldmsd::Verb;
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, Now};
@@ -42,7 +42,7 @@ impl Withheld {
         self.hung.iter().filter(|plugin| self.stops.contains_key(*plugin)).map(|plugin| {
             let cure = "the plugin hangs or is blocked, and changing or removing it could block the whole ldmsd. maestro \
                         applies the changes when the plugin recovers or when you restart the ldmsd";
-            Finding::new(format!("changes to plugin {plugin} are withheld on "), "", cure)
+            Finding::new(FindingKind::PluginChangesWithheld(plugin.clone()), cure)
         })
     }
 }

@@ -10,8 +10,8 @@
 
 use std::time::Duration;
 
+use crate::controller::finding::{Finding, FindingKind, Loss};
 use crate::desired::{BoostConfig, Change};
-use crate::facts::{Finding, Loss};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::notation::ExponentialBackoff;
 use crate::notation::time::{MonoTime, Now};
@@ -110,11 +110,10 @@ impl Contest {
 }
 
 /// The finding that somebody else undoes what maestro does to a daemon.
-pub(in crate::controller) fn finding() -> Finding {
+pub(super) fn finding() -> Finding {
     let cure = "probably another maestro with another configuration. End one of the two. Until then, maestro corrects \
                 such a daemon less and less often";
-    let what = "somebody else undoes again and again what maestro does to ";
-    Finding { loss: Loss::Samples, ..Finding::new(what, "", cure) }
+    Finding { loss: Loss::Samples, ..Finding::new(FindingKind::ConflictingWriter, cure) }
 }
 
 /// Whether a change stops something that runs, other than a temporary updater. Mere additions are no fight.

@@ -42,7 +42,7 @@ impl Reconciler {
             Report::Looked { collected: Collected { stored: Some(stored), .. }, .. } => {
                 keep_own(stored, own);
             }
-            Report::Looked { .. } | Report::Silence(_) | Report::Down(_) => {}
+            Report::Looked { .. } | Report::Silence(_) | Report::Down { .. } => {}
         }
         news
     }

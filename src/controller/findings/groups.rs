@@ -13,9 +13,9 @@ use super::Place;
 use crate::arrival::schemas_of;
 use crate::cluster::{AggregatorGroup, Collision, MatchField, StoragePolicy, Updater};
 use crate::controller::Controller;
+use crate::controller::finding::{Finding, FindingKind, Loss};
 use crate::controller::view::Views;
 use crate::desired::Coverage;
-use crate::facts::{Finding, Loss};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedPlugin, ObservedProducer, ObservedProducerSet};
 use crate::notation::time::{MonoTime, Now};
@@ -54,8 +54,8 @@ impl Controller {
             // A finding was true all the time, so it need not last once more.
             let since = Now { mono: now.mono - AFTER_ARRIVAL, ..now };
             let together = self.collisions.iter().filter(|found| found.group == name && found.after_us == 0);
-            let together = together.map(|found| {
-                let finding = Finding::new("an updater of ", &format!(" {}", found.told()), Collision::CURE);
+            let together = together.map(|_| {
+                let finding = Finding::new(FindingKind::SimultaneousTicks, Collision::CURE);
                 Finding { loss: Loss::Samples, ..finding }
             });
             let mut findings: Vec<Finding> = together.collect();
@@ -112,11 +112,11 @@ fn unmatched(group: &AggregatorGroup, observed: &[&Observation], made: Option<BT
             offering().flat_map(|(_, found)| &found.sets).filter(|set| *set.schema == *schema).count()
         });
         let loss = if sets > 0 { Loss::NotStored { policy: policy.name.clone(), sets } } else { Loss::Samples };
-        Some(Finding { loss, ..Finding::new(format!("storage policy {} of ", policy.name), " stores nothing", cure) })
+        Some(Finding { loss, ..Finding::new(FindingKind::UnmatchedPolicy(policy.name.clone()), cure) })
     });
     let updaters = group.updaters.iter().filter_map(|updater| {
         let cure = fetches_nothing(updater, group, offering(), &schemas)?;
-        Some(Finding::new(format!("updater {} of ", updater.name), " fetches nothing", cure))
+        Some(Finding::new(FindingKind::UnmatchedUpdater(updater.name.clone()), cure))
     });
     policies.chain(updaters).collect()
 }
@@ -218,7 +218,7 @@ mod tests {
         let collected = ObservedProducer { sets: vec![set("meminfo"), set("loadavg")], ..producer(true, 0, 0) };
         let producers = BTreeMap::from([("s-1-ep".into(), collected)]);
         let observed = Observation { producers, ..Observation::default() };
-        unmatched(&group, &[&observed], Some(BTreeSet::new())).into_iter().map(|finding| finding.cure).collect()
+        unmatched(&group, &[&observed], Some(BTreeSet::new())).into_iter().map(|finding| finding.advice).collect()
     }
 
     fn storing(schema: Option<&str>, regex: Option<&str>) -> Vec<String> {

@@ -11,7 +11,8 @@ use std::time::Duration;
 pub(super) use self::groups::AFTER_ARRIVAL;
 use super::Controller;
 use super::event::Action;
-use crate::facts::{Fact, Finding, Loss, Tone};
+use super::finding::{Finding, FindingKind, Loss};
+use crate::facts::{Fact, Tone};
 use crate::notation::time::{MonoTime, Now, earlier};
 use crate::notation::words::{NAMES_WIDTH, fitted};
 use crate::notation::{Name, NameSet};
@@ -32,7 +33,7 @@ pub(super) struct Findings {
     /// Each with since when it has been there, on the monotonic clock.
     found: BTreeMap<Place, Vec<(MonoTime, Finding)>>,
     /// The keys of the facts: they stay the same while the places change.
-    keys: BTreeMap<[String; 2], String>,
+    keys: BTreeMap<FindingKind, String>,
     /// When to state anew all that lasts.
     pub(super) due_at: Option<MonoTime>,
 }
@@ -43,7 +44,7 @@ type Found<'f> = (&'f Place, &'f (MonoTime, Finding));
 impl Findings {
     /// Takes in everything that is found at a place now.
     pub(super) fn review(&mut self, place: Place, found: Vec<Finding>, now: Now) {
-        self.end(&place, |known| !found.iter().any(|finding| finding.what == known.what));
+        self.end(&place, |known| !found.iter().any(|finding| finding.kind == known.kind));
         self.add(place, found, now);
     }
 
@@ -54,7 +55,7 @@ impl Findings {
         }
         let here = self.found.entry(place).or_default();
         for finding in found {
-            if let Some((_, known)) = here.iter_mut().find(|(_, known)| known.what == finding.what) {
+            if let Some((_, known)) = here.iter_mut().find(|(_, known)| known.kind == finding.kind) {
                 *known = finding;
             } else {
                 here.push((now.mono, finding));
@@ -76,9 +77,9 @@ impl Findings {
 
     /// All that has lasted for long enough.
     fn lasting(&mut self, now: Now) -> Vec<Fact> {
-        let mut alike: BTreeMap<&[String; 2], Vec<Found<'_>>> = BTreeMap::new();
+        let mut alike: BTreeMap<&FindingKind, Vec<Found<'_>>> = BTreeMap::new();
         for (place, here) in &self.found {
-            here.iter().for_each(|found| alike.entry(&found.1.what).or_default().push((place, found)));
+            here.iter().for_each(|found| alike.entry(&found.1.kind).or_default().push((place, found)));
         }
         self.due_at = None;
         let (mut facts, mut keys) = (Vec::new(), BTreeMap::new());
@@ -99,7 +100,7 @@ impl Findings {
 }
 
 /// The fact for a finding at all of its places.
-fn as_fact([before, after]: &[String; 2], found: &[Found<'_>]) -> Fact {
+fn as_fact(kind: &FindingKind, found: &[Found<'_>]) -> Fact {
     let mut fact = Fact::warning("");
     let (mut places, mut objects) = (NameSet::default(), NameSet::default());
     for (place, (_, finding)) in found {
@@ -109,7 +110,7 @@ fn as_fact([before, after]: &[String; 2], found: &[Found<'_>]) -> Fact {
         }
         objects.extend(finding.objects.iter().cloned());
         if fact.doing.is_empty() {
-            fact.doing.clone_from(&finding.cure);
+            fact.doing.clone_from(&finding.advice);
         }
         let sets = match &finding.loss {
             Loss::Nothing => continue,
@@ -127,7 +128,7 @@ fn as_fact([before, after]: &[String; 2], found: &[Found<'_>]) -> Fact {
         fact.lost = Some(fact.lost.unwrap_or(0) + sets);
     }
     places.extend(fact.names.iter().cloned());
-    fact.what = format!("{before}{}{after}", fitted(&places, Some(NAMES_WIDTH)));
+    fact.what = kind.describe(&fitted(&places, Some(NAMES_WIDTH)));
     if !objects.is_empty() {
         fact.what += &format!(" ({})", fitted(&objects, Some(NAMES_WIDTH)));
     }
@@ -160,7 +161,7 @@ mod tests {
     }
 
     fn review(findings: &mut Findings, place: &str, second: u64, found: &[&str]) {
-        let found = found.iter().map(|what| Finding::new(format!("{what} of "), " is odd", "")).collect();
+        let found = found.iter().map(|what| Finding::new(FindingKind::UnmatchedPolicy((*what).into()), "")).collect();
         findings.review(Place::Daemon(place.into()), found, at(second));
     }
 
@@ -176,12 +177,12 @@ mod tests {
         }
         assert_eq!(lasting(&mut findings, 5), [""; 0], "others may follow");
         assert_eq!(findings.due_at, Some(at(11).mono));
-        assert_eq!(lasting(&mut findings, 11), ["mine of agg-[1-3] is odd"]);
+        assert_eq!(lasting(&mut findings, 11), ["storage policy mine of agg-[1-3] stores nothing"]);
         assert_eq!(findings.due_at, None);
         review(&mut findings, "agg-1", 12, &["mine"]);
         assert_eq!(findings.due_at, None, "nothing has changed");
         review(&mut findings, "agg-2", 12, &[]);
-        assert_eq!(lasting(&mut findings, 13), ["mine of agg-1,agg-3 is odd"]);
+        assert_eq!(lasting(&mut findings, 13), ["storage policy mine of agg-1,agg-3 stores nothing"]);
         review(&mut findings, "agg-1", 31, &[]);
         review(&mut findings, "agg-3", 31, &[]);
         assert_eq!((findings.due_at, lasting(&mut findings, 31)), (Some(MonoTime::ORIGIN), vec![]));

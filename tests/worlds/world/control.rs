@@ -67,7 +67,7 @@ impl World {
         let now = self.now();
         let mut lost = None;
         match &event {
-            Event::Daemon { daemon, event: agent::Report::Down(reason) } => {
+            Event::Daemon { daemon, event: agent::Report::Down { reason, .. } } => {
                 self.history.log(now.wall.as_micros(), || format!("{daemon} is down: {reason}"));
                 lost = Some(daemon.clone());
             }
