@@ -25,9 +25,9 @@ const APART: Duration = Duration::from_millis(100);
 const BEHIND: u32 = 2;
 
 #[derive(Debug, Default)]
-pub struct Copies {
+pub struct SetCopies {
     /// By the name of the set. Several producers may offer the same.
-    pub(super) sets: BTreeMap<Arc<str>, Vec<Copy>>,
+    pub(super) sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
     /// The metric sets that stand for a producer where a look has to be quick: one or two that get new samples.
     watched: BTreeMap<Name, Vec<Arc<str>>>,
     /// `None` if the daemon does not tell.
@@ -59,7 +59,7 @@ impl Row {
 
 /// The ready metric sets of a producer together, as a look has shown them.
 #[derive(Debug, Default)]
-pub struct Shown {
+pub struct ProducerProgress {
     /// Since when there has been no newer sample, on maestro's clock.
     pub since: MonoTime,
     /// After this time, the aggregator has fetched a new sample; `None` if that has not been seen.
@@ -70,7 +70,7 @@ pub struct Shown {
 
 /// A metric set of one producer.
 #[derive(Debug, Default)]
-pub struct Copy {
+pub struct SetCopy {
     pub producer: Name,
     /// Empty as long as the aggregator does not know it.
     pub schema: Arc<str>,
@@ -87,15 +87,15 @@ pub struct Copy {
     /// Whether the look before has shown it, too.
     pub is_known: bool,
     /// How many looks in succession have found the same fetch of it under way, which takes some milliseconds.
-    pub fetching_looks: u32,
+    pub pending_polls: u32,
 }
 
-impl Copy {
+impl SetCopy {
     /// The copy as a look shows it. `before` is how the last look has shown it.
-    fn after(before: Option<Copy>, told: &CollectedSet, schema: Arc<str>, now: MonoTime) -> Copy {
+    fn after(before: Option<SetCopy>, told: &CollectedSet, schema: Arc<str>, now: MonoTime) -> SetCopy {
         let (is_ready, sampled_at) = (told.state.is_ready(), WallTime::from_timestamp(told.sampled_us()));
         let is_fetching = told.state == SetState::Updating;
-        let new = Copy {
+        let new = SetCopy {
             producer: told.producer.as_str().into(),
             schema,
             is_ready,
@@ -105,12 +105,12 @@ impl Copy {
             seen_at: now,
             fetched_after: None,
             is_known: false,
-            fetching_looks: u32::from(is_fetching),
+            pending_polls: u32::from(is_fetching),
         };
         let Some(before) = before else { return new };
         let is_newer = before.is_ready && is_ready && before.sampled_at.is_some() && before.sampled_at < sampled_at;
         let fetched_after = if is_newer { Some(before.seen_at) } else { before.fetched_after };
-        let new = Copy {
+        let new = SetCopy {
             producer: before.producer,
             previous_sample: before.sampled_at,
             fetched_after,
@@ -121,8 +121,8 @@ impl Copy {
             return new;
         }
         let is_too_soon = now < before.seen_at + APART;
-        let before_looks = before.fetching_looks.saturating_sub(u32::from(is_too_soon));
-        Copy { since: before.since, fetching_looks: if is_fetching { before_looks + 1 } else { 0 }, ..new }
+        let before_looks = before.pending_polls.saturating_sub(u32::from(is_too_soon));
+        SetCopy { since: before.since, pending_polls: if is_fetching { before_looks + 1 } else { 0 }, ..new }
     }
 
     /// When its samples are taken, if there is one every so often.
@@ -131,8 +131,8 @@ impl Copy {
     }
 }
 
-impl Shown {
-    fn add(&mut self, set: &Arc<str>, copy: &Copy) {
+impl ProducerProgress {
+    fn add(&mut self, set: &Arc<str>, copy: &SetCopy) {
         // A copy that is seen for the first time may have stood still before.
         let has_moved = copy.fetched_after.is_some();
         let later = if has_moved { copy.since.cmp(&self.since) } else { self.since.cmp(&copy.since) };
@@ -148,14 +148,14 @@ impl Shown {
     }
 }
 
-impl Copies {
+impl SetCopies {
     /// Takes in what the aggregator has told, and says what that shows of each producer that has a ready set.
-    pub fn take_in(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, Shown> {
+    pub fn record(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, ProducerProgress> {
         let mut former = match &collected.of {
             None => std::mem::take(&mut self.sets),
             Some(asked) => asked.iter().filter_map(|set| self.sets.remove_entry(&**set)).collect(),
         };
-        let mut shown: BTreeMap<Name, Shown> = BTreeMap::new();
+        let mut shown: BTreeMap<Name, ProducerProgress> = BTreeMap::new();
         let mut shared: HashSet<Arc<str>> = HashSet::new();
         for set in collected.sets {
             let known = former.get_key_value(set.instance.as_str()).map(|(name, _)| Arc::clone(name));
@@ -169,7 +169,7 @@ impl Copies {
                 |before| Arc::clone(&before.schema),
             );
             shared.insert(Arc::clone(&schema));
-            let copy = Copy::after(before, &set, schema, now);
+            let copy = SetCopy::after(before, &set, schema, now);
             if copy.is_ready {
                 shown.entry(copy.producer.clone()).or_default().add(&name, &copy);
             }
@@ -191,43 +191,43 @@ impl Copies {
     }
 
     /// Chooses the sets that stand for a producer. They stay the same as long as they get new samples.
-    fn watch(&mut self, producer: &Name, shown: &mut Shown, is_of_all: bool) {
+    fn watch(&mut self, producer: &Name, shown: &mut ProducerProgress, is_of_all: bool) {
         let latest = std::mem::take(&mut shown.latest);
-        let is_latest = |copy: &Copy| copy.since == shown.since;
+        let is_latest = |copy: &SetCopy| copy.since == shown.since;
         let is_kept = !is_of_all || self.watched(producer).any(|(_, copy)| is_latest(copy));
         let sets = self.watched.remove(producer).filter(|_| is_kept).unwrap_or(latest);
         self.watched.insert(producer.clone(), sets);
     }
 
     /// The metric sets that stand for a producer.
-    pub fn watched(&self, producer: &Name) -> impl Iterator<Item = (&Arc<str>, &Copy)> {
+    pub fn watched(&self, producer: &Name) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
         let sets = self.watched.get(producer).into_iter().flatten();
         sets.filter_map(move |set| Some((set, self.sets.get(set)?.iter().find(|copy| copy.producer == *producer)?)))
     }
 
     /// The copy of a set that has the newest sample.
-    pub fn newest(&self, set: &str) -> Option<&Copy> {
+    pub fn newest(&self, set: &str) -> Option<&SetCopy> {
         self.sets.get(set)?.iter().max_by_key(|copy| copy.sampled_at)
     }
 
     /// Forgets which fetches from a producer seemed to hang.
-    pub fn forget_fetches(&mut self, producer: &Name) {
+    pub fn reset_pending_fetches(&mut self, producer: &Name) {
         for set in self.watched.get(producer).into_iter().flatten() {
             let copies = self.sets.get_mut(set).into_iter().flatten();
-            copies.filter(|copy| copy.producer == *producer).for_each(|copy| copy.fetching_looks = 0);
+            copies.filter(|copy| copy.producer == *producer).for_each(|copy| copy.pending_polls = 0);
         }
     }
 
     /// Takes in what the aggregator has told of its running `policies`, after its metric sets. One that has stored nothing
     /// may be missing.
-    pub fn take_in_stored(&mut self, policies: &BTreeMap<Name, ObservedPolicy>, stored: &BTreeMap<Name, Stored>) {
+    pub fn record_stored(&mut self, policies: &BTreeMap<Name, ObservedPolicy>, stored: &BTreeMap<Name, Stored>) {
         let mut former = std::mem::take(&mut self.rows);
         self.has_rows_by_set = stored.values().any(|stored| stored.sets.is_some());
         for policy in policies.values().filter(|policy| policy.running) {
             let is_for = selection(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
             let before = former.remove(&policy.name).unwrap_or_default();
             let told = stored.get(&policy.name);
-            let row = |(set, &Copy { sampled_at, .. }): (&Arc<str>, &Copy)| {
+            let row = |(set, &SetCopy { sampled_at, .. }): (&Arc<str>, &SetCopy)| {
                 let stored = told.and_then(|told| match &told.sets {
                     Some(sets) => sets.get(&**set).copied(),
                     None => Some(StoredSet { samples: told.samples, ..StoredSet::default() }),
@@ -252,18 +252,18 @@ impl Copies {
     }
 
     /// Whether the next look may show that a set is not stored.
-    pub fn are_doubtful(&self) -> bool {
+    pub fn has_suspect_rows(&self) -> bool {
         self.rows.values().flat_map(HashMap::values).any(|row| row.behind > 0)
     }
 
-    pub fn all(&self) -> impl Iterator<Item = (&Arc<str>, &Copy)> {
+    pub fn all(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
         self.sets.iter().flat_map(|(name, copies)| copies.iter().map(move |copy| (name, copy)))
     }
 
     /// The producer whose copy of a set is being fetched for good.
     pub fn stuck_on(&self, set: &str) -> Option<&Name> {
         let mut copies = self.sets.get(set)?.iter();
-        copies.find(|copy| copy.fetching_looks >= STUCK_LOOKS).map(|copy| &copy.producer)
+        copies.find(|copy| copy.pending_polls >= STUCK_LOOKS).map(|copy| &copy.producer)
     }
 }
 

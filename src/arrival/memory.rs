@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Copies;
+use super::SetCopies;
 use crate::facts::Fact;
 use crate::ldmsd::status::SetMemory;
 use crate::notation::Name;
@@ -14,7 +14,7 @@ const FILLED_PERCENT: f64 = 90.0;
 
 /// How many producers the aggregators of a group have memory for. Those with room for `all` are left out.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "neither negative nor large")]
-pub fn most_producers(copies: &[(&Name, &Copies)], all: usize) -> BTreeMap<Name, u32> {
+pub fn producer_limits(copies: &[(&Name, &SetCopies)], all: usize) -> BTreeMap<Name, u32> {
     let memories = || copies.iter().filter_map(|(name, copies)| Some((*name, *copies, copies.memory?)));
     // Where sets have found no room, producers seem to need less than they do.
     let is_filled = |memory: &SetMemory| (memory.total_kb - memory.free_kb) * 100.0 > memory.total_kb * FILLED_PERCENT;
@@ -30,7 +30,7 @@ pub fn most_producers(copies: &[(&Name, &Copies)], all: usize) -> BTreeMap<Name,
 }
 
 /// Told before an aggregator is lost whose sets would find no room.
-pub fn shortage(group: &Name, copies: &[(&Name, &Copies)]) -> Option<Fact> {
+pub fn memory_warning(group: &Name, copies: &[(&Name, &SetCopies)]) -> Option<Fact> {
     let memories: Vec<_> = copies.iter().filter_map(|(name, copies)| Some((*name, copies.memory?))).collect();
     let free_kb: f64 = memories.iter().map(|(_, memory)| memory.free_kb).sum();
     let taken = memories.iter().map(|(name, memory)| (*name, memory.total_kb - memory.free_kb, memory.free_kb));
@@ -54,13 +54,13 @@ mod tests {
     fn told(free_kb: [f64; 2]) -> Option<String> {
         let names = ["agg-1", "agg-2"].map(Name::from);
         let copies = free_kb.map(|free_kb| {
-            let mut copies = Copies::default();
+            let mut copies = SetCopies::default();
             let memory = SetMemory { sets: 80, total_kb: 512.0, free_kb };
             copies
                 .take_in(Collected { memory: Some(memory), ..Collected::default() }, crate::notation::MonoTime::ORIGIN);
             copies
         });
-        shortage(&"agg-[1-2]".into(), &names.iter().zip(&copies).collect::<Vec<_>>()).map(|fact| fact.what)
+        memory_warning(&"agg-[1-2]".into(), &names.iter().zip(&copies).collect::<Vec<_>>()).map(|fact| fact.what)
     }
 
     #[test]

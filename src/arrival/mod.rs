@@ -14,11 +14,11 @@ mod stores;
 mod tests;
 mod words;
 
-pub use copies::{Copies, Copy, Shown};
-pub use memory::{most_producers, shortage};
+pub use copies::{ProducerProgress, SetCopies, SetCopy};
+pub use memory::{memory_warning, producer_limits};
 pub use rule::{Arrived, Cause, Level, Missing, StoreFault, is_late};
-pub use sampling::{Amiss, Habits, Sampling};
-pub use stores::{judge, schemas_of};
-pub use words::{Lack, lacks};
+pub use sampling::{PluginStats, SamplingFault, SamplingTracker};
+pub use stores::{find_missing_sets, schemas_of};
+pub use words::{MissingSets, group_by_cause};
 
 pub use loss_estimate::{GapEstimate, newest_arrived};

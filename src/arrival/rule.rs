@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Amiss, Copies, Copy};
+use super::{SamplingFault, SetCopies, SetCopy};
 use crate::cluster::{AggregatorGroup, Ticks, UpdaterMode};
 use crate::desired::Coverage;
 use crate::notation::Name;
@@ -26,7 +26,7 @@ const ALL_BUT_ONE_OF: f64 = 8.0;
 pub struct Level<'a> {
     pub group: &'a AggregatorGroup,
     /// Those that have been looked at.
-    pub aggregators: Vec<(&'a Name, &'a Copies)>,
+    pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
     /// Whether an aggregator is to collect a producer.
     pub collects: &'a dyn Fn(&Name, &Name) -> bool,
     /// The producers that are aggregators themselves, and all that these have.
@@ -46,7 +46,7 @@ pub struct Level<'a> {
 
 impl Level<'_> {
     /// How often a set is fetched at least. An updater of the mode `auto` fetches it as often as it is sampled.
-    fn fetch_interval(&self, sampler: Option<&Name>, set: &str, copy: &Copy) -> Option<Duration> {
+    fn fetch_interval(&self, sampler: Option<&Name>, set: &str, copy: &SetCopy) -> Option<Duration> {
         let is_auto = self.group.updaters.iter().any(|updater| updater.mode == UpdaterMode::Auto);
         let sampling_interval =
             sampler.filter(|_| is_auto).and_then(|one| (self.sampling_interval)(one, set, &copy.schema));
@@ -54,7 +54,7 @@ impl Level<'_> {
     }
 
     /// A metric set that is missing here, as one of its copies shows it.
-    pub(super) fn missing(&self, cause: Cause, set: &Arc<str>, copy: &Copy, sampler: Name) -> Missing {
+    pub(super) fn missing(&self, cause: Cause, set: &Arc<str>, copy: &SetCopy, sampler: Name) -> Missing {
         let interval = (self.sampling_interval)(&sampler, set, &copy.schema).filter(|interval| !interval.is_zero());
         Missing {
             cause,
@@ -105,7 +105,7 @@ pub enum Cause {
     /// The level below has newer samples than the aggregator.
     NotFresh { aggregator: Name },
     /// The plugin that makes it does not sample as it should.
-    Plugin { plugin: Name, amiss: Amiss },
+    Plugin { plugin: Name, amiss: SamplingFault },
     /// It arrives on the aggregator, and makes no rows there. `by` is the storage policy, or the store plugin of several.
     NotStored { aggregator: Name, by: Name, fault: StoreFault },
 }
@@ -146,14 +146,14 @@ pub(super) fn arrivals(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, A
         let below = level.below.get(set);
         // `None` for a set that the level below has lost, or has only just got, and for a producer that somebody else has
         // made.
-        let sampler = |copy: &Copy| {
+        let sampler = |copy: &SetCopy| {
             if level.aggregators_below.contains(&copy.producer) {
                 return below.map(|below| below.sampler.clone());
             }
             let configured = level.group.producers.get(&copy.producer).map(|producer| &producer.daemon);
             configured.or(advertised.then_some(&copy.producer)).cloned()
         };
-        let lacks = |cause: Cause, copy: &Copy| Some(level.missing(cause, set, copy, sampler(copy)?));
+        let lacks = |cause: Cause, copy: &SetCopy| Some(level.missing(cause, set, copy, sampler(copy)?));
         let mut known = found.iter().filter(|found| found.copy.is_known).filter_map(|found| sampler(found.copy));
         if found.len() > 1 && known.next().is_some_and(|first| known.any(|other| other != first)) {
             missing.extend(found.iter().filter_map(|found| lacks(Cause::SameName, found.copy)));
@@ -188,13 +188,13 @@ pub(super) fn arrivals(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, A
 struct Found<'a> {
     set: &'a Arc<str>,
     aggregator: &'a Name,
-    copies: &'a Copies,
-    copy: &'a Copy,
+    copies: &'a SetCopies,
+    copy: &'a SetCopy,
 }
 
 /// All copies, those of a set in a row.
 fn by_set<'a>(level: &Level<'a>) -> Vec<Found<'a>> {
-    let of = |(aggregator, copies): &(&'a Name, &'a Copies)| {
+    let of = |(aggregator, copies): &(&'a Name, &'a SetCopies)| {
         let (aggregator, copies) = (*aggregator, *copies);
         copies.all().map(move |(set, copy)| Found { set, aggregator, copies, copy })
     };
@@ -210,7 +210,7 @@ fn unready<'a>(
     coverages: &[Coverage],
     fetch_interval: Option<Duration>,
     found: &[Found<'a>],
-) -> Option<(Cause, &'a Copy)> {
+) -> Option<(Cause, &'a SetCopy)> {
     let timeout = fetch_interval.map_or(READY_WITHIN, |fetched| 2 * fetched + LOOKED_UP_WITHIN);
     let is_overdue = |found: &&Found<'_>| found.copies.age_at_last_poll(found.copy.since) >= timeout;
     // An aggregator lists all sets of the daemon, also if it has only a share of them.

@@ -34,14 +34,14 @@ const LOADED_EVERY: Duration = Duration::from_secs(3_600);
 
 /// What the samplers of this instance have shown together.
 #[derive(Debug, Default)]
-pub struct Habits {
+pub struct PluginStats {
     /// How many samples of each plugin were in time, and how many were not.
     samples: BTreeMap<Name, (u32, u32)>,
     /// The schemas of their metric sets, and whether these have lists.
     schemas: BTreeMap<String, bool>,
 }
 
-impl Habits {
+impl PluginStats {
     /// Whether the metric sets of a schema have lists.
     pub fn has_lists(&self, schema: &str) -> bool {
         self.schemas.get(schema).is_some_and(|has_lists| *has_lists)
@@ -52,13 +52,13 @@ impl Habits {
         self.schemas.keys().map(String::as_str)
     }
 
-    pub fn note_schema(&mut self, schema: &str, has_lists: bool) {
+    pub fn record_schema(&mut self, schema: &str, has_lists: bool) {
         if self.schemas.get(schema) != Some(&has_lists) {
             self.schemas.insert(schema.to_owned(), has_lists);
         }
     }
 
-    pub fn note(&mut self, plugin: Name, is_in_time: bool) {
+    pub fn record_sample(&mut self, plugin: Name, is_in_time: bool) {
         let (in_time, others) = self.samples.entry(plugin).or_default();
         *(if is_in_time { &mut *in_time } else { &mut *others }) += 1;
         if *in_time + *others > REMEMBERED {
@@ -72,7 +72,7 @@ impl Habits {
     }
 
     /// Whether a plugin is known to sample only when something happens.
-    pub fn waits(&self, plugin: &Name) -> bool {
+    pub fn is_event_driven(&self, plugin: &Name) -> bool {
         let (in_time, others) = self.samples.get(plugin).copied().unwrap_or_default();
         in_time + others >= KNOWN_AFTER && !self.has_clock(plugin)
     }
@@ -86,7 +86,7 @@ impl Habits {
 
 /// What is wrong with a plugin on a daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Amiss {
+pub enum SamplingFault {
     /// It has sampled by the clock there, and does not any more.
     Stopped,
     /// It samples on other daemons, and has nothing to sample there.
@@ -99,10 +99,10 @@ pub enum Amiss {
     Blocked,
 }
 
-impl Amiss {
+impl SamplingFault {
     /// Whether the plugin should be sampling, as opposed to having nothing to sample.
     pub fn is_interruption(self) -> bool {
-        matches!(self, Amiss::Stopped | Amiss::Hung | Amiss::Blocked)
+        matches!(self, SamplingFault::Stopped | SamplingFault::Hung | SamplingFault::Blocked)
     }
 }
 
@@ -112,7 +112,7 @@ fn is_late(stalled_for: Duration, interval: Duration) -> bool {
 }
 
 #[derive(Debug, Default)]
-pub struct Sampling {
+pub struct SamplingTracker {
     plugins: LiteMap<Name, Plugin>,
     /// Includes plugins that are not configured, because maestro may be about to unload them.
     unfinished: LiteMap<Name, Unfinished>,
@@ -183,7 +183,7 @@ impl Unfinished {
     }
 }
 
-impl Sampling {
+impl SamplingTracker {
     /// The plugins that are to sample, how often, and whether each has a thread of its own.
     pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, Duration, bool)>, now: MonoTime) {
         let mut known = std::mem::take(&mut self.plugins);
@@ -306,36 +306,42 @@ impl Sampling {
     /// The plugins that should have sampled since they last did, or were started; with when they should have, if that is
     /// known, and when they took their last sample. `refused` are those whose configuration the daemon refuses: they
     /// have no metric sets for that reason.
-    pub fn amiss(
+    pub fn faults(
         &self,
-        habits: &Habits,
+        plugin_stats: &PluginStats,
         refused: &BTreeSet<Name>,
-    ) -> impl Iterator<Item = (&Name, Amiss, Option<Ticks>, MonoTime)> {
+    ) -> impl Iterator<Item = (&Name, SamplingFault, Option<Ticks>, MonoTime)> {
         self.plugins.iter().filter_map(move |(name, plugin)| {
             let amiss = if self.is_hung(name, plugin) {
-                Amiss::Hung
+                SamplingFault::Hung
             } else {
-                let amiss = self.by_sample_times(name, plugin, habits, refused.contains(name))?;
-                if self.is_blocked(name, plugin, amiss) { Amiss::Blocked } else { amiss }
+                let amiss = self.by_sample_times(name, plugin, plugin_stats, refused.contains(name))?;
+                if self.is_blocked(name, plugin, amiss) { SamplingFault::Blocked } else { amiss }
             };
             Some((name, amiss, plugin.ticks(), plugin.newest_at))
         })
     }
 
-    fn by_sample_times(&self, name: &Name, plugin: &Plugin, habits: &Habits, is_refused: bool) -> Option<Amiss> {
+    fn by_sample_times(
+        &self,
+        name: &Name,
+        plugin: &Plugin,
+        plugin_stats: &PluginStats,
+        is_refused: bool,
+    ) -> Option<SamplingFault> {
         let stalled_for = self.polled_at - plugin.since;
-        let has_clock = habits.has_clock(name);
+        let has_clock = plugin_stats.has_clock(name);
         match plugin.sampled_at {
-            _ if plugin.is_missed => Some(Amiss::Stopped),
+            _ if plugin.is_missed => Some(SamplingFault::Stopped),
             _ if !(is_late(stalled_for, plugin.interval) || (is_refused && has_clock)) => None,
-            None if has_clock => Some(Amiss::Absent),
-            None if habits.has_sampled(name) => None,
-            None if is_late(stalled_for, plugin.interval * KNOWN_AFTER) => Some(Amiss::Silent),
+            None if has_clock => Some(SamplingFault::Absent),
+            None if plugin_stats.has_sampled(name) => None,
+            None if is_late(stalled_for, plugin.interval * KNOWN_AFTER) => Some(SamplingFault::Silent),
             None => None,
             _ if !has_clock => None,
             // It has taken its metric sets away itself, with the mount or the process that they were for.
-            _ if !plugin.has_samples && !is_refused && plugin.starts == 0 => Some(Amiss::Absent),
-            _ => Some(Amiss::Stopped),
+            _ if !plugin.has_samples && !is_refused && plugin.starts == 0 => Some(SamplingFault::Absent),
+            _ => Some(SamplingFault::Stopped),
         }
     }
 
@@ -345,11 +351,11 @@ impl Sampling {
     }
 
     /// Whether a plugin that seems to be `amiss` is really waiting for its thread.
-    fn is_blocked(&self, name: &Name, plugin: &Plugin, amiss: Amiss) -> bool {
+    fn is_blocked(&self, name: &Name, plugin: &Plugin, amiss: SamplingFault) -> bool {
         let holds_thread = |(other_name, other): (&Name, &Plugin)| {
             let may_hang = other.run_state != RunState::Stopped && self.unfinished_for(other_name).is_some();
             // A blocked plugin can be late one observation before the hang is confirmed. It must not count as stopped then.
-            let hangs = if amiss == Amiss::Stopped { may_hang } else { self.is_hung(other_name, other) };
+            let hangs = if amiss == SamplingFault::Stopped { may_hang } else { self.is_hung(other_name, other) };
             other_name != name && !other.exclusive_thread && hangs
         };
         match plugin.run_state {
@@ -371,11 +377,11 @@ impl Sampling {
 
     /// Whether an interrupted plugin is to be started now, and whether it is to be reloaded for that. Unless
     /// `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped gets them.
-    pub fn cure(&mut self, name: &Name, amiss: Amiss, start_is_safe: bool, now: MonoTime) -> Option<bool> {
+    pub fn cure(&mut self, name: &Name, amiss: SamplingFault, start_is_safe: bool, now: MonoTime) -> Option<bool> {
         let is_unfinished = self.unfinished.contains_key(name);
         let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_at.is_some())?;
         plugin.is_missed = true;
-        if !start_is_safe && (is_unfinished || amiss != Amiss::Stopped) {
+        if !start_is_safe && (is_unfinished || amiss != SamplingFault::Stopped) {
             plugin.run_state = RunState::Unknown;
             return None;
         }
@@ -405,26 +411,33 @@ mod tests {
     }
 
     /// Looks at two daemons every two seconds. `sampled` says when each took its newest sample, 0 for none.
-    fn amiss(seconds: u64, sampled: impl Fn(u64) -> [u64; 2]) -> [Option<Amiss>; 2] {
-        let (mut habits, mut daemons) = (Habits::default(), [Sampling::default(), Sampling::default()]);
+    fn amiss(seconds: u64, sampled: impl Fn(u64) -> [u64; 2]) -> [Option<SamplingFault>; 2] {
+        let (mut plugin_stats, mut daemons) =
+            (PluginStats::default(), [SamplingTracker::default(), SamplingTracker::default()]);
         for second in (0..seconds).step_by(2) {
             let now = at(1 + second);
             for (daemon, sampled_us) in daemons.iter_mut().zip(sampled(second)) {
                 daemon.note_wanted([("p".into(), SECOND, false)].into_iter(), now);
                 let newest = sample(sampled_us, false);
-                daemon.take_in(&newest, now).into_iter().for_each(|(name, is_in_time)| habits.note(name, is_in_time));
+                daemon
+                    .take_in(&newest, now)
+                    .into_iter()
+                    .for_each(|(name, is_in_time)| plugin_stats.record_sample(name, is_in_time));
             }
         }
-        daemons.map(|daemon| daemon.amiss(&habits, &BTreeSet::new()).next().map(|(_, amiss, ..)| amiss))
+        daemons.map(|daemon| daemon.faults(&plugin_stats, &BTreeSet::new()).next().map(|(_, amiss, ..)| amiss))
     }
 
     #[test]
     fn a_plugin_that_samples_by_the_clock_is_missed_where_it_has_stopped_or_never_was() {
         let on_time = |second: u64| (1_000 + second) * SECOND_US + 700;
-        assert_eq!(amiss(30, |second| [on_time(second), on_time(second.min(10))]), [None, Some(Amiss::Stopped)]);
-        assert_eq!(amiss(30, |second| [on_time(second), 0]), [None, Some(Amiss::Absent)]);
-        assert_eq!(amiss(30, |second| [on_time(second.min(10)); 2]), [Some(Amiss::Stopped); 2]);
-        assert_eq!(amiss(30, |_| [0, 0]), [Some(Amiss::Silent); 2]);
+        assert_eq!(
+            amiss(30, |second| [on_time(second), on_time(second.min(10))]),
+            [None, Some(SamplingFault::Stopped)]
+        );
+        assert_eq!(amiss(30, |second| [on_time(second), 0]), [None, Some(SamplingFault::Absent)]);
+        assert_eq!(amiss(30, |second| [on_time(second.min(10)); 2]), [Some(SamplingFault::Stopped); 2]);
+        assert_eq!(amiss(30, |_| [0, 0]), [Some(SamplingFault::Silent); 2]);
     }
 
     #[test]
@@ -435,11 +448,11 @@ mod tests {
 
     #[test]
     fn a_slow_plugin_that_is_in_another_sample_at_each_observation_does_not_hang() {
-        let mut daemon = Sampling::default();
+        let mut daemon = SamplingTracker::default();
         daemon.note_wanted([("p".into(), SECOND, false)].into_iter(), at(0));
         for second in (5..60).step_by(5) {
             daemon.take_in(&sample((1_000 + second) * SECOND_US, true), at(second));
-            assert_eq!(daemon.amiss(&Habits::default(), &BTreeSet::new()).count(), 0);
+            assert_eq!(daemon.faults(&PluginStats::default(), &BTreeSet::new()).count(), 0);
         }
         assert_eq!(daemon.unfinished_for(&"p".into()), None, "its configuration can be changed");
     }
@@ -447,31 +460,32 @@ mod tests {
     /// The plugin stops between two looks, and is started again without success; then somebody else starts it.
     #[test]
     fn what_is_lost_is_counted_from_the_last_sample_to_the_next() {
-        let (mut habits, mut daemon, plugin) = (Habits::default(), Sampling::default(), Name::from("p"));
-        (0..KNOWN_AFTER).for_each(|_| habits.note(plugin.clone(), true));
+        let (mut plugin_stats, mut daemon, plugin) =
+            (PluginStats::default(), SamplingTracker::default(), Name::from("p"));
+        (0..KNOWN_AFTER).for_each(|_| plugin_stats.record_sample(plugin.clone(), true));
         daemon.note_wanted([(plugin.clone(), SECOND, false)].into_iter(), at(0));
         for (second, newest) in [(5, 1_005), (10, 1_010), (15, 1_011), (20, 1_011), (25, 1_011), (30, 1_011)] {
             daemon.take_in(&sample(newest * SECOND_US, false), at(second));
             if second == 20 {
-                assert_eq!(daemon.cure(&plugin, Amiss::Stopped, false, at(second)), Some(false));
+                assert_eq!(daemon.cure(&plugin, SamplingFault::Stopped, false, at(second)), Some(false));
                 daemon.start(&plugin, false, false, at(second));
             }
         }
-        let amiss = daemon.amiss(&habits, &BTreeSet::new()).next().map(|(_, amiss, _, since)| (amiss, since));
-        assert_eq!(amiss, Some((Amiss::Stopped, at(11))));
+        let amiss = daemon.faults(&plugin_stats, &BTreeSet::new()).next().map(|(_, amiss, _, since)| (amiss, since));
+        assert_eq!(amiss, Some((SamplingFault::Stopped, at(11))));
         daemon.take_in(&sample(1_033 * SECOND_US, false), at(35));
         assert_eq!(daemon.resumed_at(&plugin, at(11)), Some(MonoTime::from_micros(32_500_000)));
     }
 
     #[test]
     fn a_stopped_plugin_is_started_less_and_less_often_and_loaded_anew_once_an_hour() {
-        let mut daemon = Sampling::default();
+        let mut daemon = SamplingTracker::default();
         let plugin = Name::from("p");
         daemon.note_wanted([(plugin.clone(), SECOND, false)].into_iter(), at(0));
         let (mut starts, mut loads) = (0, 0);
         for second in 0..7_200 {
             daemon.take_in(&sample(SECOND_US, false), at(second));
-            if let Some(is_anew) = daemon.cure(&plugin, Amiss::Stopped, false, at(second)) {
+            if let Some(is_anew) = daemon.cure(&plugin, SamplingFault::Stopped, false, at(second)) {
                 daemon.start(&plugin, is_anew, false, at(second));
                 (starts, loads) = (starts + 1, loads + usize::from(is_anew));
             }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use super::copies::{Row, selection};
 use super::rule::{Arrived, Cause, Level, Missing, StoreFault, arrivals};
-use super::{Copies, Copy};
+use super::{SetCopies, SetCopy};
 use crate::cluster::StoragePolicy;
 use crate::ldmsd::status::StoredSet;
 use crate::notation::Name;
 
 /// The metric sets that a level lacks or does not store, and those that it has.
-pub fn judge(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
+pub fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
     let (mut missing, arrived) = arrivals(level);
     for (aggregator, copies) in &level.aggregators {
         for policy in level.group.stores.values() {
@@ -24,11 +24,11 @@ pub fn judge(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
 /// The metric sets that a storage policy is for and does not store, though new samples of them arrive.
 fn not_stored(
     level: &Level<'_>,
-    (aggregator, copies): (&Name, &Copies),
+    (aggregator, copies): (&Name, &SetCopies),
     policy: &StoragePolicy,
     arrived: &BTreeMap<Arc<str>, Arrived>,
 ) -> Vec<Missing> {
-    let missing = |set: &Arc<str>, copy: &Copy, fault: StoreFault| {
+    let missing = |set: &Arc<str>, copy: &SetCopy, fault: StoreFault| {
         let sampler = arrived.get(set)?.sampler.clone();
         let by = if fault <= StoreFault::Refuses { &policy.plugin } else { &policy.name };
         let cause = Cause::NotStored { aggregator: aggregator.clone(), by: by.clone(), fault };
@@ -68,7 +68,7 @@ fn not_stored(
         return Vec::new();
     }
     let is_for = selection(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
-    let mut kinds: BTreeMap<u64, Vec<(&Arc<str>, &Copy)>> = BTreeMap::new();
+    let mut kinds: BTreeMap<u64, Vec<(&Arc<str>, &SetCopy)>> = BTreeMap::new();
     for (set, copy) in copies.all().filter(|(_, copy)| copy.is_ready && is_for(&copy.schema, &copy.producer)) {
         let kind = arrived.get(set).and_then(|arrived| (level.metrics_of)(&arrived.sampler, set));
         kind.into_iter().for_each(|kind| kinds.entry(kind).or_default().push((set, copy)));

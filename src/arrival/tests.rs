@@ -35,7 +35,7 @@ fn told_with(
     case: &str,
     sampling_interval: Duration,
     change: impl Fn(&mut Cluster),
-    learn: impl Fn(&Name, &mut Copies),
+    learn: impl Fn(&Name, &mut SetCopies),
 ) -> Vec<(String, usize)> {
     told_by(case, sampling_interval, change, learn, &|_, _| None)
 }
@@ -45,24 +45,24 @@ fn told_by(
     case: &str,
     sampling_interval: Duration,
     change: impl Fn(&mut Cluster),
-    learn: impl Fn(&Name, &mut Copies),
+    learn: impl Fn(&Name, &mut SetCopies),
     metrics_of: &dyn Fn(&Name, &str) -> Option<u64>,
 ) -> Vec<(String, usize)> {
     let mut cases: BTreeMap<String, Vec<BTreeMap<Name, Answers>>> = serde_json::from_str(ANSWERS).unwrap();
     let mut cluster = spec::read_cluster("cluster.yaml", YAML).0.unwrap();
     change(&mut cluster);
-    let mut copies: BTreeMap<Name, Copies> = BTreeMap::new();
+    let mut copies: BTreeMap<Name, SetCopies> = BTreeMap::new();
     for (look, answers) in (1..).zip(cases.remove(case).unwrap()) {
         for (aggregator, Answers { set_stats, prdcr_set_status }) in answers {
             let collected = Collected { sets: prdcr_set_status, memory: Some(set_stats), ..Collected::default() };
-            copies.entry(aggregator).or_default().take_in(collected, MonoTime::ORIGIN + 6 * look * SECOND);
+            copies.entry(aggregator).or_default().record(collected, MonoTime::ORIGIN + 6 * look * SECOND);
         }
     }
     copies.iter_mut().for_each(|(aggregator, copies)| learn(aggregator, copies));
     let (mut facts_told, mut below) = (Vec::new(), BTreeMap::new());
     for group in ["agg-[1-2]", "top"].map(Name::from) {
         let aggregators: Vec<_> = cluster.groups[&group].aggregators.iter().map(|name| (name, &copies[name])).collect();
-        let (missing, arrived) = judge(&Level {
+        let (missing, arrived) = find_missing_sets(&Level {
             group: &cluster.groups[&group],
             aggregators: aggregators.clone(),
             collects: &|_, _| true,
@@ -79,8 +79,9 @@ fn told_by(
             metrics_of,
             wanted_by: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
         });
-        facts_told
-            .extend(lacks(&group, missing, &aggregators).into_iter().map(|lack| (lack.fact.what, lack.sets.len())));
+        facts_told.extend(
+            group_by_cause(&group, missing, &aggregators).into_iter().map(|lack| (lack.fact.what, lack.sets.len())),
+        );
         below = arrived;
     }
     facts_told
@@ -128,7 +129,7 @@ fn told_of_store(
         let seen = r#"[{"name":"meminfo","schema":"meminfo","state":"RUNNING"}]"#;
         let policies = Observation::policies_from(serde_json::from_str(seen).unwrap());
         for second in (1..=4).filter(|_| **aggregator == *"top") {
-            let newer = |(set, copy): (&Arc<str>, &Copy)| CollectedSet {
+            let newer = |(set, copy): (&Arc<str>, &SetCopy)| CollectedSet {
                 instance: set.to_string(),
                 schema: copy.schema.to_string(),
                 state: if copy.is_ready { SetState::Ready } else { SetState::Unready },
@@ -145,8 +146,8 @@ fn told_of_store(
                 Some((set.instance.clone(), if is_first { all } else { stored(second)? }))
             });
             let rows = Stored { samples: 0, sets: Some(rows.collect()) };
-            copies.take_in(Collected { sets, ..Collected::default() }, now);
-            copies.take_in_stored(&policies, &[("meminfo".into(), rows)].into());
+            copies.record(Collected { sets, ..Collected::default() }, now);
+            copies.record_stored(&policies, &[("meminfo".into(), rows)].into());
         }
     })
 }
@@ -167,7 +168,7 @@ fn what_arrives_and_makes_no_rows_is_told_with_the_cause() {
 
 #[test]
 fn where_rows_are_not_told_other_metrics_foretell_what_is_not_stored() {
-    let line = |_: &Name, copies: &mut Copies| copies.take_in_stored(&BTreeMap::new(), &BTreeMap::new());
+    let line = |_: &Name, copies: &mut SetCopies| copies.record_stored(&BTreeMap::new(), &BTreeMap::new());
     let all = |_: &mut Cluster| {};
     let told = |others: &[&str]| {
         let metrics_of = |sampler: &Name, _: &str| Some(u64::from(others.contains(&&**sampler)));

@@ -4,22 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::memory::MORE_MEMORY;
-use super::{Amiss, Cause, Copies, Missing, StoreFault};
+use super::{Cause, Missing, SamplingFault, SetCopies, StoreFault};
 use crate::facts::{Fact, Tone};
 use crate::notation::words::{NAMES_WIDTH, are, capital, fitted, many};
 use crate::notation::{Name, NameSet};
 
 /// Metric sets that are missing for the same cause.
 #[derive(Debug)]
-pub struct Lack {
+pub struct MissingSets {
     pub fact: Fact,
     /// The sentence for the end of the lack.
-    pub over: String,
+    pub resolved_message: String,
     pub sets: Vec<Missing>,
 }
 
 /// One fact for each cause. `group` names the aggregators that should have the sets, and `copies` is what these have.
-pub fn lacks(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &Copies)]) -> Vec<Lack> {
+pub fn group_by_cause(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &SetCopies)]) -> Vec<MissingSets> {
     let mut by_cause: BTreeMap<Cause, Vec<Missing>> = BTreeMap::new();
     for one in missing {
         by_cause.entry(one.cause.clone()).or_default().push(one);
@@ -41,7 +41,7 @@ pub fn lacks(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &Copies)]) -
             Cause::SameName | Cause::NotFetched { .. } => group,
         };
         let key = format!("missing on {place}: {cause:?}");
-        let is_harmless = matches!(cause, Cause::Plugin { amiss: Amiss::Absent, .. });
+        let is_harmless = matches!(cause, Cause::Plugin { amiss: SamplingFault::Absent, .. });
         let (tone, lost) = if is_harmless { (Tone::Well, None) } else { (Tone::Alarm, Some(lost)) };
         let names = sets.iter().map(|one| one.sampler.clone()).collect();
         let policies = sets.iter().filter_map(|one| one.policy.clone()).collect();
@@ -51,12 +51,12 @@ pub fn lacks(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &Copies)]) -
             Cause::NotStored { aggregator, .. } => format!("all metric sets are stored on {aggregator}"),
             _ => format!("all metric sets arrive on {place}, and have room"),
         };
-        Lack { fact, over, sets }
+        MissingSets { fact, resolved_message: over, sets }
     });
     told.collect()
 }
 
-fn words(group: &Name, cause: &Cause, sets: &[Missing], copies: &[(&Name, &Copies)]) -> (String, String) {
+fn words(group: &Name, cause: &Cause, sets: &[Missing], copies: &[(&Name, &SetCopies)]) -> (String, String) {
     let samplers: NameSet = sets.iter().map(|one| one.sampler.clone()).collect();
     let samplers = fitted(&samplers, Some(NAMES_WIDTH));
     let schemas: NameSet =
@@ -104,30 +104,30 @@ fn words(group: &Name, cause: &Cause, sets: &[Missing], copies: &[(&Name, &Copie
             ),
             "either it is overloaded, or it holds old copies. `maestro_ctrl status NODE` tells their way".to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: Amiss::Stopped } => (
+        Cause::Plugin { plugin, amiss: SamplingFault::Stopped } => (
             format!("plugin {plugin} has stopped on {samplers}"),
             "ldmsd stops a plugin for good when it fails once. maestro starts it again, less and less often; the log of the \
              ldmsd says why it fails"
                 .to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: Amiss::Hung } => (
+        Cause::Plugin { plugin, amiss: SamplingFault::Hung } => (
             format!("plugin {plugin} hangs on {samplers}"),
             "it began a sample and has not finished it. Stopping the plugin would block the whole ldmsd, so maestro does \
              not stop it. Check the device or file system that the plugin reads, then restart the ldmsd"
                 .to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: Amiss::Blocked } => (
+        Cause::Plugin { plugin, amiss: SamplingFault::Blocked } => (
             format!("plugin {plugin} is blocked on {samplers}"),
             "it is running but takes no samples. Either another plugin hangs in the same thread, or this plugin is stuck \
              before it begins a sample. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` \
              (LDMS 4.5 or later)"
                 .to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: Amiss::Absent } => (
+        Cause::Plugin { plugin, amiss: SamplingFault::Absent } => (
             format!("plugin {plugin} finds nothing to sample on {samplers}"),
             "it samples on other daemons. All is well if there is no such device, mount or file".to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: Amiss::Silent } => (
+        Cause::Plugin { plugin, amiss: SamplingFault::Silent } => (
             format!("plugin {plugin} samples nothing on {samplers}"),
             "ldmsd has taken its configuration, and it has made no sample: it finds nothing to sample there, or needs more \
              options, as procnetdev needs `ifaces`"

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::Controller;
-use super::view::Views;
+use super::view::DaemonViews;
 use crate::notation::time::Now;
 use crate::notation::{Name, NameSet};
 
@@ -20,7 +20,7 @@ impl Controller {
         let mut changed = Vec::new();
         for aggregator in &aggregators.aggregators {
             let Some(own) = self.daemons.own.get_mut(aggregator) else { continue };
-            let unheard = if own.is_up() { planner.unheard_by(&own.view) } else { NameSet::default() };
+            let unheard = if own.is_up() { planner.disconnected_advertisers(&own.view) } else { NameSet::default() };
             if own.view.source.unheard != unheard {
                 changed.push((aggregator.clone(), std::mem::replace(&mut own.view.source.unheard, unheard)));
             }

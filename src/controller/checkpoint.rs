@@ -30,7 +30,7 @@ const PARTS_OF_NOBODY: u16 = u16::MAX - 255;
 #[derive(Debug, Default)]
 pub(super) struct Checkpoint {
     daemons: BTreeMap<Name, DaemonRecord>,
-    groups: BTreeMap<Name, BTreeMap<u16, Belonging>>,
+    groups: BTreeMap<Name, BTreeMap<u16, HomeAssignment>>,
     /// The entries that have changed and are to be written.
     pub(super) writes: Vec<CheckpointWrite>,
     /// The inventory of the daemon that was noted last.
@@ -129,7 +129,7 @@ impl Checkpoint {
         let Some(daemon) = daemons.own.get(name) else { return };
         let left = daemon.left();
         let own = site.relations.group_of(name).cloned();
-        let has_some = |parts: &BTreeMap<u16, Belonging>| {
+        let has_some = |parts: &BTreeMap<u16, HomeAssignment>| {
             left.producers.iter().any(|name| parts.values().any(|part| part.names.contains(name)))
         };
         let others = self.groups.iter().filter(|(_, parts)| has_some(parts));
@@ -154,7 +154,7 @@ impl Checkpoint {
             self.writes.push(CheckpointWrite::Daemon { daemon: name.clone(), record: Some(Box::new(record)) });
         }
         for group in concerned {
-            let has_left = |parts: &BTreeMap<u16, Belonging>| parts.values().any(|part| part.home.is_none());
+            let has_left = |parts: &BTreeMap<u16, HomeAssignment>| parts.values().any(|part| part.home.is_none());
             if self.groups.get(&group).is_some_and(has_left) {
                 self.retire(site, daemons, &group, &BTreeSet::new());
             }
@@ -198,10 +198,10 @@ impl Checkpoint {
         let left = gone.filter(|name| holders.iter().any(|holder| may_have(holder, name))).cloned();
         let left: BTreeSet<Name> = left.collect();
 
-        let mut parts: BTreeMap<u16, Belonging> = BTreeMap::new();
+        let mut parts: BTreeMap<u16, HomeAssignment> = BTreeMap::new();
         let mut list = |first: u16, home: Option<&Name>, names: Vec<Name>| {
             for (number, names) in (first..).zip(names.chunks(NAMES_IN_A_PART)) {
-                parts.insert(number, Belonging { home: home.cloned(), names: names.iter().cloned().collect() });
+                parts.insert(number, HomeAssignment { home: home.cloned(), names: names.iter().cloned().collect() });
             }
         };
         let mut by_home: BTreeMap<&Name, Vec<Name>> = BTreeMap::new();
@@ -230,7 +230,7 @@ impl Checkpoint {
 pub struct CheckpointEntries {
     pub daemons: BTreeMap<Name, DaemonRecord>,
     /// The producers of each group, in numbered parts.
-    pub producers: BTreeMap<(Name, u16), Belonging>,
+    pub producers: BTreeMap<(Name, u16), HomeAssignment>,
     /// The calls that people have had, as [`crate::facts::Facts::told`] has them.
     pub told: Option<String>,
 }
@@ -238,7 +238,7 @@ pub struct CheckpointEntries {
 /// Producers that belong to the same aggregator.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Written")]
-pub struct Belonging {
+pub struct HomeAssignment {
     /// The aggregator; `None` for producers that have left the configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub home: Option<Name>,
@@ -253,11 +253,11 @@ enum Written {
     Before(NameSet),
 }
 
-impl From<Written> for Belonging {
-    fn from(written: Written) -> Belonging {
+impl From<Written> for HomeAssignment {
+    fn from(written: Written) -> HomeAssignment {
         match written {
-            Written::Now { home, names } => Belonging { home, names },
-            Written::Before(names) => Belonging { home: None, names },
+            Written::Now { home, names } => HomeAssignment { home, names },
+            Written::Before(names) => HomeAssignment { home: None, names },
         }
     }
 }
@@ -275,7 +275,7 @@ pub enum CheckpointWrite {
         group: Name,
         part: u16,
         /// `None` if the part has none any more.
-        producers: Option<Belonging>,
+        producers: Option<HomeAssignment>,
     },
     /// A sampler that was drained until it is started again has been started.
     EndDrain(Name),
@@ -287,9 +287,9 @@ mod tests {
 
     #[test]
     fn a_list_of_an_earlier_maestro_is_read_and_tells_no_homes() {
-        let before: Belonging = serde_json::from_str(r#"["node-1", ["node-", "7", "9", ""]]"#).unwrap();
+        let before: HomeAssignment = serde_json::from_str(r#"["node-1", ["node-", "7", "9", ""]]"#).unwrap();
         assert_eq!((before.home, before.names.len()), (None, 4));
-        let now = Belonging { home: Some("a-1".into()), names: ["node-1".into()].into_iter().collect() };
-        assert_eq!(serde_json::from_str::<Belonging>(&serde_json::to_string(&now).unwrap()).unwrap(), now);
+        let now = HomeAssignment { home: Some("a-1".into()), names: ["node-1".into()].into_iter().collect() };
+        assert_eq!(serde_json::from_str::<HomeAssignment>(&serde_json::to_string(&now).unwrap()).unwrap(), now);
     }
 }

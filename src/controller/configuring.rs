@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::calendar::Calendar;
 use super::daemon::Reconciler;
 use super::effective::{effective, formers, successor};
 use super::event::Action;
 use super::findings::Place;
 use super::group::GroupPlanner;
-use super::view::Views;
+use super::update_schedule::UpdateSchedule;
+use super::view::DaemonViews;
 use super::{CheckpointEntries, Controller, Shard};
 use crate::agent::{Message, Sections, Target};
 use crate::cluster::Cluster;
@@ -116,7 +116,7 @@ impl Controller {
             self.cuts.apply(Arc::make_mut(&mut cluster), &|group, producer| self.runs_in(group, producer));
         }
         let before = std::mem::replace(&mut self.site, Site::of(cluster));
-        self.calendar = Calendar::of(&self.site);
+        self.schedule = UpdateSchedule::of(&self.site);
         self.drains.configure(&self.site.cluster, &leaving, before.cluster.daemons.is_empty(), now);
         self.daemons.reconfigure(&before, &self.site);
         self.take_groups(&before, now);
@@ -189,7 +189,7 @@ impl Controller {
                 self.daemons.report(&name, known.view.source);
             }
             self.due_daemons.set(&name, None, "");
-            self.silences.end(&name);
+            self.failure_detector.end(&name);
             self.deaths.forget(&name);
             self.findings.review(Place::Daemon(name.clone()), Vec::new(), now);
             if self.published.remove(&name).is_some() {
@@ -212,7 +212,7 @@ impl Controller {
                     self.actions.push(Action::Tell { daemon: name.clone(), message });
                 }
                 known => {
-                    self.silences.end(&name);
+                    self.failure_detector.end(&name);
                     let mut daemon = Reconciler::new(target.clone());
                     if let Some(known) = known {
                         let is_another = !daemon.succeed(known);
@@ -288,7 +288,7 @@ impl Controller {
         let resumes = before.is_suspended && !self.shard.is_suspended;
         if resumes {
             // Another instance may have planned these groups meanwhile.
-            self.groups.values_mut().for_each(|group| group.begin_anew(now));
+            self.groups.values_mut().for_each(|group| group.reset(now));
         }
         self.take_daemons(now);
         if resumes {

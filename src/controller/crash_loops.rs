@@ -25,7 +25,7 @@ const RESTS: ExponentialBackoff =
 const LONGEST_OF_THE_LAST: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
-pub(super) struct Deaths {
+pub(super) struct CrashLoopBackoff {
     of: BTreeMap<Name, Record>,
     /// The daemons that are left alone, and until when.
     resting: BTreeMap<Name, MonoTime>,
@@ -43,7 +43,7 @@ struct Record {
     deaths: u32,
 }
 
-impl Deaths {
+impl CrashLoopBackoff {
     /// Takes note of changes that a daemon is sent.
     pub(super) fn change(&mut self, daemon: &Name, changes: &[Change], now: Now) {
         let Some(step) = changes.last().and_then(|change| change.steps.last()) else { return };
@@ -103,7 +103,7 @@ impl Deaths {
         self.resting.extract_if(.., |_, until| *until <= now.mono).map(|(daemon, _)| daemon).collect()
     }
 
-    /// When to call [`Deaths::take_rested`].
+    /// When to call [`CrashLoopBackoff::take_rested`].
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
         self.resting.values().min().copied()
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::daemon::Reconciler;
-use super::view::{DaemonView, Health, SourceView, Views};
+use super::view::{DaemonView, DaemonViews, Health, SourceView};
 use crate::desired::{Site, note_what_left};
 use crate::ldmsd::Observation;
 use crate::notation::Name;
@@ -49,7 +49,7 @@ pub(super) fn collectors<'a>(site: &'a Site, daemon: &Name) -> impl Iterator<Ite
     })
 }
 
-impl Views for Daemons {
+impl DaemonViews for Daemons {
     fn of(&self, daemon: &Name) -> Option<&DaemonView> {
         self.own.get(daemon).map(|own| &own.view).or_else(|| self.reported.get(daemon))
     }
@@ -58,8 +58,8 @@ impl Views for Daemons {
         self.own.get(daemon).map(|own| &own.observed)
     }
 
-    fn is_to_begin(&self, aggregator: &Name, producer: &Name) -> bool {
-        self.own.get(aggregator).is_some_and(|own| own.is_to_begin(producer))
+    fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {
+        self.own.get(aggregator).is_some_and(|own| own.is_starting(producer))
     }
 }
 

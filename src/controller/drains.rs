@@ -9,7 +9,7 @@ use crate::notation::time::{Now, WallTime};
 
 /// Why an aggregator is to have no work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum DrainedBy {
+pub(super) enum DrainCause {
     /// It has left the configuration, and stays only until it has handed over its producers.
     Removal,
     /// The configuration says `drained: true`.
@@ -17,12 +17,12 @@ pub(super) enum DrainedBy {
     /// The operator has said `maestro_ctrl drain`.
     Command,
     /// It cannot store, and another one of its group can.
-    Inability,
+    StoreFailure,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Drain {
-    pub(super) by: DrainedBy,
+    pub(super) by: DrainCause,
     /// Since when, in milliseconds since the epoch; `None` if it was so before this maestro started.
     pub(super) since_ms: Option<u64>,
 }
@@ -42,9 +42,10 @@ pub(super) struct Drains {
 
 impl Drains {
     pub(super) fn of(&self, aggregator: &Name) -> Option<Drain> {
-        let commanded = || Some(Drain { by: DrainedBy::Command, since_ms: self.drain_of(aggregator)?.since_ms });
+        let commanded =
+            || Some(Drain { by: DrainCause::Command, since_ms: self.commanded_drain(aggregator)?.since_ms });
         let unable =
-            || Some(Drain { by: DrainedBy::Inability, since_ms: Some(self.unable.get(aggregator)?.as_millis()) });
+            || Some(Drain { by: DrainCause::StoreFailure, since_ms: Some(self.unable.get(aggregator)?.as_millis()) });
         self.configured.get(aggregator).copied().or_else(commanded).or_else(unable)
     }
 
@@ -53,7 +54,7 @@ impl Drains {
     }
 
     /// The drain of a daemon by command, even if the configuration drains it too.
-    pub(super) fn drain_of(&self, daemon: &Name) -> Option<&Exemption> {
+    pub(super) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
         self.commanded.drained.get(daemon)
     }
 
@@ -64,13 +65,13 @@ impl Drains {
 
     /// Those that have left the configuration.
     pub(super) fn leaving(&self) -> impl Iterator<Item = &Name> {
-        self.configured.iter().filter(|(_, drain)| drain.by == DrainedBy::Removal).map(|(name, _)| name)
+        self.configured.iter().filter(|(_, drain)| drain.by == DrainCause::Removal).map(|(name, _)| name)
     }
 
     /// Takes the drains of the cluster in force. `leaving` has left the configuration. `is_first` says that there was no
     /// configuration before.
     pub(super) fn configure(&mut self, cluster: &Cluster, leaving: &BTreeSet<Name>, is_first: bool, now: Now) {
-        let drain = |(name, by): (&Name, DrainedBy)| {
+        let drain = |(name, by): (&Name, DrainCause)| {
             let since_ms = match self.configured.get(name).filter(|drain| drain.by == by) {
                 Some(drain) => drain.since_ms,
                 None => (!is_first).then_some(now.wall.as_millis()),
@@ -79,8 +80,8 @@ impl Drains {
         };
         let configured = cluster.groups.values().flat_map(|group| &group.aggregators);
         let configured = configured.filter(|name| cluster.is_drained(name));
-        let configured = configured.map(|name| (name, DrainedBy::Configuration));
-        let leaving = leaving.iter().map(|name| (name, DrainedBy::Removal));
+        let configured = configured.map(|name| (name, DrainCause::Configuration));
+        let leaving = leaving.iter().map(|name| (name, DrainCause::Removal));
         self.configured = configured.chain(leaving).map(drain).collect();
     }
 

@@ -39,7 +39,7 @@ impl Controller {
 
     /// Whether a daemon is a sampler that an operator has taken out of service.
     pub(super) fn is_out_of_service(&self, daemon: &Name) -> bool {
-        self.drains.drain_of(daemon).is_some() && self.site.relations.group_of(daemon).is_none()
+        self.drains.commanded_drain(daemon).is_some() && self.site.relations.group_of(daemon).is_none()
     }
 
     /// A sampler is up again: that may be what an operator has waited for. One that was up when it was drained has to have
@@ -48,7 +48,8 @@ impl Controller {
         let was_down = |drain: &Exemption| {
             down_since.is_some_and(|down_since| Some(now.wall_at(down_since).as_millis()) <= drain.since_ms)
         };
-        if self.drains.drain_of(daemon).is_some_and(|drain| drain.until_up && (has_restarted || was_down(drain))) {
+        if self.drains.commanded_drain(daemon).is_some_and(|drain| drain.until_up && (has_restarted || was_down(drain)))
+        {
             self.checkpoint.writes.push(CheckpointWrite::EndDrain(daemon.clone()));
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::Controller;
 use super::event::Action;
-use super::view::{ProducerView, SourceView, Views};
+use super::view::{DaemonViews, ProducerView, SourceView};
 use crate::agent::DownReason;
 use crate::notation::Name;
 use crate::notation::time::Now;
@@ -72,14 +72,14 @@ impl Controller {
         };
         let Some(view) = self.daemons.of(aggregator) else { return };
         let differs = |(name, found): (&Name, &ProducerView)| {
-            let producer = group.producers.get(name).filter(|_| found.collecting().has_sets())?;
+            let producer = group.producers.get(name).filter(|_| found.state().has_sets())?;
             let known = self.daemons.of(&producer.daemon)?.source.sets.as_ref()?;
             (known.load.sets != found.offered).then(|| producer.daemon.clone())
         };
         let samplers: BTreeSet<Name> = view.producers.iter().filter_map(differs).collect();
         for sampler in samplers {
             if let Some(reconciler) = self.daemons.own.get_mut(&sampler) {
-                reconciler.look_at_sets(now);
+                reconciler.request_set_poll(now);
                 self.due_daemons.by(&sampler, now.mono, (aggregator, "sees other sets"));
             }
         }

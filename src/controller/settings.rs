@@ -29,9 +29,9 @@ pub struct Settings {
     /// How uneven the load may be before metric sets move for the balance alone.
     pub band: Band,
     /// How many producers of a group are handed over at the same time, at most.
-    pub handed_over_at_once: usize,
+    pub max_handovers: usize,
     /// How many daemons are looked at in one step, before their actions are handed out. It takes some milliseconds.
-    pub daemons_at_once: usize,
+    pub max_daemons_per_step: usize,
 }
 
 impl Default for Settings {
@@ -43,8 +43,8 @@ impl Default for Settings {
             standby: false,
             rebalance: Rebalance::default(),
             band: Band::default(),
-            handed_over_at_once: 500,
-            daemons_at_once: 256,
+            max_handovers: 500,
+            max_daemons_per_step: 256,
         }
     }
 }

@@ -36,7 +36,7 @@ impl Controller {
     /// The refusals of a daemon, with the storage policies for which it stores nothing because of them.
     pub(super) fn refusals_of(&self, daemon: &Name) -> impl Iterator<Item = Refusal> {
         let cluster = &self.site.cluster;
-        let refusals = self.daemons.own.get(daemon).into_iter().flat_map(|own| own.refusals(&self.habits));
+        let refusals = self.daemons.own.get(daemon).into_iter().flat_map(|own| own.refusals(&self.plugin_stats));
         refusals.map(move |(subject, refusal)| {
             let is_stopped = |(name, policy): &(&Name, &StoragePolicy)| match subject {
                 Subject::StoragePolicy(refused) => refused == *name,
@@ -56,7 +56,7 @@ impl Controller {
         groups.sort_by_key(|name| self.site.relations.level_of(name));
         let told = groups.into_iter().filter_map(|name| {
             let (planner, group) = (self.groups.get(name)?, self.site.cluster.groups.get(name)?);
-            Some(planner.status(circumstances(self, name, group, now), &self.groups, &self.silences))
+            Some(planner.status(circumstances(self, name, group, now), &self.groups, &self.failure_detector))
         });
         told.collect()
     }
@@ -73,7 +73,7 @@ impl Controller {
                 (Health::Up, _) => samplers.up.insert(name.clone()),
                 (Health::Down, Some(reason)) => {
                     let since_ms = view.since.map_or(0, |since| now.wall_at(since).as_millis());
-                    let alike = (reason.to_string(), view.is_time_unknown, since_ms / TOGETHER_MS);
+                    let alike = (reason.to_string(), view.is_since_unknown, since_ms / TOGETHER_MS);
                     down.entry(alike).or_insert((since_ms, NameSet::default())).1.insert(name.clone())
                 }
                 _ => samplers.unknown.insert(name.clone()),

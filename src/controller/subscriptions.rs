@@ -53,7 +53,7 @@ impl Controller {
         for (aggregator, producer) in collectors(&self.site, source).chain(own) {
             let is_subscribing = self.site.group_of(aggregator).is_some_and(|group| !group.subscriptions.is_empty());
             if let Some(daemon) = self.daemons.own.get_mut(aggregator).filter(|_| is_subscribing) {
-                daemon.doubt_connection(producer, now);
+                daemon.recheck_subscription(producer, now);
                 self.due_daemons.by(aggregator, now.mono, (source, "has switched its services on"));
             }
         }

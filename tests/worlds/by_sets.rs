@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::cluster::{AggregatorGroup, Cluster};
-use maestro::controller::{Belonging, CheckpointEntries, Rebalance};
+use maestro::controller::{CheckpointEntries, HomeAssignment, Rebalance};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Name;
 use maestro::notation::hostlist::expand;
@@ -197,7 +197,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
     for ((home, names), part) in placed.into_iter().zip(0..) {
         let names: Vec<Name> = expand(names).unwrap().into_iter().map(Name::from).collect();
         owners.extend(names.iter().map(|name| ((group.clone(), name.clone()), Name::from(home))));
-        let belonging = Belonging { home: Some(Name::from(home)), names: names.into_iter().collect() };
+        let belonging = HomeAssignment { home: Some(Name::from(home)), names: names.into_iter().collect() };
         world.entries.producers.insert((group.clone(), part), belonging);
     }
     world.start_maestro();

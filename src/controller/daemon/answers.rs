@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{News, Reconciler};
+use super::{ObserveOutcome, Reconciler};
 use crate::agent::Observed;
-use crate::controller::calendar::interval_of;
+use crate::controller::update_schedule::interval_of;
 use crate::controller::view::{Flow, ProducerView, SetsView};
 use crate::desired::Site;
 use crate::ldmsd::Observation;
@@ -18,7 +18,7 @@ use crate::placement::{Load, Weight};
 const SECOND: Duration = Duration::from_secs(1);
 
 impl Reconciler {
-    pub(super) fn take_in(&mut self, observed: Observed, now: Now) -> News {
+    pub(super) fn take_in(&mut self, observed: Observed, now: Now) -> ObserveOutcome {
         let counts_more = observed.cfg_cntr.is_some() && observed.cfg_cntr != self.cfg_cntr;
         self.cfg_cntr = observed.cfg_cntr.or(self.cfg_cntr);
         let told: Vec<Name> = match &observed.producers {
@@ -39,14 +39,14 @@ impl Reconciler {
         let is_known = !observed.update(&mut self.observed) && !counts_more && !has_other_clock && !may_release_changes;
         let is_awaited = |name: &Name| self.assignment.as_ref().is_some_and(|plan| plan.awaited.contains(name));
         let mut has_changed = told.iter().any(is_awaited);
-        let (mut has_other_sets, mut sets_gone, mut connected) = (false, 0, Vec::new());
+        let (mut set_count_changed, mut sets_deleted, mut connected) = (false, 0, Vec::new());
         for name in told {
             let before = self.view.producers.get(&name).copied().unwrap_or_default();
             has_changed |= self.look_at(&name, now);
             let after = self.view.producers.get(&name).copied();
-            sets_gone += after.map_or(0, |after| before.ready.saturating_sub(after.ready));
+            sets_deleted += after.map_or(0, |after| before.ready.saturating_sub(after.ready));
             let after = after.unwrap_or_default();
-            has_other_sets |= after.offered != before.offered;
+            set_count_changed |= after.offered != before.offered;
             if after.is_connected && !before.is_connected {
                 connected.push(name);
             }
@@ -57,7 +57,15 @@ impl Reconciler {
                 has_changed |= std::mem::replace(&mut found.is_idle, is_idle) != is_idle;
             }
         }
-        News { is_known, has_changed, has_other_sets, sets_gone, connected, samples, ..News::default() }
+        ObserveOutcome {
+            is_known,
+            has_changed,
+            set_count_changed,
+            sets_deleted,
+            connected,
+            samples,
+            ..ObserveOutcome::default()
+        }
     }
 
     /// Weighs the metric sets of a sampler, by their size and by how often they are sampled. If that is not known, it
@@ -68,7 +76,7 @@ impl Reconciler {
         let intervals = group.into_iter().flat_map(|group| &group.updaters);
         let fetch_interval = intervals.filter_map(interval_of).min().unwrap_or(SECOND);
         let weigh = |(name, set): (&String, &PublishedSet)| {
-            let interval = self.made_by(name).map_or(fetch_interval, |(_, interval)| interval);
+            let interval = self.plugin_of_set(name).map_or(fetch_interval, |(_, interval)| interval);
             (name.clone(), (set.schema.clone(), Weight::of(set.data_size_bytes, micros(interval))))
         };
         let each: BTreeMap<String, (String, Weight)> = self.observed.published.iter().map(weigh).collect();

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::cluster::Updater;
-use crate::controller::calendar::slowest_interval;
-use crate::controller::view::SETS_OF_A_NEW_PRODUCER;
+use crate::controller::update_schedule::slowest_interval;
+use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
 use crate::desired::{BoostConfig, Coverage, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
 use crate::notation::Name;
@@ -81,7 +81,7 @@ impl Boosts {
                 continue;
             }
             let named = if named.len() > MOST_SETS { BTreeSet::new() } else { named };
-            let expected = offered.unwrap_or(producers.len() * SETS_OF_A_NEW_PRODUCER);
+            let expected = offered.unwrap_or(producers.len() * ASSUMED_SETS_PER_PRODUCER);
             let quick = Duration::from_micros(boost_interval_us(named.len(), expected.max(named.len())).unsigned_abs());
             // New producers have no gap to be shortened, and when a large cluster starts, all hosts have more to do.
             let is_urgent = offered.is_some() || producers.len() < MANY_NEW;

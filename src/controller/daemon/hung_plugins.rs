@@ -70,7 +70,7 @@ impl Reconciler {
             sampler_of(change).is_none_or(|plugin| !withheld.is_undecided && !withheld.hung.contains(plugin))
         });
         if withheld.is_undecided {
-            self.look_at_sets(now);
+            self.request_set_poll(now);
         }
         self.withheld = withheld;
     }

@@ -9,13 +9,15 @@ use tracing::debug;
 
 use super::meddling::stops_something;
 use super::questions::scope_of;
-use super::{Orders, PluginAmiss, Reconciler};
+use super::{PluginFault, ReconcileOutcome, Reconciler};
 use crate::agent::{Order, Scope};
-use crate::arrival::Habits;
+use crate::arrival::PluginStats;
 use crate::notation::time::{MonoTime, Now, earlier, micros};
 
-use crate::controller::calendar::{Calendar, FAR_FROM_A_TICK, until_calm, until_next_tick, until_ticked};
-use crate::controller::view::{Collecting, ProducerView, SETS_OF_A_NEW_PRODUCER};
+use crate::controller::update_schedule::{
+    TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe, until_next_tick,
+};
+use crate::controller::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, ProducerView};
 
 use crate::desired::{
     Assignment, Change, DaemonConfig, Site, Subject, belongs_to, changes, doubt_messages, revival, samplers,
@@ -58,12 +60,12 @@ impl Reconciler {
     pub(in crate::controller) fn reconcile(
         &mut self,
         site: &Site,
-        calendar: &Calendar,
-        habits: &Habits,
+        schedule: &UpdateSchedule,
+        plugin_stats: &PluginStats,
         (is_weighed, is_paused): (bool, bool),
         now: Now,
-    ) -> Orders {
-        let mut orders = Orders::default();
+    ) -> ReconcileOutcome {
+        let mut orders = ReconcileOutcome::default();
         let Some(assignment) = self.assignment.clone() else { return orders };
         // The changes in flight will be answered, or the daemon will be lost. In both cases it is looked at again.
         if !self.is_up() || self.in_flight.is_some() {
@@ -71,9 +73,9 @@ impl Reconciler {
         }
         self.mind_meddlers(site, is_paused, &mut orders, now);
         self.follow_reconnections(&assignment);
-        let config = self.should_be(site, &assignment, habits, &mut orders, now);
-        let wanted = self.wanted(&config, habits, is_paused, now);
-        let due = self.due(wanted, &config, self.until_sets_may_go(site, calendar, now), &mut orders, now);
+        let config = self.should_be(site, &assignment, plugin_stats, &mut orders, now);
+        let wanted = self.wanted(&config, plugin_stats, is_paused, now);
+        let due = self.due(wanted, &config, self.until_sets_may_go(site, schedule, now), &mut orders, now);
         if !due.changes.is_empty() {
             self.order(due, &config, &mut orders);
         } else if due.is_untimely {
@@ -96,7 +98,7 @@ impl Reconciler {
     }
 
     /// All that differs from the configuration, and what revives the plugins that ldmsd has stopped.
-    fn wanted(&mut self, config: &DaemonConfig, habits: &Habits, is_paused: bool, now: Now) -> Vec<Change> {
+    fn wanted(&mut self, config: &DaemonConfig, plugin_stats: &PluginStats, is_paused: bool, now: Now) -> Vec<Change> {
         self.sampling.note_wanted(samplers(config, self.numbering), now.mono);
         if is_paused {
             return Vec::new();
@@ -104,8 +106,8 @@ impl Reconciler {
         let mut wanted = changes(config, &self.observed, &self.last_applied, self.numbering);
         self.withhold_from_hung_plugins(&mut wanted, now);
         let start_is_safe = self.observed.start_is_safe();
-        for PluginAmiss { plugin, amiss, .. } in
-            self.amiss(habits).into_iter().filter(|one| one.amiss.is_interruption())
+        for PluginFault { plugin, amiss, .. } in
+            self.faults(plugin_stats).into_iter().filter(|one| one.amiss.is_interruption())
         {
             let is_anew = self.sampling.cure(&plugin, amiss, start_is_safe, now.mono);
             if wanted.iter().all(|change| change.subject != Subject::Plugin(plugin.clone())) {
@@ -123,7 +125,7 @@ impl Reconciler {
         wanted: Vec<Change>,
         config: &DaemonConfig,
         calm_delay: Duration,
-        orders: &mut Orders,
+        orders: &mut ReconcileOutcome,
         now: Now,
     ) -> Due {
         self.retries.note_wanted(&wanted, now);
@@ -131,7 +133,9 @@ impl Reconciler {
         for change in wanted {
             let wait = match &change.subject {
                 // Its fetch hangs, so no sample of it is on its way to a store; and each moment costs samples.
-                Subject::ProducerStopped(name) if self.collecting(name) == (Collecting::Stuck { is_sure: true }) => {
+                Subject::ProducerStopped(name)
+                    if self.collecting(name) == (CollectionState::Stuck { is_confirmed: true }) =>
+                {
                     Duration::ZERO
                 }
                 _ if deletes_sets(&change) => calm_delay,
@@ -139,10 +143,10 @@ impl Reconciler {
             };
             if let Some(at) = self.retries.postponed_until(&change, now) {
                 due.is_postponed = true;
-                orders.look_again(at);
+                orders.requeue_by(at);
             } else if !wait.is_zero() {
                 due.is_untimely = true;
-                orders.look_again(now.mono + wait);
+                orders.requeue_by(now.mono + wait);
             } else {
                 due.changes.push(change);
             }
@@ -150,29 +154,29 @@ impl Reconciler {
         if let Some(until) = self.contest.waits_until(&due.changes, now) {
             due.changes.retain(|change| !stops_something(change));
             due.is_postponed = true;
-            orders.look_again(until);
+            orders.requeue_by(until);
         }
         due
     }
 
-    fn order(&mut self, Due { changes, is_undoing, .. }: Due, config: &DaemonConfig, orders: &mut Orders) {
+    fn order(&mut self, Due { changes, is_undoing, .. }: Due, config: &DaemonConfig, orders: &mut ReconcileOutcome) {
         self.tell_of_removals(&changes, orders);
         (self.view.in_sync, self.is_undoing) = (false, is_undoing);
         let scope = scope_of(&changes, config, &self.observed);
-        let within_us = changes.iter().any(deletes_sets).then_some(micros(Calendar::SETS_MAY_GO_FOR));
+        let within_us = changes.iter().any(deletes_sets).then_some(micros(UpdateSchedule::DELETION_WINDOW));
         orders.order = Some(Order { session: self.session, changes: changes.into(), scope, within_us });
     }
 
     /// How many metric sets of the daemon go with these changes; rather too many where it has not told of them yet.
     pub(in crate::controller) fn sets_deleted_by(&self, changes: &[Change], now: Now) -> usize {
         let is_new = |name: &Name| {
-            let is_untold = matches!(self.collecting(name), Collecting::Connecting | Collecting::NoSets);
+            let is_untold = matches!(self.collecting(name), CollectionState::Connecting | CollectionState::NoSets);
             let since = self.view.producers.get(name).map_or(MonoTime::ORIGIN, |found| found.unready_since);
             is_untold && now.mono < since + SETS_MADE_WITHIN
         };
         let deleted = changes.iter().filter(|change| deletes_sets(change)).map(|change| match &change.subject {
             Subject::Plugin(plugin) => self.observed.plugins.get(plugin).map_or(0, |found| found.sets.len()),
-            Subject::ProducerStopped(name) if is_new(name) => SETS_OF_A_NEW_PRODUCER,
+            Subject::ProducerStopped(name) if is_new(name) => ASSUMED_SETS_PER_PRODUCER,
             Subject::ProducerStopped(name) | Subject::Producer(name) => {
                 // A set that was never looked up is only a name.
                 self.observed.producers.get(name).map_or(0, |found| found.ready_sets().count())
@@ -183,7 +187,7 @@ impl Reconciler {
     }
 
     /// If somebody else has changed the daemon, doubts what it was sent: now, or as soon as another doubt is allowed.
-    fn mind_meddlers(&mut self, site: &Site, is_paused: bool, orders: &mut Orders, now: Now) {
+    fn mind_meddlers(&mut self, site: &Site, is_paused: bool, orders: &mut ReconcileOutcome, now: Now) {
         if !is_paused && self.doubts.take_due(now) {
             self.last_applied.doubt();
             let (cluster, name) = (&site.cluster, &self.target.daemon);
@@ -198,11 +202,11 @@ impl Reconciler {
         if self.contest.take_end(now) {
             orders.facts.push(Fact::news(format!("nobody undoes any more what maestro does to {}", self.name())));
         }
-        orders.look_again(earlier(self.doubts.due_at().filter(|_| !is_paused), self.contest.ends_at()));
+        orders.requeue_by(earlier(self.doubts.due_at().filter(|_| !is_paused), self.contest.ends_at()));
     }
 
     /// Tells of the updaters that go because they are called like maestro's, although no maestro is known to have made them.
-    fn tell_of_removals(&self, changes: &[Change], orders: &mut Orders) {
+    fn tell_of_removals(&self, changes: &[Change], orders: &mut ReconcileOutcome) {
         let updaters = changes.iter().filter(|change| matches!(change.subject, Subject::Updater(_)));
         for updater in updaters.filter(|_| !self.last_applied.has_updaters()).filter_map(removed_updater) {
             let what = format!("removing updater {updater} of {}", self.name());
@@ -211,22 +215,22 @@ impl Reconciler {
         }
     }
 
-    fn collecting(&self, producer: &Name) -> Collecting {
-        self.view.producers.get(producer).map_or(Collecting::Stopped, ProducerView::collecting)
+    fn collecting(&self, producer: &Name) -> CollectionState {
+        self.view.producers.get(producer).map_or(CollectionState::Stopped, ProducerView::state)
     }
 
-    fn until_sets_may_go(&self, site: &Site, calendar: &Calendar, now: Now) -> Duration {
+    fn until_sets_may_go(&self, site: &Site, schedule: &UpdateSchedule, now: Now) -> Duration {
         // If its process was stopped for a while, it first answers what others have asked meanwhile.
-        let rest = self.up_since + FAR_FROM_A_TICK - now.mono;
-        rest + until_calm(now.wall + rest, &calendar.of_sets(&site.relations, self.name()))
+        let rest = self.up_since + TICK_MARGIN - now.mono;
+        rest + until_deletion_is_safe(now.wall + rest, &schedule.ticks_affecting(&site.relations, self.name()))
     }
 
     /// Takes note that there is nothing to send now.
-    fn settle(&mut self, site: &Site, is_postponed: bool, is_weighed: bool, orders: &mut Orders) {
-        orders.has_changed_as_source = !std::mem::replace(&mut self.view.source.is_configured, true);
+    fn settle(&mut self, site: &Site, is_postponed: bool, is_weighed: bool, orders: &mut ReconcileOutcome) {
+        orders.source_changed = !std::mem::replace(&mut self.view.source.is_configured, true);
         if is_weighed {
             let weighed = Some(self.weigh_sets(site));
-            orders.has_changed_as_source |= self.view.source.sets != weighed;
+            orders.source_changed |= self.view.source.sets != weighed;
             self.view.source.sets = weighed;
         }
         self.contest.has_foreign_change &= is_postponed;
@@ -237,7 +241,7 @@ impl Reconciler {
     }
 
     /// Asks the daemon for what maestro waits for: the progress of producers, its sets, or its counter of commands.
-    fn ask(&mut self, site: &Site, assignment: &Assignment, orders: &mut Orders, now: Now) {
+    fn ask(&mut self, site: &Site, assignment: &Assignment, orders: &mut ReconcileOutcome, now: Now) {
         let stopping = self.observed.producers.iter().filter(|(_, found)| found.state == ProducerState::Stopping);
         let mut awaited: BTreeSet<Name> = stopping.map(|(producer, _)| producer.clone()).collect();
         awaited.extend(self.reconnections.producers().cloned());
@@ -246,7 +250,7 @@ impl Reconciler {
         let is_calm = awaited.is_empty();
         orders.is_noteworthy = Some(is_calm);
         let is_unready = |found: &ProducerView| {
-            matches!(found.collecting(), Collecting::Connecting | Collecting::NoSets | Collecting::NotReady)
+            matches!(found.state(), CollectionState::Connecting | CollectionState::NoSets | CollectionState::NotReady)
         };
         let mut unready: Vec<_> = self.view.producers.iter().filter(|(_, found)| is_unready(found)).collect();
         if !self.awaits_sets && unready.len() > ILL_AT_ONCE {
@@ -269,9 +273,9 @@ impl Reconciler {
                 self.until_a_set_may_be_ready(site, now)
             };
             let question = self.questions.next(&awaited, &self.observed, pause, now);
-            question.map_err(|at| orders.look_again(at)).ok()
+            question.map_err(|at| orders.requeue_by(at)).ok()
         };
-        orders.look_again(earlier(self.poll_sets_at, self.read_counter_at));
+        orders.requeue_by(earlier(self.poll_sets_at, self.read_counter_at));
         if let Some(scope) = scope {
             orders.order = Some(Order { session: self.session, changes: Arc::default(), scope, within_us: None });
         }
@@ -287,9 +291,9 @@ impl Reconciler {
     }
 }
 
-impl Orders {
+impl ReconcileOutcome {
     /// Leaves out the changes that delete metric sets: they have to wait.
-    pub(in crate::controller) fn leave_out_deletions(&mut self) {
+    pub(in crate::controller) fn remove_deletions(&mut self) {
         let Some(order) = &mut self.order else { return };
         order.changes = order.changes.iter().filter(|change| !deletes_sets(change)).cloned().collect();
         if order.changes.is_empty() {
@@ -316,7 +320,7 @@ fn removed_updater(change: &Change) -> Option<Name> {
 fn removal_delay(change: &Change, config: &DaemonConfig, now: Now) -> Duration {
     let Some(on_daemon) = removed_updater(change) else { return Duration::ZERO };
     let successors = config.updaters.iter().filter(|wanted| belongs_to(&on_daemon, &wanted.name));
-    successors.map(|successor| until_ticked(successor, now.wall)).max().unwrap_or_default()
+    successors.map(|successor| until_current_tick_done(successor, now.wall)).max().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use crate::notation::Name;
 impl Reconciler {
     /// Reads the names in what the aggregator tells. `cluster` is the name of this cluster in etcd, or the path of its file.
     /// Returns the news that the aggregator has another cluster.
-    pub(in crate::controller) fn read_names(
+    pub(in crate::controller) fn strip_name_prefix(
         &mut self,
         report: &mut Report,
         site: &Site,

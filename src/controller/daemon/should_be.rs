@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Orders, Reconciler};
-use crate::arrival::Habits;
+use super::{ReconcileOutcome, Reconciler};
+use crate::arrival::PluginStats;
 use crate::cluster::UpdaterMode;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
@@ -24,20 +24,26 @@ impl Reconciler {
         &mut self,
         site: &Site,
         assignment: &Arc<Assignment>,
-        habits: &Habits,
-        orders: &mut Orders,
+        plugin_stats: &PluginStats,
+        orders: &mut ReconcileOutcome,
         now: Now,
     ) -> DaemonConfig {
         let mut config = self.config(site, assignment, orders, now);
-        self.leave_out_deadly(&mut config, habits, orders, now);
+        self.leave_out_deadly(&mut config, plugin_stats, orders, now);
         review(&config, &self.observed, &mut self.last_applied, self.numbering);
         config.stale_addresses = self.moved.review(&config, &self.observed, now.mono);
-        orders.look_again(self.moved.next_deadline());
+        orders.requeue_by(self.moved.next_deadline());
         self.tell_of_needed_restart(&config, orders);
         config
     }
 
-    fn config(&mut self, site: &Site, assignment: &Arc<Assignment>, orders: &mut Orders, now: Now) -> DaemonConfig {
+    fn config(
+        &mut self,
+        site: &Site,
+        assignment: &Arc<Assignment>,
+        orders: &mut ReconcileOutcome,
+        now: Now,
+    ) -> DaemonConfig {
         let advertising = Advertising {
             advertisers: site.advertisers.get(self.name()).cloned().unwrap_or_default(),
             // Maestro itself starts the producers that advertise themselves, each on one aggregator.
@@ -57,7 +63,7 @@ impl Reconciler {
             advertising: Some(advertising),
             boosts: self.boosts.at(&self.observed, now),
         };
-        orders.look_again(self.boosts.next_deadline());
+        orders.requeue_by(self.boosts.next_deadline());
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
         if is_shared(&self.observed) {
             site.keep_to_own(self.name(), &mut config, &self.observed);
@@ -66,7 +72,7 @@ impl Reconciler {
         if let Some(lasts) = options.and_then(log_rotation_interval) {
             let written = now.wall.phase(lasts);
             config.log_file_since_us = Some((now.wall - written).as_micros());
-            orders.look_again(now.mono + lasts - written);
+            orders.requeue_by(now.mono + lasts - written);
         }
         if self.observed.development_line {
             let pushing =
@@ -92,13 +98,19 @@ impl Reconciler {
     }
 
     /// Leaves out the storage policies that kill the daemon, or may.
-    fn leave_out_deadly(&mut self, config: &mut DaemonConfig, habits: &Habits, orders: &mut Orders, now: Now) {
+    fn leave_out_deadly(
+        &mut self,
+        config: &mut DaemonConfig,
+        plugin_stats: &PluginStats,
+        orders: &mut ReconcileOutcome,
+        now: Now,
+    ) {
         let policies = config.policies.keys().cloned().collect();
         let schema = |policy: &Name| config.policies.get(policy)?.policy.schema.as_deref();
-        let has_lists = |policy: &Name| schema(policy).is_some_and(|schema| habits.has_lists(schema));
+        let has_lists = |policy: &Name| schema(policy).is_some_and(|schema| plugin_stats.has_lists(schema));
         let (withheld, again_at) = self.suspects.withheld(&policies, has_lists, now.mono);
         config.policies.retain(|policy, _| !withheld.contains(policy));
-        orders.look_again(again_at);
+        orders.requeue_by(again_at);
     }
 
     /// The advertisers of the daemon, each with the aggregator that it advertises the daemon to.
@@ -134,13 +146,13 @@ impl Reconciler {
     }
 
     /// Tells once what a daemon of this line does in place of what the configuration says.
-    fn do_otherwise(&mut self, what: &'static str, why: &str, orders: &mut Orders) {
+    fn do_otherwise(&mut self, what: &'static str, why: &str, orders: &mut ReconcileOutcome) {
         if self.otherwise.insert(what) {
             orders.facts.push(Fact::warning(format!("{} {what}", self.name())).because(why));
         }
     }
 
-    fn tell_of_needed_restart(&mut self, config: &DaemonConfig, orders: &mut Orders) {
+    fn tell_of_needed_restart(&mut self, config: &DaemonConfig, orders: &mut ReconcileOutcome) {
         let needing_restart = needing_restart(config, &self.last_applied, self.numbering);
         for kept in needing_restart.difference(&self.needs_restart) {
             let name = self.name();

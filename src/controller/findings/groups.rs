@@ -14,7 +14,7 @@ use crate::arrival::schemas_of;
 use crate::cluster::{AggregatorGroup, Collision, MatchField, StoragePolicy, Updater};
 use crate::controller::Controller;
 use crate::controller::finding::{Finding, FindingKind, Loss};
-use crate::controller::view::Views;
+use crate::controller::view::DaemonViews;
 use crate::desired::Coverage;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedPlugin, ObservedProducer, ObservedProducerSet};
@@ -48,7 +48,7 @@ impl Controller {
                 continue;
             };
             // It is looked at when its metric sets arrive again.
-            if !planner.is_announced {
+            if !planner.is_announced() {
                 continue;
             }
             // A finding was true all the time, so it need not last once more.
@@ -60,7 +60,7 @@ impl Controller {
             });
             let mut findings: Vec<Finding> = together.collect();
             let delivers = |(producer, owner): &(&Name, &Name)| {
-                self.daemons.running(owner, producer).is_some_and(|found| found.collecting().has_sets())
+                self.daemons.running(owner, producer).is_some_and(|found| found.state().has_sets())
             };
             let (all, delivering) = (planner.owners().len(), planner.owners().iter().filter(delivers).count());
             if ALL_BUT_ONE_OF * (all - delivering) > all {
@@ -75,10 +75,10 @@ impl Controller {
                 let makes_none = |library: &String| MAKE_NO_SETS.iter().any(|begins| library.starts_with(begins));
                 plugin.sets.is_empty()
                     && !plugin.plugin.as_ref().is_some_and(makes_none)
-                    && !self.habits.has_sampled(&plugin.name)
+                    && !self.plugin_stats.has_sampled(&plugin.name)
             };
             let is_any_silent = self.daemons.own.values().any(|own| own.observed.plugins.values().any(is_silent));
-            let schemas = (!is_any_silent).then(|| self.habits.schemas().collect());
+            let schemas = (!is_any_silent).then(|| self.plugin_stats.schemas().collect());
             let unmatched = unmatched(group, &observed, schemas);
             if !unmatched.is_empty() {
                 self.due_looks.by(&name, now.mono + AGAIN, "");

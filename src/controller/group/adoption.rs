@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::state::{GroupState, is_cut};
-use crate::controller::plan::Circumstances;
+use crate::controller::plan::PlanContext;
 use crate::notation::Name;
 use crate::placement::{Aggregator, blocks_by};
 
@@ -13,7 +13,7 @@ use crate::placement::{Aggregator, blocks_by};
 /// producer's block in an even distribution. If that aggregator collects its fair number of producers, the producer
 /// belongs where it runs. Otherwise that aggregator was away, and the producer belongs to it. A group that is balanced
 /// by metric sets has no blocks, and the balancer assumes that each producer belongs where it runs.
-pub(super) fn adopt(state: &mut GroupState, c: Circumstances<'_>, keeps_standbys: bool) {
+pub(super) fn adopt(state: &mut GroupState, c: PlanContext<'_>, keeps_standbys: bool) {
     let mut running: BTreeMap<&Name, Vec<(&Name, bool)>> = BTreeMap::new();
     for (aggregator, view) in c.up() {
         for (producer, found) in view.producers.iter().filter(|(_, found)| found.is_started) {
@@ -40,7 +40,7 @@ pub(super) fn adopt(state: &mut GroupState, c: Circumstances<'_>, keeps_standbys
     }
 }
 
-fn homes_from_what_runs(owners: &BTreeMap<Name, Name>, c: Circumstances<'_>) -> BTreeMap<Name, Name> {
+fn homes_from_what_runs(owners: &BTreeMap<Name, Name>, c: PlanContext<'_>) -> BTreeMap<Name, Name> {
     let producers: Vec<Name> = c.group.producers.keys().cloned().collect();
     let weight = |aggregator: &Name| c.site.cluster.workload_of(aggregator).weight.percent();
     let together: u64 = c.group.aggregators.iter().map(|aggregator| u64::from(weight(aggregator))).sum();

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use super::GroupPlanner;
 use super::state::GroupState;
-use crate::controller::plan::{Circumstances, PlanChanges};
-use crate::controller::view::{DaemonView, ProducerView, Views};
+use crate::controller::plan::{PlanContext, PlanOutcome};
+use crate::controller::view::{DaemonView, DaemonViews, ProducerView};
 use crate::desired::Site;
 use crate::notation::time::MonoTime;
 use crate::notation::{Name, NameSet};
@@ -24,7 +24,7 @@ use crate::placement::{Advertised, Candidate};
 const ARRIVAL: Duration = Duration::from_secs(2);
 
 /// Takes note of the producers that have advertised themselves, and of where they run.
-pub(super) fn note(state: &mut GroupState, c: Circumstances<'_>, changes: &mut PlanChanges) {
+pub(super) fn note(state: &mut GroupState, c: PlanContext<'_>, changes: &mut PlanOutcome) {
     if c.group.listeners.is_empty() && state.advertised.is_empty() {
         return;
     }
@@ -59,12 +59,12 @@ pub(super) fn note(state: &mut GroupState, c: Circumstances<'_>, changes: &mut P
     }
     let arriving = state.advertised.iter().filter(|(producer, _)| !state.owners.contains_key(*producer));
     let arrived = arriving.map(|(_, since)| *since + ARRIVAL).filter(|at| *at > c.now.mono).min();
-    changes.look_again(arrived);
+    changes.requeue_by(arrived);
 }
 
 impl GroupPlanner {
     /// Remembers which daemons have advertised themselves: without a connection, a producer may not tell.
-    pub(super) fn note_advertisers(&mut self, c: Circumstances<'_>) {
+    pub(super) fn note_advertisers(&mut self, c: PlanContext<'_>) {
         let GroupState { advertisers, advertised, .. } = &mut self.state;
         advertisers.retain(|_, producer| advertised.contains_key(producer));
         if self.state.advertisers.len() != self.state.advertised.len() {
@@ -74,7 +74,7 @@ impl GroupPlanner {
     }
 
     /// The daemons that have advertised themselves to an aggregator, and to which it has no connection now.
-    pub(in crate::controller) fn unheard_by(&self, aggregator: &DaemonView) -> NameSet {
+    pub(in crate::controller) fn disconnected_advertisers(&self, aggregator: &DaemonView) -> NameSet {
         let is_unheard = |producer: &Name| {
             let found = aggregator.producers.get(producer);
             found.is_some_and(|found| found.is_advertised && !found.is_connected && !found.is_waiting)
@@ -94,7 +94,7 @@ impl GroupPlanner {
         &'a self,
         site: &'a Site,
         group: &Name,
-        views: &dyn Views,
+        views: &dyn DaemonViews,
     ) -> BTreeMap<&'a Name, &'a Name> {
         let expected: BTreeSet<&Name> = site.relations.advertising_to(group).collect();
         // Names that several daemons share tell nothing.
@@ -137,7 +137,7 @@ pub(super) fn names_of(host: &str, port: u16) -> [String; 3] {
 /// aggregators.
 pub(super) fn placeable(
     state: &GroupState,
-    c: Circumstances<'_>,
+    c: PlanContext<'_>,
     candidates: &[Candidate],
 ) -> BTreeMap<Name, Advertised> {
     let up: Vec<(u16, &DaemonView)> =

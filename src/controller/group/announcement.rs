@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::handover::first_update_delay;
 use super::state::GroupState;
 use crate::cluster::{Producer, ProducerKind};
-use crate::controller::plan::{Circumstances, PlanChanges, TakenOver};
-use crate::controller::view::{Collecting, ProducerView};
+use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
+use crate::controller::view::{CollectionState, ProducerView};
 use crate::desired::Assignment;
 use crate::facts::{Fact, Measured};
 use crate::notation::time::MonoTime;
@@ -30,26 +30,26 @@ pub(super) struct Arrival {
 impl Arrival {
     /// Until when the group waits for its metric sets, as an error. If they have been fetched, or nothing more is expected,
     /// says which producers deliver none: `; 2 of them are not connected: node-[3,7]-ep`.
-    pub(super) fn review(&mut self, state: &GroupState, c: Circumstances<'_>) -> Result<String, MonoTime> {
+    pub(super) fn review(&mut self, state: &GroupState, c: PlanContext<'_>) -> Result<String, MonoTime> {
         let (mut not_connected, mut without_sets) = (NameSet::default(), NameSet::default());
         // Metric sets that the groups below still wait for cannot arrive in this group.
-        let mut to_come = usize::from(!c.is_fed);
+        let mut to_come = usize::from(!c.is_upstream_ready);
         let mut ready_at = MonoTime::ORIGIN;
         for (producer, owner) in &state.owners {
             let found = c.views.running(owner, producer);
-            let collecting = found.map_or(Collecting::Stopped, ProducerView::collecting);
+            let collecting = found.map_or(CollectionState::Stopped, ProducerView::state);
             if let Some(found) = found.filter(|_| collecting.is_ready()) {
                 ready_at = found.ready_since.max(ready_at);
                 continue;
             }
-            if collecting == Collecting::StandsBy || !should_deliver(c, producer) {
+            if collecting == CollectionState::StandsBy || !should_deliver(c, producer) {
                 continue;
             }
             to_come += usize::from(!c.is_down(producer));
             match collecting {
-                Collecting::NoSets => &mut without_sets,
+                CollectionState::NoSets => &mut without_sets,
                 // The updaters may leave out all sets of this producer.
-                Collecting::NotReady => continue,
+                CollectionState::NotReady => continue,
                 _ => &mut not_connected,
             }
             .insert(producer.clone());
@@ -76,11 +76,11 @@ impl Arrival {
 
 /// Whether a producer should have metric sets. An aggregator only connects to a bridge, and collects nothing from it.
 /// One that advertises itself may be unknown to the configuration.
-fn should_deliver(c: Circumstances<'_>, producer: &Name) -> bool {
+fn should_deliver(c: PlanContext<'_>, producer: &Name) -> bool {
     c.group.producers.get(producer).is_none_or(|Producer { daemon, kind, .. }| {
         let aggregator = c.views.of(daemon).filter(|_| c.site.relations.group_of(daemon).is_some());
         let has_collected =
-            || aggregator.is_some_and(|view| view.producers.values().any(|found| found.collecting().has_sets()));
+            || aggregator.is_some_and(|view| view.producers.values().any(|found| found.state().has_sets()));
         *kind != ProducerKind::Bridge && (c.site.should_sample(daemon) || has_collected())
     })
 }
@@ -97,7 +97,7 @@ pub(super) struct Takeover {
 
 impl Takeover {
     /// An aggregator has been lost. This has to be called before its producers get other owners.
-    pub(super) fn begin(state: &GroupState, c: Circumstances<'_>, aggregator: &Name) -> Takeover {
+    pub(super) fn begin(state: &GroupState, c: PlanContext<'_>, aggregator: &Name) -> Takeover {
         let handed_over = state.handed_over_by(c.group, aggregator).map(|(producer, _)| producer);
         let collected = state.owned_by(aggregator).chain(handed_over);
         // Nobody knows what those deliver that only advertise themselves.
@@ -108,12 +108,12 @@ impl Takeover {
     }
 
     /// Tells the operator how far the takeover is, if that is news. Says whether it goes on.
-    pub(super) fn review(&mut self, state: &GroupState, c: Circumstances<'_>, changes: &mut PlanChanges) -> bool {
+    pub(super) fn review(&mut self, state: &GroupState, c: PlanContext<'_>, changes: &mut PlanOutcome) -> bool {
         self.producers.retain(|producer| state.owners.contains_key(producer) && !c.is_down(producer));
         let (mut ready_at, mut missing) = (BTreeMap::new(), BTreeSet::new());
         for producer in &self.producers {
             let found = state.owners.get(producer).and_then(|owner| c.views.running(owner, producer));
-            match found.filter(|found| found.collecting().is_ready()) {
+            match found.filter(|found| found.state().is_ready()) {
                 Some(found) => drop(ready_at.insert(producer.clone(), found.ready_since)),
                 None => drop(missing.insert(producer.clone())),
             }
@@ -125,7 +125,7 @@ impl Takeover {
             let fact = Fact::news(format!("{whose} {} collected again, {after}", are(self.producers.len())));
             let fact = fact.of([&self.aggregator]).measured(Measured::Takeover(elapsed));
             let aggregator = self.aggregator.clone();
-            let taken_over = TakenOver { aggregator, ready_at, fact };
+            let taken_over = CompletedTakeover { aggregator, ready_at, fact };
             changes.taken_over.extend((!self.producers.is_empty()).then_some(taken_over));
             return false;
         }
@@ -133,7 +133,7 @@ impl Takeover {
             return true;
         }
         if elapsed < LATE {
-            changes.look_again(self.lost_at + LATE);
+            changes.requeue_by(self.lost_at + LATE);
             return true;
         }
         self.is_late = true;

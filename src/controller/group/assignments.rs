@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::state::GroupState;
-use crate::controller::plan::{Circumstances, PlanChanges};
-use crate::controller::view::{Collecting, Health, ProducerView};
+use crate::controller::plan::{PlanContext, PlanOutcome};
+use crate::controller::view::{CollectionState, Health, ProducerView};
 use crate::desired::Assignment;
 use crate::notation::Name;
 use crate::notation::time::MonoTime;
@@ -20,10 +20,10 @@ const SERVICES_FIRST: Duration = Duration::from_secs(3);
 
 pub(super) fn assignments(
     state: &GroupState,
-    c: Circumstances<'_>,
+    c: PlanContext<'_>,
     keeps_standbys: bool,
     placed_at: MonoTime,
-    changes: &mut PlanChanges,
+    changes: &mut PlanOutcome,
 ) -> BTreeMap<Name, Assignment> {
     let has_shares = c.group.producers.values().any(|producer| producer.share.is_some());
     let stands_by_somewhere = || {
@@ -42,7 +42,7 @@ pub(super) fn assignments(
     let services_deadline = placed_at + SERVICES_FIRST;
     let waits_for_services = !c.group.subscriptions.is_empty() && c.now.mono < services_deadline;
     if waits_for_services {
-        changes.look_again(services_deadline);
+        changes.requeue_by(services_deadline);
     }
     for (producer, owner) in &state.owners {
         let Some(assignment) = all.get_mut(owner) else { continue };
@@ -77,7 +77,7 @@ pub(super) fn assignments(
             assignment.standbys.insert(producer.clone());
         }
     }
-    let released = c.released.keys().flat_map(|daemon| c.site.relations.collected_by(daemon));
+    let released = c.disconnections.keys().flat_map(|daemon| c.site.relations.collected_by(daemon));
     for (_, producer) in released.filter(|(group, _)| group == c.name) {
         for Assignment { started, kept, stopped, .. } in all.values_mut() {
             if started.remove(producer) | kept.remove(producer) {
@@ -91,16 +91,16 @@ pub(super) fn assignments(
 /// Whether a producer is an aggregator that does not answer and whose work others have taken over, and has to be stopped
 /// until it answers. As long as its connection exists, `owner` keeps the copies of its sets and refuses those of the
 /// others. A new connection to a silent host can be neither used nor ended.
-fn is_stopped_until_back(c: Circumstances<'_>, producer: &Name, owner: &Name) -> bool {
+fn is_stopped_until_back(c: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
     let is_replaced = !c.replaced.is_empty()
         && c.group.producers.get(producer).is_some_and(|producer| c.replaced.contains(&producer.daemon));
-    let is_stuck = |found: &ProducerView| found.collecting() == Collecting::Stuck { is_sure: true };
+    let is_stuck = |found: &ProducerView| found.state() == CollectionState::Stuck { is_confirmed: true };
     is_replaced && c.views.running(owner, producer).is_none_or(is_stuck)
 }
 
 /// Whether a share has to wait because its whole producer still runs on the same aggregator: a daemon has each set only
 /// once.
-fn is_beside_its_whole(state: &GroupState, c: Circumstances<'_>, producer: &Name, owner: &Name) -> bool {
+fn is_beside_its_whole(state: &GroupState, c: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
     !state.handovers.is_empty()
         && c.share(producer).is_some_and(|share| state.handovers.contains_key(&(share.of.clone(), owner.clone())))
 }
@@ -108,6 +108,6 @@ fn is_beside_its_whole(state: &GroupState, c: Circumstances<'_>, producer: &Name
 /// Whether a producer may be started although the group has subscriptions. A subscription takes effect when the
 /// connection is made, and only if the services are on by then ([`crate::ldmsd::operations::subscriptions`]). So the
 /// producer's own daemon is configured first, unless it is down.
-fn has_services(c: Circumstances<'_>, producer: &Name) -> bool {
+fn has_services(c: PlanContext<'_>, producer: &Name) -> bool {
     c.source(producer).is_none_or(|view| view.source.is_configured || view.health == Health::Down)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::state::GroupState;
 use super::{GroupPlanner, advertised};
-use crate::controller::plan::{Circumstances, PlanChanges};
+use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
 use crate::notation::Name;
 use crate::notation::time::Now;
@@ -21,7 +21,7 @@ const NO_BALANCING: Band = Band { percent: 10_000 };
 
 impl GroupPlanner {
     /// All that decides who should collect what.
-    pub(in crate::controller) fn situation(&self, c: Circumstances<'_>) -> Situation {
+    pub(in crate::controller) fn situation(&self, c: PlanContext<'_>) -> Situation {
         let (names, candidates) = (units_of(c), self.eligibility.candidates(c));
         let is_complete = |placed_at| c.now.mono >= placed_at + COMPLETE_AFTER || are_sets_known(c);
         let is_balanced = !c.is_weighed || self.placed_at.is_some_and(is_complete);
@@ -42,10 +42,10 @@ pub(super) fn target(
     state: &mut GroupState,
     situation: &Situation,
     now: Now,
-    changes: &mut PlanChanges,
+    changes: &mut PlanOutcome,
 ) -> BTreeMap<Name, Name> {
     if situation.band == NO_BALANCING {
-        changes.look_again(now.mono + TRY_AGAIN);
+        changes.requeue_by(now.mono + TRY_AGAIN);
     }
     let placement = situation.place();
     for ((name, unit), home) in situation.producers.iter().zip(&situation.units).zip(&placement.homes) {
@@ -53,7 +53,7 @@ pub(super) fn target(
             && let Some(home) = situation.name_of(*home)
         {
             state.homes.insert(name.clone(), home.clone());
-            changes.has_new_homes = true;
+            changes.homes_changed = true;
         }
     }
     let advertised = situation.advertised.keys().zip(situation.place_advertised(&placement));
@@ -72,13 +72,13 @@ pub(super) fn standbys(situation: &Situation) -> BTreeMap<Name, Name> {
 }
 
 /// The load of some producers together.
-pub(super) fn load_of<'a>(c: Circumstances<'_>, producers: impl IntoIterator<Item = &'a Name>) -> Load {
+pub(super) fn load_of<'a>(c: PlanContext<'_>, producers: impl IntoIterator<Item = &'a Name>) -> Load {
     let known = producers.into_iter().filter_map(|name| c.views.load_of(c.group.producers.get(name)?));
     known.fold(Load::default(), Load::and)
 }
 
 /// Whether the sets of all samplers of the group are known, except for samplers that are down or have no view.
-pub(super) fn are_sets_known(c: Circumstances<'_>) -> bool {
+pub(super) fn are_sets_known(c: PlanContext<'_>) -> bool {
     c.group.producers.values().all(|producer| match c.views.of(&producer.daemon) {
         None => true,
         Some(view) => view.source.sets.is_some() || view.health == Health::Down,
@@ -86,13 +86,13 @@ pub(super) fn are_sets_known(c: Circumstances<'_>) -> bool {
 }
 
 /// The producers to place: all but those that have been cut into shares.
-pub(super) fn units_of<'a>(c: Circumstances<'a>) -> Vec<&'a Name> {
+pub(super) fn units_of<'a>(c: PlanContext<'a>) -> Vec<&'a Name> {
     let cut: BTreeSet<&Name> =
         c.group.producers.values().filter_map(|producer| Some(&producer.share.as_ref()?.of)).collect();
     c.group.producers.keys().filter(|name| !cut.contains(name)).collect()
 }
 
-fn units(state: &GroupState, c: Circumstances<'_>, names: &[&Name]) -> Vec<Unit> {
+fn units(state: &GroupState, c: PlanContext<'_>, names: &[&Name]) -> Vec<Unit> {
     let numbers: HashMap<&Name, u16> = c.group.aggregators.iter().zip(0..).collect();
     let numbers_in = |placed| aggregators_of(names, placed).map(|aggregator| numbers.get(aggregator?).copied());
     let placed = numbers_in(&state.homes).zip(numbers_in(&state.owners)).zip(numbers_in(&state.standbys));
@@ -112,7 +112,7 @@ fn aggregators_of<'m>(producers: &[&Name], placed: &'m BTreeMap<Name, Name>) -> 
 
 /// The weight of each producer: the same for all, or what its metric sets weigh. A sampler of which nothing is known
 /// weighs as much as the others do on average, so that many samplers that are down do not all end on one aggregator.
-fn weights(c: Circumstances<'_>, names: &[&Name]) -> Vec<Weight> {
+fn weights(c: PlanContext<'_>, names: &[&Name]) -> Vec<Weight> {
     if !c.is_weighed {
         return vec![Weight::unit(); names.len()];
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use super::state::GroupState;
-use crate::controller::drains::{Drain, DrainedBy};
-use crate::controller::plan::{Circumstances, PlanChanges};
+use crate::controller::drains::{Drain, DrainCause};
+use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::facts::Fact;
 use crate::notation::Name;
 use crate::notation::words::many;
@@ -17,13 +17,13 @@ use crate::status::Drained;
 pub(super) struct Told(BTreeMap<Name, bool>);
 
 impl Told {
-    pub(super) fn tell(&mut self, c: Circumstances<'_>, state: &mut GroupState, changes: &mut PlanChanges) {
+    pub(super) fn tell(&mut self, c: PlanContext<'_>, state: &mut GroupState, changes: &mut PlanOutcome) {
         let is_leaving =
-            |aggregator: &Name| c.drained.of(aggregator).is_some_and(|drain| drain.by == DrainedBy::Removal);
+            |aggregator: &Name| c.drains.of(aggregator).is_some_and(|drain| drain.by == DrainCause::Removal);
         // The drain of an aggregator that leaves the configuration does not end: nothing comes back to it.
         self.0.retain(|name, _| c.group.aggregators.contains(name) && !is_leaving(name));
         for aggregator in c.group.aggregators.iter().filter(|aggregator| !is_leaving(aggregator)) {
-            let told = match c.drained.of(aggregator) {
+            let told = match c.drains.of(aggregator) {
                 None if self.0.remove(aggregator).is_none() => continue,
                 None => {
                     state.returned.insert(aggregator.clone());
@@ -51,9 +51,9 @@ fn begun(drain: Drain, left: usize, is_alone: bool) -> String {
         format!(" since {}", humantime::format_rfc3339_seconds(since))
     });
     let by = match drain.by {
-        DrainedBy::Command => "maestro_ctrl drain",
-        DrainedBy::Inability => "it cannot store, and another one of its group can",
-        DrainedBy::Configuration | DrainedBy::Removal => "as configured",
+        DrainCause::Command => "maestro_ctrl drain",
+        DrainCause::StoreFailure => "it cannot store, and another one of its group can",
+        DrainCause::Configuration | DrainCause::Removal => "as configured",
     };
     let all = many(left, "producer");
     let doing = match (left, is_alone) {
@@ -65,6 +65,6 @@ fn begun(drain: Drain, left: usize, is_alone: bool) -> String {
 }
 
 /// Whether no aggregator of the group is up that could take over from drained ones.
-fn is_alone(c: Circumstances<'_>) -> bool {
-    c.up().all(|(other, _)| c.drained.has(other))
+fn is_alone(c: PlanContext<'_>) -> bool {
+    c.up().all(|(other, _)| c.drains.has(other))
 }

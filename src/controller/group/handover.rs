@@ -16,11 +16,11 @@ use std::time::Duration;
 
 use super::balancer::load_of;
 use super::state::{GroupState, Handover, Moves, is_cut};
-use crate::controller::calendar::{slowest_interval, until_best};
 use crate::controller::daemons::collectors;
-use crate::controller::drains::DrainedBy;
-use crate::controller::plan::{Circumstances, MovePhase, PlanChanges, Release};
-use crate::controller::view::{Collecting, ProducerView};
+use crate::controller::drains::DrainCause;
+use crate::controller::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
+use crate::controller::update_schedule::{slowest_interval, until_best_handover};
+use crate::controller::view::{CollectionState, ProducerView};
 use crate::facts::{Fact, Measured, Moving};
 use crate::ldmsd::observation::ObservedProducer;
 use crate::notation::Name;
@@ -53,7 +53,7 @@ const PINNED: Duration = Duration::from_secs(300);
 
 /// Finds misplaced producers: they run on another aggregator than their owner, because a hung aggregator woke up or
 /// somebody started them. Their owner must be ready before they are stopped there.
-pub(super) fn find_misplaced(state: &mut GroupState, c: Circumstances<'_>) {
+pub(super) fn find_misplaced(state: &mut GroupState, c: PlanContext<'_>) {
     for (aggregator, view) in c.up() {
         for (producer, found) in view.producers.iter().filter(|(_, found)| found.is_started) {
             let stands_by = found.is_idle && state.standbys.get(producer) == Some(aggregator);
@@ -72,7 +72,7 @@ pub(super) fn find_misplaced(state: &mut GroupState, c: Circumstances<'_>) {
 
 /// If the owner of a producer is lost while a former owner still collects the producer, the former one becomes the
 /// owner again.
-pub(super) fn follow_survivors(state: &mut GroupState, c: Circumstances<'_>) {
+pub(super) fn follow_survivors(state: &mut GroupState, c: PlanContext<'_>) {
     let is_orphaned = |producer: &Name| state.owners.get(producer).is_some_and(|owner| !c.views.is_up(owner));
     let collects = |(producer, from): &&(Name, Name)| {
         is_orphaned(producer) && c.views.running(from, producer).is_some_and(|found| !found.is_idle)
@@ -90,8 +90,8 @@ pub(super) fn follow_survivors(state: &mut GroupState, c: Circumstances<'_>) {
 pub(super) fn hand_over(
     state: &mut GroupState,
     target: BTreeMap<Name, Name>,
-    c: Circumstances<'_>,
-    changes: &mut PlanChanges,
+    c: PlanContext<'_>,
+    changes: &mut PlanOutcome,
 ) -> Vec<Moving> {
     let (mut orphans, mut moving, mut new) = (Moves::default(), Moves::default(), Moves::default());
     let is_slow = slowest_interval(&c.group.updaters) > SLOW_INTERVAL;
@@ -106,7 +106,7 @@ pub(super) fn hand_over(
             }
         };
         let is_lost = !c.views.is_up(&from);
-        if !is_lost && c.drained.is_paused(&from) {
+        if !is_lost && c.drains.is_paused(&from) {
             continue;
         }
         let pinned_until = state.pinned.get(&producer).copied();
@@ -114,12 +114,12 @@ pub(super) fn hand_over(
         let begun = c.views.running(&from, &producer).filter(|found| found.ready == 0);
         let ready_by = begun.map(|found| found.unready_since + READY_WITHIN);
         let waits_until = pinned_until.max(ready_by).filter(|until| c.now.mono < *until);
-        if let Some(until) = waits_until.or(c.moves_beside_until).filter(|_| !is_lost) {
-            changes.look_again(until);
+        if let Some(until) = waits_until.or(c.handovers_blocked_until).filter(|_| !is_lost) {
+            changes.requeue_by(until);
             continue;
         }
         // More producers are handed over when some of the present hand-overs are done.
-        if !is_lost && state.handovers.len() >= c.settings.handed_over_at_once {
+        if !is_lost && state.handovers.len() >= c.settings.max_handovers {
             continue;
         }
         state.handovers.remove(&(producer.clone(), to.clone()));
@@ -171,8 +171,8 @@ fn moving_fact(what: String, moving: &Moving) -> Fact {
 }
 
 /// Why producers are handed over, in one word.
-fn cause_of_move(state: &GroupState, c: Circumstances<'_>, from: &Name, to: &Name) -> &'static str {
-    if c.drained.of(from).is_some_and(|drain| drain.by != DrainedBy::Removal) {
+fn cause_of_move(state: &GroupState, c: PlanContext<'_>, from: &Name, to: &Name) -> &'static str {
+    if c.drains.of(from).is_some_and(|drain| drain.by != DrainCause::Removal) {
         "drain"
     } else if state.returned.contains(to) {
         "return"
@@ -182,7 +182,7 @@ fn cause_of_move(state: &GroupState, c: Circumstances<'_>, from: &Name, to: &Nam
 }
 
 /// If the producers have more sets than one temporary updater fetches in good time, they wait for the usual updaters.
-fn limit_boost(state: &mut GroupState, c: Circumstances<'_>, Moving { from, producers, .. }: &Moving) {
+fn limit_boost(state: &mut GroupState, c: PlanContext<'_>, Moving { from, producers, .. }: &Moving) {
     let offered = producers.iter().filter_map(|producer| c.views.running(from, producer)).map(|found| found.offered);
     if offered.sum::<usize>() > MOST_BOOSTED_SETS {
         for producer in producers {
@@ -211,7 +211,7 @@ enum Verdict {
 
 /// Checks how far the hand-overs are. Producers that have been taken over are marked to be stopped on their former
 /// aggregators.
-pub(super) fn review(state: &mut GroupState, c: Circumstances<'_>, changes: &mut PlanChanges) {
+pub(super) fn review(state: &mut GroupState, c: PlanContext<'_>, changes: &mut PlanOutcome) {
     let judged: Vec<((Name, Name), bool, Verdict)> = state
         .handovers
         .iter()
@@ -221,10 +221,10 @@ pub(super) fn review(state: &mut GroupState, c: Circumstances<'_>, changes: &mut
     for (key, is_planned, verdict) in judged {
         let (producer, from) = &key;
         match verdict {
-            Verdict::Wait(at) => changes.look_again(at),
+            Verdict::Wait(at) => changes.requeue_by(at),
             Verdict::Stopping => {}
             Verdict::Release => {
-                changes.to_release.insert(from.clone());
+                changes.to_disconnect.insert(from.clone());
             }
             Verdict::Gone => {
                 state.handovers.remove(&key);
@@ -247,7 +247,7 @@ pub(super) fn review(state: &mut GroupState, c: Circumstances<'_>, changes: &mut
                     changes.facts.push(Fact::warning(what).because("it stays there").of([from, &to]));
                 }
                 state.pinned.insert(producer.clone(), c.now.mono + PINNED);
-                changes.look_again(c.now.mono + PINNED);
+                changes.requeue_by(c.now.mono + PINNED);
             }
         }
     }
@@ -260,13 +260,13 @@ pub(super) fn review(state: &mut GroupState, c: Circumstances<'_>, changes: &mut
 }
 
 /// How long after sets have become ready they have been updated, by a temporary updater or by the usual ones.
-fn update_delay(c: Circumstances<'_>, is_boosted: bool) -> Duration {
+fn update_delay(c: PlanContext<'_>, is_boosted: bool) -> Duration {
     if is_boosted { FIRST_UPDATE + BOOST_TICK } else { FIRST_UPDATE.max(2 * slowest_interval(&c.group.updaters)) }
 }
 
 /// How long after the sets of new producers have become ready they have been updated. Where the usual updaters are slow,
 /// new producers get a temporary one.
-pub(super) fn first_update_delay(c: Circumstances<'_>) -> Duration {
+pub(super) fn first_update_delay(c: PlanContext<'_>) -> Duration {
     update_delay(c, slowest_interval(&c.group.updaters) > SLOW_INTERVAL)
 }
 
@@ -279,7 +279,7 @@ pub(super) fn note_boosts(state: &mut GroupState, now: Now, moved: &[(MovePhase,
     state.boosted.extend(producers.map(|producer| (producer.clone(), now.mono + BOOSTED_ABOVE)));
 }
 
-fn judge(state: &GroupState, c: Circumstances<'_>, (producer, from): &(Name, Name), handover: &Handover) -> Verdict {
+fn judge(state: &GroupState, c: PlanContext<'_>, (producer, from): &(Name, Name), handover: &Handover) -> Verdict {
     let Some(source) = c.views.running(from, producer) else { return Verdict::Gone };
     if handover.is_stopping {
         return Verdict::Stopping;
@@ -294,7 +294,7 @@ fn judge(state: &GroupState, c: Circumstances<'_>, (producer, from): &(Name, Nam
     if source.seen_at < Some(handover.since) {
         return Verdict::Wait(give_up_at);
     }
-    if !source.collecting().is_ready() {
+    if !source.state().is_ready() {
         // Nothing is collected here, so there is nothing to lose.
         return Verdict::Stop;
     }
@@ -313,13 +313,13 @@ fn judge(state: &GroupState, c: Circumstances<'_>, (producer, from): &(Name, Nam
             let earliest = updated.max(boosted_until).max(c.now.mono);
             let both_since = ready_at.max(source.ready_since);
             let loses_sets = || c.now.mono < give_up_at && loses_sets_above(c, producer, from, both_since);
-            match c.released.get(from) {
-                Some(Release { is_free: false, until, .. }) => return Verdict::Wait(*until),
+            match c.disconnections.get(from) {
+                Some(Disconnection { is_complete: false, until, .. }) => return Verdict::Wait(*until),
                 Some(_) if earliest <= c.now.mono && !loses_sets() => return Verdict::Stop,
                 _ => {}
             }
             let wall = c.now.wall + (earliest - c.now.mono);
-            let stop_at = earliest + until_best(wall, &c.calendar.of_sets(&c.site.relations, from));
+            let stop_at = earliest + until_best_handover(wall, &c.schedule.ticks_affecting(&c.site.relations, from));
             match stop_at <= c.now.mono {
                 true if loses_sets() => Verdict::Release,
                 true => Verdict::Stop,
@@ -334,17 +334,17 @@ fn judge(state: &GroupState, c: Circumstances<'_>, (producer, from): &(Name, Nam
 
 /// Whether the level above is known to be connected to an aggregator. After a restart of the aggregator it connects again
 /// when the reconnect interval of the producer has passed. Before that, it would miss what is handed over.
-fn is_connected_above(c: Circumstances<'_>, aggregator: &Name) -> bool {
+fn is_connected_above(c: PlanContext<'_>, aggregator: &Name) -> bool {
     collectors(c.site, aggregator).all(|(above, producer)| {
         !c.replaced.contains(aggregator)
-            && !c.views.is_to_begin(above, producer)
-            && c.views.running(above, producer).is_none_or(|found| found.collecting() != Collecting::Connecting)
+            && !c.views.is_starting(above, producer)
+            && c.views.running(above, producer).is_none_or(|found| found.state() != CollectionState::Connecting)
     })
 }
 
 /// Whether the level above may have looked the sets of a producer up on its former owner and on the new one at the same
 /// time. It would lose them for good when the former one gives them up ([`crate::ldmsd::operations::moving`]).
-fn loses_sets_above(c: Circumstances<'_>, producer: &Name, from: &Name, both_since: MonoTime) -> bool {
+fn loses_sets_above(c: PlanContext<'_>, producer: &Name, from: &Name, both_since: MonoTime) -> bool {
     let observed = |daemon: &Name, producer: &Name| c.views.observed(daemon)?.producers.get(producer);
     let Some(given_up) = observed(from, producer) else { return false };
     collectors(c.site, from).any(|(above, collected)| {
@@ -363,7 +363,7 @@ fn loses_sets_above(c: Circumstances<'_>, producer: &Name, from: &Name, both_sin
 /// Since when a producer has had as many ready sets on its new owner as on the former one; `None` if it does not have
 /// them. What the new owner told before the hand-over does not count: it may have been stopping the producer then.
 fn taken_over_since(
-    c: Circumstances<'_>,
+    c: PlanContext<'_>,
     unit: &Name,
     owner: &Name,
     (from, source): (&Name, &ProducerView),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::AggregatorGroup;
-use crate::controller::heavy_samplers::shares_of;
+use crate::controller::producer_splits::shares_of;
 use crate::facts::Moving;
 use crate::notation::time::{MonoTime, Now};
 use crate::notation::{Name, NameSet};

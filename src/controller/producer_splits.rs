@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::daemons::Daemons;
-use super::view::{SetsView, Views};
+use super::view::{DaemonViews, SetsView};
 use crate::cluster::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, share_name, whole_of};
 use crate::notation::Name;
 use crate::notation::alternation::names_in;
@@ -21,11 +21,11 @@ type Sets = BTreeMap<String, String>;
 
 /// The shares of each producer that has been cut, by its group.
 #[derive(Debug, Default)]
-pub(super) struct Cuts {
+pub(super) struct ProducerSplits {
     groups: BTreeMap<Name, BTreeMap<Name, BTreeMap<usize, Sets>>>,
 }
 
-impl Cuts {
+impl ProducerSplits {
     /// Puts the shares into a cluster in place of the producers that were cut. A producer that still runs somewhere
     /// stays beside its shares until these have taken over.
     pub(super) fn apply(&self, cluster: &mut Cluster, runs: &dyn Fn(&Name, &Name) -> bool) {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::Controller;
 use super::daemons::collectors;
-use super::view::{Collecting, Views};
+use super::view::{CollectionState, DaemonViews};
 use crate::facts::Fact;
 use crate::notation::time::{MonoTime, Now};
 use crate::notation::{ExponentialBackoff, Name};
@@ -48,12 +48,12 @@ impl Controller {
     pub(super) fn doubt_connections_of(&mut self, daemon: &Name, now: Now) {
         let mut doubted = self.collectors_of(daemon);
         if let Some(own) = self.daemons.own.get(daemon).filter(|_| !self.replaced.contains(daemon)) {
-            let connected = own.view.producers.iter().filter(|(_, found)| found.collecting().has_sets());
+            let connected = own.view.producers.iter().filter(|(_, found)| found.state().has_sets());
             doubted.extend(connected.map(|(producer, _)| (daemon.clone(), producer.clone())));
         }
         for (aggregator, producer) in doubted {
             if let Some(reconciler) = self.daemons.own.get_mut(&aggregator) {
-                reconciler.doubt_flow(&producer);
+                reconciler.reset_flow(&producer);
                 self.dead_connections.doubted.insert((aggregator, producer), now.mono);
             }
         }
@@ -93,7 +93,7 @@ impl Controller {
             if !found.is_connected || has_fetched || now.mono > *since + DOUBTED {
                 return false;
             }
-            if found.collecting() == (Collecting::Stuck { is_sure: true }) {
+            if found.state() == (CollectionState::Stuck { is_confirmed: true }) {
                 dead.entry(aggregator.clone()).or_default().insert(producer.clone());
                 return false;
             }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Controller;
-use super::view::Views;
+use super::view::DaemonViews;
 use crate::notation::time::{Now, WallTime};
 use crate::notation::{Name, NameSet};
 

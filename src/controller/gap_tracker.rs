@@ -7,8 +7,8 @@ use std::iter::successors;
 use std::time::Duration;
 
 use super::Controller;
-use super::calendar::ticks;
-use super::plan::TakenOver;
+use super::plan::CompletedTakeover;
+use super::update_schedule::ticks;
 use crate::arrival::{GapEstimate, newest_arrived};
 use crate::cluster::{AggregatorGroup, Ticks};
 use crate::facts::Gap;
@@ -60,7 +60,7 @@ impl Controller {
     }
 
     /// The samples lost until others had taken over; `None` if none were lost, or nobody knows.
-    pub(super) fn gap_of(&mut self, group: &Name, taken: &TakenOver, now: Now) -> Option<Gap> {
+    pub(super) fn gap_of(&mut self, group: &Name, taken: &CompletedTakeover, now: Now) -> Option<Gap> {
         let (from, copies) = self.arrivals.interrupted.remove(&taken.aggregator)?;
         let group = self.site.cluster.groups.get(group)?;
         let fetched = slowest(group)?;

@@ -13,13 +13,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::daemon::Orders;
+use super::daemon::ReconcileOutcome;
 use super::daemons::collectors;
 use super::finding::{Finding, FindingKind};
 use super::group::GroupPlanner;
-use super::plan::{MovePhase, Release};
-use super::view::{Collecting, Health, ProducerView, Views};
-use super::{Controller, News};
+use super::plan::{Disconnection, MovePhase};
+use super::view::{CollectionState, DaemonViews, Health, ProducerView};
+use super::{Controller, ObserveOutcome};
 use crate::facts::Moving;
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::Name;
@@ -39,7 +39,7 @@ const RENEWED_AFTER: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
     counts: BTreeMap<Name, Count>,
-    pub(super) released: BTreeMap<Name, Release>,
+    pub(super) released: BTreeMap<Name, Disconnection>,
     /// The daemons whose connections are to be renewed, and when.
     worn: BTreeMap<Name, MonoTime>,
 }
@@ -106,7 +106,7 @@ impl Controller {
         let fetching = collectors(&self.site, daemon).filter_map(|(above, producer)| {
             let found = self.daemons.running(above, producer)?;
             // Since it last told, it may have connected and looked sets up.
-            (found.collecting() != Collecting::StandsBy).then_some((above, found.ready))
+            (found.state() != CollectionState::StandsBy).then_some((above, found.ready))
         });
         fetching.collect()
     }
@@ -145,7 +145,7 @@ impl Controller {
     }
 
     /// Leaves out of an order what would make a daemon hang, and has the aggregators end their connections to it first.
-    pub(super) fn withhold_harmful_deletions(&mut self, daemon: &Name, orders: &mut Orders, now: Now) {
+    pub(super) fn withhold_harmful_deletions(&mut self, daemon: &Name, orders: &mut ReconcileOutcome, now: Now) {
         let Some(own) = self.daemons.own.get(daemon) else { return };
         let sets = orders.order.as_ref().map_or(0, |order| own.sets_deleted_by(&order.changes, now));
         if sets == 0 {
@@ -158,10 +158,11 @@ impl Controller {
         };
         let lost: usize = own.view.producers.iter().filter(is_lost).map(|(_, found)| found.ready).sum();
         let holders = self.holders_of(daemon);
-        let is_free = |holder: &Name| self.deletions.released.get(holder).is_some_and(|release| release.is_free);
+        let is_complete =
+            |holder: &Name| self.deletions.released.get(holder).is_some_and(|release| release.is_complete);
         let is_endangered = |holder: &&Name| {
             let is_too_much = |wear: Wear| sets + lost > wear.most.saturating_sub(wear.used) / wear.connections;
-            !is_free(holder) && self.wear(holder).is_some_and(is_too_much)
+            !is_complete(holder) && self.wear(holder).is_some_and(is_too_much)
         };
         let endangered: Vec<Name> = holders.iter().filter(is_endangered).cloned().collect();
         if endangered.is_empty() {
@@ -170,10 +171,10 @@ impl Controller {
             waiting.for_each(|is_sent| *is_sent = true);
             return;
         }
-        orders.leave_out_deletions();
+        orders.remove_deletions();
         if endangered.iter().any(|holder| self.is_shared_with_others(holder)) {
             orders.findings = Some(vec![withheld()]);
-            orders.look_again(now.mono + RENEWED_AFTER);
+            orders.requeue_by(now.mono + RENEWED_AFTER);
             return;
         }
         for holder in endangered {
@@ -190,7 +191,7 @@ impl Controller {
     /// Has the aggregators end their connections to a daemon, until the changes of those who wait have been made.
     pub(super) fn release(&mut self, holder: &Name, waiting: Option<&Name>, now: Now) {
         let until = now.mono + LONGEST;
-        let new = || Release { until, is_free: false, waiting: BTreeMap::new() };
+        let new = || Disconnection { until, is_complete: false, waiting: BTreeMap::new() };
         let release = self.deletions.released.entry(holder.clone()).or_insert_with(new);
         release.waiting.extend(waiting.map(|daemon| (daemon.clone(), false)));
         self.plan_above(holder, "is about to delete sets", now);
@@ -210,16 +211,16 @@ impl Controller {
             }
         }
         for holder in self.deletions.released.keys().cloned().collect::<Vec<_>>() {
-            let is_free = self.has_no_connection(&holder);
+            let is_complete = self.has_no_connection(&holder);
             let Some(release) = self.deletions.released.get_mut(&holder) else { continue };
             let is_late = now.mono >= release.until;
-            let is_freed = !release.is_free && (is_free || is_late);
+            let is_freed = !release.is_complete && (is_complete || is_late);
             if is_freed {
-                (release.is_free, release.until) = (true, now.mono + LONGEST);
+                (release.is_complete, release.until) = (true, now.mono + LONGEST);
                 let why = (&holder, "has no connections any more");
                 release.waiting.keys().for_each(|daemon| self.due_daemons.by(daemon, now.mono, why));
             }
-            let is_over = release.is_free && (release.waiting.is_empty() || now.mono >= release.until);
+            let is_over = release.is_complete && (release.waiting.is_empty() || now.mono >= release.until);
             if is_freed {
                 self.plan_at_once(&holder, "has no connections any more", now);
             }
@@ -241,7 +242,7 @@ impl Controller {
     fn has_no_connection(&self, daemon: &Name) -> bool {
         collectors(&self.site, daemon).all(|(above, producer)| {
             let found = self.daemons.own.get(above).and_then(|above| above.observed.producers.get(producer));
-            let stands_by = |view: &ProducerView| view.collecting() == Collecting::StandsBy;
+            let stands_by = |view: &ProducerView| view.state() == CollectionState::StandsBy;
             !self.daemons.is_up(above)
                 || self.daemons.running(above, producer).is_some_and(stands_by)
                 || found.is_none_or(|found| matches!(found.state, ProducerState::Stopped | ProducerState::Standby))
@@ -266,15 +267,15 @@ impl Controller {
     }
 
     /// Takes note of what a daemon has told: sets that have gone, connections that it has made, changes that it has made.
-    pub(super) fn note_deletions(&mut self, daemon: &Name, news: &News, now: Now) {
-        if news.has_made_changes {
+    pub(super) fn note_deletions(&mut self, daemon: &Name, news: &ObserveOutcome, now: Now) {
+        if news.order_completed {
             for release in self.deletions.released.values_mut() {
                 release.waiting.retain(|waiting, is_sent| waiting != daemon || !*is_sent);
             }
         }
-        if news.sets_gone > 0 {
+        if news.sets_deleted > 0 {
             for holder in self.holders_of(daemon) {
-                self.count(&holder, news.sets_gone, now);
+                self.count(&holder, news.sets_deleted, now);
                 if self.is_worn(&holder) {
                     self.deletions.worn.insert(holder, now.mono + RENEWED_AFTER);
                 }

@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Controller;
-use super::daemon::{PluginAmiss, Reconciler};
+use super::daemon::{PluginFault, Reconciler};
 use super::event::Action;
-use super::ledger::fetch_interval;
-use super::lost_samples::slowest;
+use super::gap_tracker::slowest;
 use super::planning::{circumstances, groups_below};
+use super::sample_flow::fetch_interval;
 use crate::agent::Message;
 use crate::arrival::{
-    Arrived, Cause, Copies, GapEstimate, Lack, Level, Missing, judge, lacks, most_producers, schemas_of, shortage,
+    Arrived, Cause, GapEstimate, Level, Missing, MissingSets, SetCopies, find_missing_sets, group_by_cause,
+    memory_warning, producer_limits, schemas_of,
 };
 use crate::facts::Fact;
 use crate::ldmsd::Observation;
@@ -34,7 +35,7 @@ const MOST_STORED: usize = 3_000;
 #[derive(Debug, Default)]
 pub(super) struct Arrivals {
     /// The copies that lost aggregators had, and until when samples had arrived from there, by the wall clock.
-    pub(super) interrupted: BTreeMap<Name, (WallTime, Copies)>,
+    pub(super) interrupted: BTreeMap<Name, (WallTime, SetCopies)>,
     /// How many producers aggregators have memory for, where that is less than their group has.
     pub(super) room: BTreeMap<Name, u32>,
     /// The aggregators whose answers are due.
@@ -54,7 +55,7 @@ pub(super) struct Arrivals {
 
 #[derive(Debug)]
 struct Stated {
-    lack: Lack,
+    lack: MissingSets,
     /// The group that should get the metric sets; `None` for all that collect from their samplers.
     group: Option<Name>,
     /// The samples lost of metric sets that have arrived again.
@@ -92,7 +93,7 @@ fn offered(observed: &Observation) -> usize {
 }
 
 /// Whether an aggregator tells of each metric set whether it is stored.
-pub(super) fn tells_rows(observed: &Observation) -> bool {
+pub(super) fn reports_rows_by_set(observed: &Observation) -> bool {
     observed.development_line && offered(observed) <= MOST_STORED
 }
 
@@ -110,7 +111,7 @@ impl Controller {
         // A cluster that starts has more to do.
         let polled_at = *self.arrivals.polled_at.get_or_insert(now.mono);
         let is_any_missing = !self.arrivals.suspected.is_empty() || !self.arrivals.stated.is_empty();
-        let is_any_doubtful = up.iter().any(|(_, own)| own.copies.are_doubtful());
+        let is_any_doubtful = up.iter().any(|(_, own)| own.copies.has_suspect_rows());
         let is_urgent = self.arrivals.looks < FIRST_LOOKS || is_any_missing || is_any_doubtful;
         let shortest = if is_urgent { SOON } else { SHORTEST };
         self.arrivals.next_deadline = polled_at + pause.clamp(shortest, LONGEST);
@@ -143,7 +144,7 @@ impl Controller {
         for name in self.groups.keys().cloned().collect::<Vec<_>>() {
             let group = self.site.cluster.groups.get(&name);
             let Some((mut planner, group)) = self.groups.remove(&name).zip(group) else { continue };
-            planner.look_at_sources(circumstances(self, &name, group, now));
+            planner.refresh_sources(circumstances(self, &name, group, now));
             self.groups.insert(name, planner);
         }
         let mut groups: Vec<_> = self.groups.iter().collect();
@@ -169,16 +170,16 @@ impl Controller {
                 let Cause::NotFresh { aggregator } = &one.cause else { return None };
                 Some((aggregator.clone(), self.daemons.own.get(aggregator)?.copies.stuck_on(&one.set)?.clone()))
             }));
-            room.extend(most_producers(&copies, planner.owners().len()));
+            room.extend(producer_limits(&copies, planner.owners().len()));
             // Sets that find no room now are told already.
-            let shortage = if missing.is_empty() { shortage(name, &copies) } else { None };
+            let shortage = if missing.is_empty() { memory_warning(name, &copies) } else { None };
             let over = format!("the others of {name} have room for all metric sets");
-            let shortage = shortage.map(|fact| Lack { fact, over, sets: Vec::new() });
-            let lacks = lacks(name, missing, &copies).into_iter().chain(shortage);
+            let shortage = shortage.map(|fact| MissingSets { fact, resolved_message: over, sets: Vec::new() });
+            let lacks = group_by_cause(name, missing, &copies).into_iter().chain(shortage);
             told.extend(lacks.map(|lack| (Some(name.clone()), lack)));
         }
         let all = Name::from("samplers");
-        told.extend(lacks(&all, self.not_sampled(), &[]).into_iter().map(|lack| (None, lack)));
+        told.extend(group_by_cause(&all, self.not_sampled(), &[]).into_iter().map(|lack| (None, lack)));
         for (group, mut lack) in told {
             let key = lack.fact.key.clone();
             let known = self.arrivals.stated.get(&key);
@@ -226,7 +227,7 @@ impl Controller {
             }
             match (stated.get_mut(&key), plugin_without_samples) {
                 (Some(lasting), _) => lasting.lost = lost,
-                (None, None) => over.push(Fact::news(lack.over).with(lost.gap())),
+                (None, None) => over.push(Fact::news(lack.resolved_message).with(lost.gap())),
                 (None, Some(plugin)) => {
                     let loss = |gap| Fact::news(format!("plugin {plugin} was not sampling")).with(Some(gap));
                     over.extend(lost.gap().map(loss));
@@ -255,7 +256,7 @@ impl Controller {
     fn not_sampled(&self) -> Vec<Missing> {
         let mut missing = Vec::new();
         for (sampler, own) in &self.daemons.own {
-            for PluginAmiss { plugin, amiss, mut sets, sampled, since } in own.amiss(&self.habits) {
+            for PluginFault { plugin, amiss, mut sets, sampled, since } in own.faults(&self.plugin_stats) {
                 if sets.is_empty() {
                     sets.push(plugin.to_string());
                 }
@@ -274,7 +275,7 @@ impl Controller {
         missing
     }
 
-    fn copies_of(&self, group: &Name) -> Vec<(&Name, &Copies)> {
+    fn copies_of(&self, group: &Name) -> Vec<(&Name, &SetCopies)> {
         let aggregators = self.site.cluster.groups.get(group).into_iter().flat_map(|group| &group.aggregators);
         let known = aggregators.filter_map(|name| Some((name, &self.daemons.own.get(name)?.copies)));
         known.filter(|(_, copies)| copies.polled_at.is_some()).collect()
@@ -292,7 +293,7 @@ impl Controller {
         let below: BTreeSet<&Name> = groups_below(&self.site, name).collect();
         let below = below.into_iter().filter_map(|group| arrived.get(group)).flatten();
         let below = below.map(|(set, arrived)| (Arc::clone(set), arrived.clone())).collect();
-        judge(&Level {
+        find_missing_sets(&Level {
             group,
             aggregators: self.copies_of(name),
             collects: &|aggregator, producer| planner.owners().get(producer).is_none_or(|owner| owner == aggregator),
@@ -301,7 +302,7 @@ impl Controller {
             fetch_interval: fetch_interval(group),
             sampling_interval: &|sampler, set, schema| self.sampling_interval(sampler, set, schema),
             wanted_by: &|schema| self.wanting(name, schema),
-            has_lists: &|schema| self.habits.has_lists(schema),
+            has_lists: &|schema| self.plugin_stats.has_lists(schema),
             metrics_of: &|sampler, set| self.daemons.own.get(sampler)?.observed.published.get(set)?.metrics,
         })
     }
@@ -310,7 +311,10 @@ impl Controller {
     /// configuration is known: that of the plugin that is named like the schema, or else of the slowest one.
     pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
         if let Some(own) = self.daemons.own.get(sampler) {
-            return own.made_by(set).filter(|(plugin, _)| !self.habits.waits(plugin)).map(|(_, interval)| interval);
+            return own
+                .plugin_of_set(set)
+                .filter(|(plugin, _)| !self.plugin_stats.is_event_driven(plugin))
+                .map(|(_, interval)| interval);
         }
         let groups = self.site.relations.sampler_groups_of(sampler).iter();
         let groups = groups.filter_map(|group| self.site.cluster.samplers.get(group));

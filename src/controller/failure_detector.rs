@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::daemons::collectors;
-use super::view::{Collecting, Views};
+use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind};
 use crate::desired::Site;
 use crate::facts::Fact;
@@ -37,7 +37,7 @@ const BACK_TOGETHER: Duration = Duration::from_secs(5);
 const TOLD_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
-pub(super) struct Silences {
+pub(super) struct FailureDetector {
     silent: BTreeMap<Name, Silent>,
 }
 
@@ -71,7 +71,7 @@ enum Sign {
     Lost,
 }
 
-impl Silences {
+impl FailureDetector {
     /// An aggregator is late with an answer.
     pub(super) fn begin(&mut self, aggregator: &Name, now: Now) {
         self.silent.entry(aggregator.clone()).or_insert(Silent {
@@ -87,7 +87,7 @@ impl Silences {
         aggregator: &Name,
         (reason, kind, is_connected): (DownReason, FailureKind, bool),
         site: &Site,
-        views: &dyn Views,
+        views: &dyn DaemonViews,
         now: Now,
     ) {
         self.begin(aggregator, now);
@@ -111,7 +111,7 @@ impl Silences {
     }
 
     /// Why an aggregator that still counts as up does not answer, and since when; if the operator has been told.
-    pub(super) fn loss_of(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
+    pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
         let silence = self.withheld(aggregator).filter(|silence| silence.is_told)?;
         let why = if silence.proven_at.is_some() {
             "the level above gets its samples, so it keeps its producers"
@@ -142,7 +142,12 @@ impl Silences {
     }
 
     /// Takes the aggregators that count as lost from now on.
-    pub(super) fn take_lost(&mut self, site: &Site, views: &dyn Views, now: Now) -> Vec<(Name, DownReason, Silent)> {
+    pub(super) fn take_lost(
+        &mut self,
+        site: &Site,
+        views: &dyn DaemonViews,
+        now: Now,
+    ) -> Vec<(Name, DownReason, Silent)> {
         let mut lost = Vec::new();
         let are_all_silent: BTreeSet<Name> =
             self.silent.keys().filter(|name| self.is_last(name, site, views)).cloned().collect();
@@ -171,7 +176,7 @@ impl Silences {
 
     /// Whether nobody could take over from a silent aggregator, since none of the others answers either. The only one of a
     /// group has nobody to lose its work to.
-    fn is_last(&self, aggregator: &Name, site: &Site, views: &dyn Views) -> bool {
+    fn is_last(&self, aggregator: &Name, site: &Site, views: &dyn DaemonViews) -> bool {
         let answers = |other: &Name| views.is_up(other) && !self.silent.contains_key(other);
         site.group_of(aggregator)
             .is_some_and(|group| group.aggregators.len() > 1 && !group.aggregators.iter().any(answers))
@@ -230,11 +235,11 @@ impl Silent {
 
 /// The sign that the level above has given of an aggregator since that fell silent. An aggregator above that does not
 /// answer, or has not fetched anything since, gives none.
-fn sign(aggregator: &Name, since: MonoTime, site: &Site, views: &dyn Views) -> Option<Sign> {
+fn sign(aggregator: &Name, since: MonoTime, site: &Site, views: &dyn DaemonViews) -> Option<Sign> {
     let mut works = None;
     for found in collectors(site, aggregator).filter_map(|(above, producer)| views.running(above, producer)) {
         let has_lost_it = !found.is_connected && found.connection_since > Some(since);
-        if matches!(found.collecting(), Collecting::Stuck { .. }) || has_lost_it {
+        if matches!(found.state(), CollectionState::Stuck { .. }) || has_lost_it {
             return Some(Sign::Lost);
         }
         if let Some(fetched_after) = found.flow.fetched_after.filter(|at| *at >= since) {

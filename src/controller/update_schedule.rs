@@ -11,7 +11,7 @@ use crate::notation::{Interval, Name};
 
 /// Sets are deleted at least so far from the ticks of updaters, or a quarter of the interval if that is less. A fetch
 /// may be outstanding for some 45 ms.
-pub(super) const FAR_FROM_A_TICK: Duration = Duration::from_millis(250);
+pub(super) const TICK_MARGIN: Duration = Duration::from_millis(250);
 /// A hand-over waits for the middle between two ticks, but not for longer than this: a large aggregator takes a while to
 /// fetch tens of thousands of sets.
 const FAR_ENOUGH: Duration = Duration::from_secs(5);
@@ -25,12 +25,12 @@ const AFTER_A_TICK: Duration = Duration::from_millis(100);
 
 /// For each group of aggregators, the ticks of all updaters that fetch its sets, on its own level and on all above.
 #[derive(Debug, Default)]
-pub(super) struct Calendar {
+pub(super) struct UpdateSchedule {
     groups: BTreeMap<Name, BTreeSet<Ticks>>,
 }
 
-impl Calendar {
-    pub(super) fn of(site: &Site) -> Calendar {
+impl UpdateSchedule {
+    pub(super) fn of(site: &Site) -> UpdateSchedule {
         let Site { cluster, relations, .. } = site;
         let groups = cluster.groups.keys().map(|name| {
             let mut above: BTreeSet<&Name> = [name].into();
@@ -42,20 +42,20 @@ impl Calendar {
             let groups = above.into_iter().filter_map(|name| cluster.groups.get(name));
             (name.clone(), groups.flat_map(|group| &group.updaters).filter_map(ticks).collect())
         });
-        Calendar { groups: groups.collect() }
+        UpdateSchedule { groups: groups.collect() }
     }
 
     /// The ticks of the updaters that fetch sets of a daemon, on its level and on all above. The sets may be deleted only
     /// far from these: a storing daemon of the development line dies if a set is deleted while it fetches the set
     /// ([`crate::ldmsd::operations::deadly`]).
-    pub(super) fn of_sets(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
+    pub(super) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
         let own = relations.group_of(daemon).into_iter();
         let groups = own.chain(relations.collected_by(daemon).iter().map(|(group, _)| group));
         groups.filter_map(|group| self.groups.get(group)).flatten().copied().collect()
     }
 
     /// How long sets may be deleted from a moment on that is far enough from all ticks: so much of the distance is spare.
-    pub(super) const SETS_MAY_GO_FOR: Duration = Duration::from_millis(100);
+    pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
 }
 
 pub(super) fn slowest_interval<'a>(updaters: impl IntoIterator<Item = &'a Updater>) -> Duration {
@@ -72,7 +72,7 @@ pub(super) fn until_next_tick(updaters: &[Updater], wall: WallTime) -> Duration 
 /// A daemon counts the first tick of an updater from the next full multiple of its interval. An updater that is started
 /// between a multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development line. The
 /// updater that it replaces has to make the tick.
-pub(super) fn until_ticked(updater: &Updater, wall: WallTime) -> Duration {
+pub(super) fn until_current_tick_done(updater: &Updater, wall: WallTime) -> Duration {
     let Some(interval) = interval_of(updater) else { return Duration::ZERO };
     let offset = match updater.mode {
         // The updater uses the offsets of its sets, and a daemon accepts these up to half of the interval.
@@ -98,7 +98,7 @@ pub(super) fn ticks(updater: &Updater) -> Option<Ticks> {
 
 /// How long to wait if a moment is too near a tick; `None` if it is far enough.
 fn until_clear_of(ticks: Ticks, wall: WallTime) -> Option<Duration> {
-    let margin = FAR_FROM_A_TICK.min(fraction(ticks.interval(), 4));
+    let margin = TICK_MARGIN.min(fraction(ticks.interval(), 4));
     if ticks.since_last(wall) < margin {
         Some(margin - ticks.since_last(wall))
     } else if ticks.until_next(wall) < margin {
@@ -109,7 +109,7 @@ fn until_clear_of(ticks: Ticks, wall: WallTime) -> Option<Duration> {
 }
 
 /// The time until a moment that is far from all ticks. If there is none soon, only the fastest updater counts.
-pub(super) fn until_calm(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
+pub(super) fn until_deletion_is_safe(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
     let mut wait = Duration::ZERO;
     for _ in 0..MOST_STEPS_TO_CALM {
         match ticks.iter().filter_map(|ticks| until_clear_of(*ticks, wall + wait)).max() {
@@ -122,8 +122,8 @@ pub(super) fn until_calm(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
 }
 
 /// The time until the middle between the last tick and the next one, or until an earlier moment that is good enough.
-pub(super) fn until_best(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
-    let calm = until_calm(wall, ticks);
+pub(super) fn until_best_handover(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
+    let calm = until_deletion_is_safe(wall, ticks);
     let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(wall + calm)).min() else { return calm };
     let until_next = ticks.iter().map(|ticks| ticks.until_next(wall + calm)).min().unwrap_or_default();
     let between = since_last + until_next;
@@ -138,15 +138,15 @@ mod tests {
     use proptest::prelude::*;
 
     fn calm_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
-        micros(until_calm(WallTime::from_micros(wall_us), ticks))
+        micros(until_deletion_is_safe(WallTime::from_micros(wall_us), ticks))
     }
 
     fn best_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
-        micros(until_best(WallTime::from_micros(wall_us), ticks))
+        micros(until_best_handover(WallTime::from_micros(wall_us), ticks))
     }
 
     fn until_ticked_us(updater: &Updater, wall_us: u64) -> u64 {
-        micros(until_ticked(updater, WallTime::from_micros(wall_us)))
+        micros(until_current_tick_done(updater, WallTime::from_micros(wall_us)))
     }
 
     fn any_ticks() -> impl Strategy<Value = Ticks> {

@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::Controller;
-use super::calendar::{interval_of, slowest_interval};
 use super::daemons::collectors;
 use super::event::Action;
-use super::view::{Collecting, Flow, ProducerView, Views};
+use super::update_schedule::{interval_of, slowest_interval};
+use super::view::{CollectionState, DaemonViews, Flow, ProducerView};
 use crate::agent::{Collected, Message};
-use crate::arrival::{Copy, Shown, is_late};
+use crate::arrival::{ProducerProgress, SetCopy, is_late};
 use crate::cluster::{AggregatorGroup, Updater, UpdaterMode};
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, Now};
@@ -41,7 +41,7 @@ struct Timing {
 /// A metric set that stands for a producer.
 #[derive(Debug)]
 struct Watched<'a> {
-    copy: &'a Copy,
+    copy: &'a SetCopy,
     /// How often a new sample arrives at least; `None` if that is not known, or if the producer has no newer one itself.
     arrival_interval: Option<Duration>,
     /// How long it need not be fetched after a sample, where updaters have different intervals.
@@ -58,7 +58,7 @@ impl Controller {
             Some((producer, flow))
         });
         let flows = flows.collect();
-        if self.daemons.own.get_mut(aggregator).is_some_and(|own| own.take_flows(flows)) {
+        if self.daemons.own.get_mut(aggregator).is_some_and(|own| own.update_flows(flows)) {
             self.plan_at_once(aggregator, "has fetches that hang, or not any more", now);
         }
         self.look_at_samples(aggregator);
@@ -67,7 +67,7 @@ impl Controller {
         }
     }
 
-    fn flow_of(&self, aggregator: &Name, producer: &Name, shown: &Shown, now: Now) -> Option<Flow> {
+    fn flow_of(&self, aggregator: &Name, producer: &Name, shown: &ProducerProgress, now: Now) -> Option<Flow> {
         let group = self.site.relations.group_of(aggregator)?;
         let own = self.daemons.own.get(aggregator)?;
         let collecting = self.site.cluster.groups.get(group)?;
@@ -99,14 +99,14 @@ impl Controller {
 
     /// Whether the producer of a copy may have a newer sample. An aggregator below cannot be blamed for a sampler that
     /// hangs.
-    fn is_newer_below(&self, group: &Name, set: &str, copy: &Copy) -> bool {
+    fn is_newer_below(&self, group: &Name, set: &str, copy: &SetCopy) -> bool {
         let source = self.source_of(group, copy);
         let below = self.daemons.own.get(source).filter(|_| self.site.relations.group_of(source).is_some());
         below.is_none_or(|below| below.copies.newest(set).is_some_and(|newest| newest.sampled_at > copy.sampled_at))
     }
 
     /// How often a set is sampled, and fetched on its way to a group; `None` if nobody knows.
-    fn timing_of(&self, group: &Name, set: &str, copy: &Copy) -> Option<Timing> {
+    fn timing_of(&self, group: &Name, set: &str, copy: &SetCopy) -> Option<Timing> {
         let level = |group: &Name| self.site.relations.level_of(group);
         let source = self.source_of(group, copy);
         let below = match self.site.relations.group_of(source).filter(|below| level(below) < level(group)) {
@@ -123,7 +123,7 @@ impl Controller {
     }
 
     /// The daemon that a copy is from.
-    fn source_of<'a>(&'a self, group: &Name, copy: &'a Copy) -> &'a Name {
+    fn source_of<'a>(&'a self, group: &Name, copy: &'a SetCopy) -> &'a Name {
         let configured = self.site.cluster.groups.get(group).and_then(|group| group.producers.get(&copy.producer));
         configured.map_or(&copy.producer, |producer| &producer.daemon)
     }
@@ -133,8 +133,8 @@ impl Controller {
         let advertised =
             self.site.relations.advertises_to(daemon).filter_map(|group| self.groups.get(group)?.collector_of(daemon));
         let connected = collectors(&self.site, daemon).chain(advertised).filter(|(above, producer)| {
-            let found = self.daemons.running(above, producer).map(ProducerView::collecting);
-            found.is_some_and(|found| found.has_sets() || found == Collecting::NoSets)
+            let found = self.daemons.running(above, producer).map(ProducerView::state);
+            found.is_some_and(|found| found.has_sets() || found == CollectionState::NoSets)
         });
         connected.map(|(above, producer)| (above.clone(), producer.clone())).collect()
     }
@@ -146,8 +146,8 @@ impl Controller {
         let below = self.site.aggregators_below(group).unwrap_or(const { &BTreeSet::new() });
         let Some(view) = self.daemons.up(aggregator) else { return };
         let producers = &view.producers;
-        let is_ready = |name: &&Name| producers.get(*name).is_some_and(|found| found.collecting().is_ready());
-        let doubtful = producers.iter().filter(|(_, found)| found.flow.is_doubtful).map(|(name, _)| name);
+        let is_ready = |name: &&Name| producers.get(*name).is_some_and(|found| found.state().is_ready());
+        let doubtful = producers.iter().filter(|(_, found)| found.flow.is_suspect).map(|(name, _)| name);
         let next = below.iter().chain(doubtful.filter(|name| !below.contains(*name))).filter(is_ready);
         let most = (PASSED_AT_ONCE / producers.len().max(1)).clamp(2, MOST_AT_ONCE);
         let next: Vec<Name> = next.take(most).cloned().collect();
@@ -169,7 +169,7 @@ impl Controller {
 /// `None` if that depends on their values. `polled_at` says when all sets of the aggregator were last looked at.
 fn flow(
     before: Flow,
-    shown: &Shown,
+    shown: &ProducerProgress,
     watched: &[Watched<'_>],
     fetch_interval: Option<Duration>,
     polled_at: Option<MonoTime>,
@@ -179,13 +179,13 @@ fn flow(
     let fetched_after = shown.fetched_after.max(before.fetched_after);
     let arrival_interval = watched.iter().filter_map(|watched| watched.arrival_interval).max();
     let is_awaited =
-        |Watched { copy, idle, .. }: &&Watched<'_>| copy.fetching_looks > 0 || now.mono >= copy.since + *idle;
+        |Watched { copy, idle, .. }: &&Watched<'_>| copy.pending_polls > 0 || now.mono >= copy.since + *idle;
     let awaited = watched.iter().filter(is_awaited);
-    let fetching_looks = awaited.map(|watched| watched.copy.fetching_looks).min().unwrap_or(0);
+    let pending_polls = awaited.map(|watched| watched.copy.pending_polls).min().unwrap_or(0);
     let is_old = fetch_interval.is_some_and(|us| now.mono - since >= us + FETCHED_WITHIN);
-    let stuck_looks = match fetch_interval {
-        Some(_) if is_old => fetching_looks,
-        Some(_) => fetching_looks.saturating_sub(LOOKS_WITHOUT_AGE),
+    let stuck_polls = match fetch_interval {
+        Some(_) if is_old => pending_polls,
+        Some(_) => pending_polls.saturating_sub(LOOKS_WITHOUT_AGE),
         None => 0,
     };
     let is_late = arrival_interval.is_some_and(|us| is_late(polled_at.unwrap_or(since) - since, us));
@@ -195,8 +195,8 @@ fn flow(
         let most = fetched_after.map_or(Duration::MAX, |at| now.mono - at + arrival_interval.unwrap_or_default());
         (now.wall - newest).min(most).max(now.mono - since)
     });
-    let is_doubtful = is_late || fetching_looks > 0;
-    Flow { fetched_after, since, age, is_late, is_doubtful, stuck_looks }
+    let is_suspect = is_late || pending_polls > 0;
+    Flow { fetched_after, since, age, is_late, is_suspect, stuck_polls }
 }
 
 /// How often the aggregators of a group fetch a set at least. Where producers push when a value has changed, samples may
@@ -209,7 +209,7 @@ pub(super) fn fetch_interval(group: &AggregatorGroup) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::arrival::Copies;
+    use crate::arrival::SetCopies;
     use crate::ldmsd::status::{CollectedSet, SetState};
 
     const SECOND: Duration = Duration::from_secs(1);
@@ -217,7 +217,7 @@ mod tests {
     /// The flow of a producer after ten looks in ten seconds. `told` says when the newest samples of its sets were taken,
     /// and whether they are just being fetched.
     fn after_ten_looks(told: impl Fn(u64) -> Vec<(u64, SetState)>) -> Flow {
-        let (mut copies, mut before, producer) = (Copies::default(), Flow::default(), Name::from("s-1"));
+        let (mut copies, mut before, producer) = (SetCopies::default(), Flow::default(), Name::from("s-1"));
         for second in 1..=10 {
             let now = Now::from_micros(second * 1_000_000, (1_000 + second) * 1_000_000);
             let set = |(number, (sampled_s, state)): (usize, (u64, SetState))| CollectedSet {
@@ -230,7 +230,7 @@ mod tests {
                 timestamp_us: None,
             };
             let sets = told(second).into_iter().enumerate().map(set).collect();
-            let shown = copies.take_in(Collected { sets, ..Collected::default() }, now.mono).remove(&producer).unwrap();
+            let shown = copies.record(Collected { sets, ..Collected::default() }, now.mono).remove(&producer).unwrap();
             let watched = |(_, copy)| Watched { copy, arrival_interval: Some(SECOND), idle: Duration::ZERO };
             let watched: Vec<Watched<'_>> = copies.watched(&producer).map(watched).collect();
             before = flow(before, &shown, &watched, Some(SECOND), copies.polled_at, now);
@@ -251,26 +251,26 @@ mod tests {
     #[test]
     fn a_producer_is_late_only_if_its_other_sets_get_no_samples_either() {
         let flow = after_ten_looks(|second| vec![(1_000, SetState::Ready), (1_000 + second, SetState::Ready)]);
-        assert!(!flow.is_late && !flow.is_doubtful, "{flow:?}");
+        assert!(!flow.is_late && !flow.is_suspect, "{flow:?}");
     }
 
     #[test]
     fn a_set_that_is_seldom_fetched_does_not_hide_that_another_hangs() {
-        let (slow, fast) = (Copy::default(), Copy { fetching_looks: 3, ..Copy::default() });
-        let stuck_looks = |idle| {
+        let (slow, fast) = (SetCopy::default(), SetCopy { pending_polls: 3, ..SetCopy::default() });
+        let stuck_polls = |idle| {
             let watched = [(&slow, idle), (&fast, SECOND)];
             let watched = watched.map(|(copy, idle)| Watched { copy, arrival_interval: None, idle });
             let now = Now::from_micros(2_000_000, 0);
-            flow(Flow::default(), &Shown::default(), &watched, Some(SECOND), None, now).stuck_looks
+            flow(Flow::default(), &ProducerProgress::default(), &watched, Some(SECOND), None, now).stuck_polls
         };
-        assert_eq!((stuck_looks(5 * SECOND), stuck_looks(SECOND)), (3, 0));
+        assert_eq!((stuck_polls(5 * SECOND), stuck_polls(SECOND)), (3, 0));
     }
 
     #[test]
     fn only_a_fetch_that_does_not_end_hangs() {
         let hangs = after_ten_looks(|second| vec![(1_000 + second.min(7), SetState::Updating)]);
-        assert_eq!(hangs.stuck_looks, 4, "{hangs:?}");
+        assert_eq!(hangs.stuck_polls, 4, "{hangs:?}");
         let goes_on = after_ten_looks(|second| vec![(1_000 + second, SetState::Updating)]);
-        assert_eq!(goes_on.stuck_looks, 0, "{goes_on:?}");
+        assert_eq!(goes_on.stuck_polls, 0, "{goes_on:?}");
     }
 }
