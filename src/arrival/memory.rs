@@ -57,7 +57,7 @@ mod tests {
             let mut copies = SetCopies::default();
             let memory = SetMemory { sets: 80, total_kb: 512.0, free_kb };
             copies
-                .take_in(Collected { memory: Some(memory), ..Collected::default() }, crate::notation::MonoTime::ORIGIN);
+                .record(Collected { memory: Some(memory), ..Collected::default() }, crate::notation::MonoTime::ORIGIN);
             copies
         });
         memory_warning(&"agg-[1-2]".into(), &names.iter().zip(&copies).collect::<Vec<_>>()).map(|fact| fact.what)

@@ -30,8 +30,8 @@ pub struct Level<'a> {
     /// Whether an aggregator is to collect a producer.
     pub collects: &'a dyn Fn(&Name, &Name) -> bool,
     /// The producers that are aggregators themselves, and all that these have.
-    pub aggregators_below: &'a BTreeSet<Name>,
-    pub below: &'a BTreeMap<Arc<str>, Arrived>,
+    pub upstream_aggregators: &'a BTreeSet<Name>,
+    pub upstream_sets: &'a BTreeMap<Arc<str>, Arrived>,
     /// How often a set is fetched at least; `None` if that depends on its values.
     pub fetch_interval: Option<Duration>,
     /// How often a sampler makes a sample of a set; `None` if nobody knows.
@@ -105,9 +105,27 @@ pub enum Cause {
     /// The level below has newer samples than the aggregator.
     NotFresh { aggregator: Name },
     /// The plugin that makes it does not sample as it should.
-    Plugin { plugin: Name, amiss: SamplingFault },
+    Plugin { plugin: Name, fault: SamplingFault },
     /// It arrives on the aggregator, and makes no rows there. `by` is the storage policy, or the store plugin of several.
     NotStored { aggregator: Name, by: Name, fault: StoreFault },
+}
+
+impl Cause {
+    /// Returns the part of a condition's key that identifies the cause. Keys are published and stored, so they must not
+    /// change when a variant or a field is renamed.
+    pub(super) fn key(&self) -> String {
+        match self {
+            Cause::SameName => "SameName".to_owned(),
+            Cause::NotFetched { policy } => format!("NotFetched {{ policy: {policy:?} }}"),
+            Cause::NoMemory { aggregator } => format!("NoMemory {{ aggregator: {aggregator:?} }}"),
+            Cause::NotReady { aggregator } => format!("NotReady {{ aggregator: {aggregator:?} }}"),
+            Cause::NotFresh { aggregator } => format!("NotFresh {{ aggregator: {aggregator:?} }}"),
+            Cause::Plugin { plugin, fault } => format!("Plugin {{ plugin: {plugin:?}, amiss: {fault:?} }}"),
+            Cause::NotStored { aggregator, by, fault } => {
+                format!("NotStored {{ aggregator: {aggregator:?}, by: {by:?}, fault: {fault:?} }}")
+            }
+        }
+    }
 }
 
 /// Why a storage policy makes no rows of a metric set. The first three concern all policies of its store plugin.
@@ -143,11 +161,11 @@ pub(super) fn arrivals(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, A
     let (mut missing, mut arrived) = (Vec::new(), Vec::new());
     for found in by_set(level).chunk_by(|one, next| one.set == next.set) {
         let Some(&Found { set, .. }) = found.first() else { continue };
-        let below = level.below.get(set);
+        let below = level.upstream_sets.get(set);
         // `None` for a set that the level below has lost, or has only just got, and for a producer that somebody else has
         // made.
         let sampler = |copy: &SetCopy| {
-            if level.aggregators_below.contains(&copy.producer) {
+            if level.upstream_aggregators.contains(&copy.producer) {
                 return below.map(|below| below.sampler.clone());
             }
             let configured = level.group.producers.get(&copy.producer).map(|producer| &producer.daemon);

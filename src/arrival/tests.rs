@@ -66,13 +66,13 @@ fn told_by(
             group: &cluster.groups[&group],
             aggregators: aggregators.clone(),
             collects: &|_, _| true,
-            aggregators_below: &cluster.groups[&group]
+            upstream_aggregators: &cluster.groups[&group]
                 .producers
                 .keys()
                 .filter(|name| name.starts_with("127.42.2"))
                 .cloned()
                 .collect(),
-            below: &below,
+            upstream_sets: &below,
             fetch_interval: Some(SECOND),
             sampling_interval: &|_, _, _| Some(sampling_interval),
             has_lists: &|_| true,

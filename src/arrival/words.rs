@@ -40,8 +40,8 @@ pub fn group_by_cause(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &Se
             Cause::Plugin { plugin, .. } => plugin,
             Cause::SameName | Cause::NotFetched { .. } => group,
         };
-        let key = format!("missing on {place}: {cause:?}");
-        let is_harmless = matches!(cause, Cause::Plugin { amiss: SamplingFault::Absent, .. });
+        let key = format!("missing on {place}: {}", cause.key());
+        let is_harmless = matches!(cause, Cause::Plugin { fault: SamplingFault::Absent, .. });
         let (tone, lost) = if is_harmless { (Tone::Well, None) } else { (Tone::Alarm, Some(lost)) };
         let names = sets.iter().map(|one| one.sampler.clone()).collect();
         let policies = sets.iter().filter_map(|one| one.policy.clone()).collect();
@@ -104,30 +104,30 @@ fn words(group: &Name, cause: &Cause, sets: &[Missing], copies: &[(&Name, &SetCo
             ),
             "either it is overloaded, or it holds old copies. `maestro_ctrl status NODE` tells their way".to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: SamplingFault::Stopped } => (
+        Cause::Plugin { plugin, fault: SamplingFault::Stopped } => (
             format!("plugin {plugin} has stopped on {samplers}"),
             "ldmsd stops a plugin for good when it fails once. maestro starts it again, less and less often; the log of the \
              ldmsd says why it fails"
                 .to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: SamplingFault::Hung } => (
+        Cause::Plugin { plugin, fault: SamplingFault::Hung } => (
             format!("plugin {plugin} hangs on {samplers}"),
             "it began a sample and has not finished it. Stopping the plugin would block the whole ldmsd, so maestro does \
              not stop it. Check the device or file system that the plugin reads, then restart the ldmsd"
                 .to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: SamplingFault::Blocked } => (
+        Cause::Plugin { plugin, fault: SamplingFault::Blocked } => (
             format!("plugin {plugin} is blocked on {samplers}"),
             "it is running but takes no samples. Either another plugin hangs in the same thread, or this plugin is stuck \
              before it begins a sample. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` \
              (LDMS 4.5 or later)"
                 .to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: SamplingFault::Absent } => (
+        Cause::Plugin { plugin, fault: SamplingFault::Absent } => (
             format!("plugin {plugin} finds nothing to sample on {samplers}"),
             "it samples on other daemons. All is well if there is no such device, mount or file".to_owned(),
         ),
-        Cause::Plugin { plugin, amiss: SamplingFault::Silent } => (
+        Cause::Plugin { plugin, fault: SamplingFault::Silent } => (
             format!("plugin {plugin} samples nothing on {samplers}"),
             "ldmsd has taken its configuration, and it has made no sample: it finds nothing to sample there, or needs more \
              options, as procnetdev needs `ifaces`"

@@ -1,340 +1,352 @@
-//! Looks at all metric sets of all aggregators from time to time, and states which of them do not arrive.
+//! Periodically surveys the metric sets of all aggregators, and reports the sets that do not arrive.
+//!
+//! A survey asks every aggregator to list its sets. Once all have responded, each level is compared with its upstream
+//! level by the rules in [`crate::arrival`].
+
+mod comparison;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Controller;
-use super::daemon::{PluginFault, Reconciler};
-use super::event::Action;
-use super::gap_tracker::slowest;
-use super::planning::{circumstances, groups_below};
-use super::sample_flow::fetch_interval;
-use crate::agent::Message;
-use crate::arrival::{
-    Arrived, Cause, GapEstimate, Level, Missing, MissingSets, SetCopies, find_missing_sets, group_by_cause,
-    memory_warning, producer_limits, schemas_of,
-};
+use self::comparison::{compare_with_upstream, group_problems, stuck_connection, surveyed_copies, unsampled_sets};
+use super::daemon::Reconciler;
+use super::state::{ClusterState, Connection};
+use super::update_schedule::slowest_ticks;
+use super::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
+use crate::arrival::{Cause, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
+use crate::cluster::Ticks;
 use crate::facts::Fact;
 use crate::ldmsd::Observation;
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now, WallTime};
+use crate::notation::time::times;
+use crate::notation::{MonoTime, Name, Now};
 
-/// The time between two looks: so many sets a second, within these bounds. A look at 3 000 sets costs an aggregator 5 ms.
-const SETS_A_SECOND: u64 = 500;
-const SHORTEST: Duration = Duration::from_secs(5);
-/// Where there are few sets, the first looks come sooner, and those that have to prove a suspicion or its end.
-const SOON: Duration = Duration::from_secs(2);
-const FIRST_LOOKS: u32 = 5;
-const LONGEST: Duration = Duration::from_secs(60);
-/// An aggregator is asked after so long for each of its sets what its stores have taken, because the answer takes 0.1 ms
-/// of its time for each; with too many sets, never.
-const STORED_PAUSE: Duration = Duration::from_millis(100);
-const MOST_STORED: usize = 3_000;
+/// The time between two surveys, for each metric set in the cluster. Listing 3,000 sets takes an aggregator 5 ms.
+const INTERVAL_PER_SET: Duration = Duration::from_millis(2);
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+/// Replaces [`MIN_INTERVAL`] at startup, and while a set is missing or suspect.
+const URGENT_INTERVAL: Duration = Duration::from_secs(2);
+const MAX_INTERVAL: Duration = Duration::from_secs(60);
+/// The number of surveys that count as startup.
+const STARTUP_SURVEYS: u32 = 5;
+/// The time between two queries of an aggregator's store statistics, for each of its sets. A query takes 0.1 ms per set.
+const STORE_QUERY_INTERVAL_PER_SET: Duration = Duration::from_millis(100);
 
+/// Schedules surveys, and keeps an alert for each cause of missing metric sets.
 #[derive(Debug, Default)]
-pub(super) struct Arrivals {
-    /// The copies that lost aggregators had, and until when samples had arrived from there, by the wall clock.
-    pub(super) interrupted: BTreeMap<Name, (WallTime, SetCopies)>,
-    /// How many producers aggregators have memory for, where that is less than their group has.
-    pub(super) room: BTreeMap<Name, u32>,
-    /// The aggregators whose answers are due.
-    awaited: BTreeSet<Name>,
-    /// When the last look began; when the first one was thought of, before that.
-    polled_at: Option<MonoTime>,
-    looks: u32,
-    pub(super) next_deadline: MonoTime,
-    evaluated_at: MonoTime,
-    /// When each storing aggregator was last asked what its stores have taken.
-    stores_queried_at: BTreeMap<Name, MonoTime>,
-    /// The metric sets that the last look has found missing, and the causes: a second look has to prove them.
-    suspected: BTreeSet<(Cause, Arc<str>)>,
-    /// The facts that last, by their keys.
-    stated: BTreeMap<String, Stated>,
+pub(super) struct ArrivalMonitor {
+    /// When [`Self::poll`] next checks whether a survey is due.
+    next_check: MonoTime,
+    /// The start of the last survey or, before the first survey, the time of the first poll.
+    last_survey: Option<MonoTime>,
+    surveys_started: u32,
+    /// The aggregators that have not yet responded to the current survey.
+    pending: BTreeSet<Name>,
+    /// When each aggregator was last queried for its store statistics.
+    last_store_query: BTreeMap<Name, MonoTime>,
+    last_evaluation: MonoTime,
+    /// The sets that the last survey found missing for a cause that a second survey has to confirm.
+    suspects: BTreeSet<(Cause, Arc<str>)>,
+    /// The active alerts, by the key of their fact.
+    alerts: BTreeMap<String, Alert>,
+    /// How many producers each aggregator has memory for, if that is fewer than its group has.
+    producer_limits: BTreeMap<Name, u32>,
 }
 
 #[derive(Debug)]
-struct Stated {
-    lack: MissingSets,
-    /// The group that should get the metric sets; `None` for all that collect from their samplers.
+struct Alert {
+    problem: MissingSets,
+    /// The group that lacks the sets, or `None` if they are not sampled at all.
     group: Option<Name>,
-    /// The samples lost of metric sets that have arrived again.
+    /// The samples lost from those sets of the alert that have since recovered.
     lost: GapEstimate,
 }
 
-impl Arrivals {
-    /// Whether it is time to ask an aggregator what its stores have taken, if it has any.
-    fn asks_for_stores(&mut self, aggregator: &Name, observed: &Observation, now: Now) -> bool {
-        let sets = offered(observed);
-        if observed.policies.is_empty() || sets == 0 || sets > MOST_STORED {
+/// What [`ArrivalMonitor::poll`] has started or finished.
+#[derive(Debug)]
+pub(super) enum Survey {
+    /// The caller must send these requests, and call [`ArrivalMonitor::on_response`] for each response.
+    Started(Vec<SurveyRequest>),
+    /// There was no aggregator to query, so the survey has been evaluated immediately.
+    Finished(Evaluation),
+}
+
+/// A request to an aggregator to list all its metric sets.
+#[derive(Debug)]
+pub(super) struct SurveyRequest {
+    pub(super) aggregator: Name,
+    pub(super) session: u64,
+    pub(super) include_stores: bool,
+}
+
+/// The result of a completed survey.
+#[derive(Debug)]
+pub(super) struct Evaluation {
+    /// Whether [`ArrivalMonitor::alerts`] may have changed.
+    pub(super) alerts_changed: bool,
+    /// The events for the alerts that have ended.
+    pub(super) resolved: Vec<Fact>,
+    /// The connections on which the fetch of a metric set never completes.
+    pub(super) stuck: BTreeSet<Connection>,
+    /// The groups in which the producer limit of an aggregator has changed.
+    pub(super) groups_to_replan: BTreeSet<Name>,
+}
+
+impl ArrivalMonitor {
+    /// Starts a survey if one is due. An unfinished earlier survey is abandoned.
+    #[must_use]
+    pub(super) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<Survey> {
+        if now.mono < self.next_check {
+            return None;
+        }
+        let aggregators: Vec<(&Name, &Reconciler)> = state
+            .daemons
+            .iter()
+            .filter(|(name, daemon)| {
+                daemon.is_up() && daemon.view().source.is_configured && state.planner_of(name).is_some()
+            })
+            .collect();
+        // The first survey also waits for one interval, because a starting cluster has more urgent work.
+        let last_survey = *self.last_survey.get_or_insert(now.mono);
+        self.next_check = last_survey + self.survey_interval(&aggregators);
+        if now.mono < self.next_check {
+            return None;
+        }
+
+        self.last_survey = Some(now.mono);
+        self.surveys_started = self.surveys_started.saturating_add(1);
+        self.next_check = now.mono + URGENT_INTERVAL;
+        self.pending = aggregators.iter().map(|(name, _)| (*name).clone()).collect();
+        if aggregators.is_empty() {
+            return Some(Survey::Finished(self.evaluate(state, now)));
+        }
+        let requests = aggregators.into_iter().map(|(name, daemon)| SurveyRequest {
+            aggregator: name.clone(),
+            session: daemon.session(),
+            include_stores: self.start_store_query(name, daemon.observed(), now.mono),
+        });
+        Some(Survey::Started(requests.collect()))
+    }
+
+    pub(super) fn next_deadline(&self, state: &ClusterState) -> Option<MonoTime> {
+        state.daemons.manages_any().then_some(self.next_check)
+    }
+
+    /// Records that an aggregator has listed all its sets. Returns the evaluation if it was the last to respond.
+    #[must_use]
+    pub(super) fn on_response(&mut self, state: &ClusterState, aggregator: &Name, now: Now) -> Option<Evaluation> {
+        let was_pending = self.pending.remove(aggregator);
+        if was_pending && self.pending.is_empty() { Some(self.evaluate(state, now)) } else { None }
+    }
+
+    /// Returns the active alerts about missing metric sets.
+    pub(super) fn alerts(&self) -> impl Iterator<Item = &Fact> {
+        self.alerts.values().map(|alert| &alert.problem.fact)
+    }
+
+    /// Returns how many producers each aggregator has memory for, if that is fewer than its group has.
+    pub(super) fn producer_limits(&self) -> &BTreeMap<Name, u32> {
+        &self.producer_limits
+    }
+
+    /// Discards all state. Returns whether there were active alerts.
+    #[must_use]
+    pub(super) fn reset(&mut self) -> bool {
+        !std::mem::take(self).alerts.is_empty()
+    }
+
+    fn survey_interval(&self, aggregators: &[(&Name, &Reconciler)]) -> Duration {
+        let producers = aggregators.iter().flat_map(|(_, daemon)| daemon.view().producers.values());
+        let sets: usize = producers.map(|producer| producer.offered).sum();
+        let is_urgent = self.surveys_started < STARTUP_SURVEYS
+            || !self.suspects.is_empty()
+            || !self.alerts.is_empty()
+            || aggregators.iter().any(|(_, daemon)| daemon.copies().has_suspect_rows());
+        let min_interval = if is_urgent { URGENT_INTERVAL } else { MIN_INTERVAL };
+        times(INTERVAL_PER_SET, sets).clamp(min_interval, MAX_INTERVAL)
+    }
+
+    /// Returns whether an aggregator's store statistics are due, and if so records that they are being queried.
+    fn start_store_query(&mut self, aggregator: &Name, observed: &Observation, now: MonoTime) -> bool {
+        let sets = offered_sets(observed);
+        if observed.policies.is_empty() || sets == 0 || sets > MAX_SETS_FOR_STORE_QUERY {
             return false;
         }
-        let queried_at = self.stores_queried_at.entry(aggregator.clone()).or_default();
-        let is_due = now.mono >= *queried_at + STORED_PAUSE * sets as u32;
+        let last_query = self.last_store_query.entry(aggregator.clone()).or_insert(MonoTime::ORIGIN);
+        let is_due = now >= *last_query + times(STORE_QUERY_INTERVAL_PER_SET, sets);
         if is_due {
-            *queried_at = now.mono;
+            *last_query = now;
         }
         is_due
     }
 
-    /// Forgets everything, for an instance that has no aggregators any more. Says whether anything was missing.
-    pub(super) fn forget(&mut self) -> bool {
-        !std::mem::take(self).stated.is_empty()
+    /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer limits.
+    fn evaluate(&mut self, state: &ClusterState, now: Now) -> Evaluation {
+        let mut planners: Vec<_> = state.planners.iter().collect();
+        planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
+
+        let previous_suspects = std::mem::take(&mut self.suspects);
+        let mut arrived = BTreeMap::new();
+        let mut stuck = BTreeSet::new();
+        let mut limits = BTreeMap::new();
+        let mut alerts = Vec::new();
+        for (group, planner) in planners {
+            let (mut missing, arrived_here) = compare_with_upstream(state, group, &arrived);
+            arrived.insert(group, arrived_here);
+            missing.retain(|set| self.confirm(set, &previous_suspects));
+            stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
+
+            let copies = surveyed_copies(state, group);
+            limits.extend(producer_limits(&copies, planner.owners().len()));
+            for problem in group_problems(group, missing, &copies) {
+                alerts.push(Alert { problem, group: Some(group.clone()), lost: GapEstimate::default() });
+            }
+        }
+        for problem in group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]) {
+            alerts.push(Alert { problem, group: None, lost: GapEstimate::default() });
+        }
+
+        let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
+        let resolved = self.replace_alerts(state, alerts, now);
+        let groups_to_replan = self.replace_limits(state, limits);
+        self.last_evaluation = now.mono;
+        Evaluation { alerts_changed, resolved, stuck, groups_to_replan }
     }
 
-    /// The facts about missing metric sets.
-    pub(super) fn lacking(&self) -> impl Iterator<Item = &Fact> {
-        self.stated.values().map(|one| &one.lack.fact)
+    /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.
+    ///
+    /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must agree.
+    fn confirm(&mut self, missing: &Missing, previous_suspects: &BTreeSet<(Cause, Arc<str>)>) -> bool {
+        if matches!(missing.cause, Cause::SameName | Cause::NotFetched { .. } | Cause::NotStored { .. }) {
+            return true;
+        }
+        let suspect = (missing.cause.clone(), Arc::clone(&missing.set));
+        let is_confirmed = previous_suspects.contains(&suspect);
+        self.suspects.insert(suspect);
+        is_confirmed
+    }
+
+    /// Replaces the active alerts. Returns the events, with the number of lost samples, for the alerts that have ended.
+    fn replace_alerts(&mut self, state: &ClusterState, alerts: Vec<Alert>, now: Now) -> Vec<Fact> {
+        let previous_alerts = std::mem::take(&mut self.alerts);
+        for mut alert in alerts {
+            let fact = &mut alert.problem.fact;
+            fact.since_ms = match previous_alerts.get(&fact.key) {
+                Some(previous) => previous.problem.fact.since_ms,
+                None => Some(now.wall.as_millis()),
+            };
+            self.alerts.insert(fact.key.clone(), alert);
+        }
+
+        let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets);
+        let still_missing: HashSet<Arc<str>> = missing.map(|missing| Arc::clone(&missing.set)).collect();
+        // The sets recovered at some time between the last two surveys.
+        let estimated_recovery = self.last_evaluation.midpoint(now.mono);
+        let mut resolved = Vec::new();
+        for (key, mut previous) in previous_alerts {
+            let idle_plugin = plugin_without_new_samples(state, &previous.problem.sets, self.last_evaluation);
+            previous.problem.sets.retain(|missing| !still_missing.contains(&missing.set));
+            previous.count_lost_samples(state, estimated_recovery, now);
+            if let Some(ongoing) = self.alerts.get_mut(&key) {
+                ongoing.lost = previous.lost;
+                continue;
+            }
+            let gap = previous.lost.gap();
+            match idle_plugin {
+                None => resolved.push(Fact::news(previous.problem.resolved_message).with(gap)),
+                // The plugin has not recovered, so only the loss is reported.
+                Some(plugin) if gap.is_some() => {
+                    resolved.push(Fact::news(format!("plugin {plugin} was not sampling")).with(gap));
+                }
+                Some(_) => {}
+            }
+        }
+        resolved
+    }
+
+    /// Replaces the producer limits. Returns the groups in which a limit has changed.
+    fn replace_limits(&mut self, state: &ClusterState, limits: BTreeMap<Name, u32>) -> BTreeSet<Name> {
+        let previous = std::mem::replace(&mut self.producer_limits, limits);
+        previous
+            .keys()
+            .chain(self.producer_limits.keys())
+            .filter(|aggregator| previous.get(*aggregator) != self.producer_limits.get(*aggregator))
+            .filter_map(|aggregator| state.site.relations.group_of(aggregator))
+            .cloned()
+            .collect()
     }
 }
 
-fn offered(observed: &Observation) -> usize {
-    observed.producers.values().map(|found| found.sets.len()).sum()
-}
-
-/// Whether an aggregator tells of each metric set whether it is stored.
-pub(super) fn reports_rows_by_set(observed: &Observation) -> bool {
-    observed.development_line && offered(observed) <= MOST_STORED
-}
-
-impl Controller {
-    /// Has all aggregators asked for their metric sets, when it is time.
-    pub(super) fn look_at_arrivals(&mut self, now: Now) {
-        if now.mono < self.arrivals.next_deadline {
-            return;
-        }
-        let is_up = |own: &Reconciler| own.is_up() && own.view.source.is_configured;
-        let up: Vec<_> =
-            self.daemons.own.iter().filter(|(name, own)| is_up(own) && self.planner_of(name).is_some()).collect();
-        let sets: usize = up.iter().flat_map(|(_, own)| own.view.producers.values()).map(|found| found.offered).sum();
-        let pause = Duration::from_micros(sets as u64 * (1_000_000 / SETS_A_SECOND));
-        // A cluster that starts has more to do.
-        let polled_at = *self.arrivals.polled_at.get_or_insert(now.mono);
-        let is_any_missing = !self.arrivals.suspected.is_empty() || !self.arrivals.stated.is_empty();
-        let is_any_doubtful = up.iter().any(|(_, own)| own.copies.has_suspect_rows());
-        let is_urgent = self.arrivals.looks < FIRST_LOOKS || is_any_missing || is_any_doubtful;
-        let shortest = if is_urgent { SOON } else { SHORTEST };
-        self.arrivals.next_deadline = polled_at + pause.clamp(shortest, LONGEST);
-        if now.mono < self.arrivals.next_deadline {
-            return;
-        }
-        self.arrivals.polled_at = Some(now.mono);
-        self.arrivals.looks = self.arrivals.looks.saturating_add(1);
-        self.arrivals.next_deadline = now.mono + SOON;
-        self.arrivals.awaited = up.iter().map(|(name, _)| (*name).clone()).collect();
-        for (daemon, own) in up {
-            let stores = self.arrivals.asks_for_stores(daemon, &own.observed, now);
-            let message = Message::Look { session: own.session, stores };
-            self.actions.push(Action::Tell { daemon: daemon.clone(), message });
-        }
-        if self.arrivals.awaited.is_empty() {
-            self.state_arrivals(now);
-        }
-    }
-
-    /// An aggregator has told all of its metric sets. After the last one, all are judged.
-    pub(super) fn judge_arrivals(&mut self, aggregator: &Name, now: Now) {
-        if self.arrivals.awaited.remove(aggregator) && self.arrivals.awaited.is_empty() {
-            self.state_arrivals(now);
-        }
-    }
-
-    /// Judges all levels, and states what is missing there.
-    fn state_arrivals(&mut self, now: Now) {
-        for name in self.groups.keys().cloned().collect::<Vec<_>>() {
-            let group = self.site.cluster.groups.get(&name);
-            let Some((mut planner, group)) = self.groups.remove(&name).zip(group) else { continue };
-            planner.refresh_sources(circumstances(self, &name, group, now));
-            self.groups.insert(name, planner);
-        }
-        let mut groups: Vec<_> = self.groups.iter().collect();
-        groups.sort_by_key(|(name, _)| self.site.relations.level_of(name));
-        let mut arrived: BTreeMap<&Name, BTreeMap<Arc<str>, Arrived>> = BTreeMap::new();
-        let (mut suspected, mut stated) = (BTreeSet::new(), BTreeMap::new());
-        let (mut stuck, mut told) = (BTreeSet::new(), Vec::new());
-        let mut room = BTreeMap::new();
-        for (name, planner) in groups {
-            let (mut missing, here) = self.missing_in(name, &arrived);
-            arrived.insert(name, here);
-            missing.retain(|one| {
-                // While work moves from one aggregator to another, one look proves nothing.
-                let is_lasting =
-                    matches!(one.cause, Cause::SameName | Cause::NotFetched { .. } | Cause::NotStored { .. });
-                let suspicion = (one.cause.clone(), Arc::clone(&one.set));
-                let is_sure = is_lasting || self.arrivals.suspected.contains(&suspicion);
-                suspected.extend((!is_lasting).then_some(suspicion));
-                is_sure
-            });
-            let copies = self.copies_of(name);
-            stuck.extend(missing.iter().filter_map(|one| {
-                let Cause::NotFresh { aggregator } = &one.cause else { return None };
-                Some((aggregator.clone(), self.daemons.own.get(aggregator)?.copies.stuck_on(&one.set)?.clone()))
-            }));
-            room.extend(producer_limits(&copies, planner.owners().len()));
-            // Sets that find no room now are told already.
-            let shortage = if missing.is_empty() { memory_warning(name, &copies) } else { None };
-            let over = format!("the others of {name} have room for all metric sets");
-            let shortage = shortage.map(|fact| MissingSets { fact, resolved_message: over, sets: Vec::new() });
-            let lacks = group_by_cause(name, missing, &copies).into_iter().chain(shortage);
-            told.extend(lacks.map(|lack| (Some(name.clone()), lack)));
-        }
-        let all = Name::from("samplers");
-        told.extend(group_by_cause(&all, self.not_sampled(), &[]).into_iter().map(|lack| (None, lack)));
-        for (group, mut lack) in told {
-            let key = lack.fact.key.clone();
-            let known = self.arrivals.stated.get(&key);
-            lack.fact.since_ms = known.map_or(Some(now.wall.as_millis()), |known| known.lack.fact.since_ms);
-            stated.insert(key, Stated { lack, group, lost: GapEstimate::default() });
-        }
-        if !(stated.is_empty() && self.arrivals.stated.is_empty()) {
-            self.findings.due_at = Some(MonoTime::ORIGIN);
-        }
-        let over = self.end_stated(&mut stated, now);
-        self.happened(over);
-        (self.arrivals.suspected, self.arrivals.stated, self.arrivals.evaluated_at) = (suspected, stated, now.mono);
-        self.free_stuck_copies(stuck, now);
-        self.take_room(room, now);
-    }
-
-    /// Has the groups planned in which an aggregator has memory for more or fewer producers than before.
-    fn take_room(&mut self, room: BTreeMap<Name, u32>, now: Now) {
-        let before = std::mem::replace(&mut self.arrivals.room, room);
-        let all = before.keys().chain(self.arrivals.room.keys());
-        let changed = all.filter(|name| before.get(*name) != self.arrivals.room.get(*name));
-        let groups: BTreeSet<Name> = changed.filter_map(|name| self.site.relations.group_of(name)).cloned().collect();
-        groups.into_iter().for_each(|group| self.plan_soon(Some(group), "an aggregator has other room", now));
-    }
-
-    /// Ends the facts that are over, and adds the samples that were lost until then.
-    fn end_stated(&mut self, stated: &mut BTreeMap<String, Stated>, now: Now) -> Vec<Fact> {
-        // They have arrived some time between the two looks.
-        let arrived_at = self.arrivals.evaluated_at.midpoint(now.mono);
-        let missing: HashSet<Arc<str>> =
-            stated.values().flat_map(|one| &one.lack.sets).map(|one| Arc::clone(&one.set)).collect();
-        let mut over = Vec::new();
-        for (key, Stated { lack, group, mut lost }) in std::mem::take(&mut self.arrivals.stated) {
-            let mut sets = lack.sets;
-            let plugin_without_samples = self.plugin_without_new_samples(&sets);
-            sets.retain(|one| !missing.contains(&one.set));
-            let of_sampler = || Some(&self.site.relations.collected_by(&sets.first()?.sampler).first()?.0);
-            let group = group.as_ref().or_else(of_sampler).and_then(|name| self.site.cluster.groups.get(name));
-            let fetched = group.and_then(slowest);
-            for Missing { cause, sampler, sampled, since, .. } in &sets {
-                if let (Some(sampled), Some(fetched)) = (*sampled, fetched) {
-                    let arrived_at = self.resumed_at(cause, sampler, *since).unwrap_or(arrived_at);
-                    lost.add(sampler, sampled, fetched, now.wall_at(*since)..now.wall_at(arrived_at));
-                }
-            }
-            match (stated.get_mut(&key), plugin_without_samples) {
-                (Some(lasting), _) => lasting.lost = lost,
-                (None, None) => over.push(Fact::news(lack.resolved_message).with(lost.gap())),
-                (None, Some(plugin)) => {
-                    let loss = |gap| Fact::news(format!("plugin {plugin} was not sampling")).with(Some(gap));
-                    over.extend(lost.gap().map(loss));
-                }
+impl Alert {
+    /// Adds the samples that the sets of this alert lost until they recovered.
+    fn count_lost_samples(&mut self, state: &ClusterState, estimated_recovery: MonoTime, now: Now) {
+        let Some(fetch_ticks) = self.fetch_ticks(state) else { return };
+        for set in &self.problem.sets {
+            if let Some(sample_ticks) = set.sampled {
+                let recovered_at = plugin_resumed_at(state, set).unwrap_or(estimated_recovery);
+                let interruption = now.wall_at(set.since)..now.wall_at(recovered_at);
+                self.lost.add(&set.sampler, sample_ticks, fetch_ticks, interruption);
             }
         }
-        over
     }
 
-    /// The plugin that is the cause of these missing sets, if it has not sampled on any of their daemons since the last
-    /// judgment. Its problem can also end because the daemon is down, the plugin was removed, or the diagnosis changed.
-    fn plugin_without_new_samples(&self, sets: &[Missing]) -> Option<Name> {
-        let Cause::Plugin { plugin, .. } = &sets.first()?.cause else { return None };
-        let mut samplers = sets.iter().filter_map(|one| self.daemons.own.get(&one.sampler));
-        let has_sampled = samplers.any(|own| own.sampling.has_sampled_since(plugin, self.arrivals.evaluated_at));
-        (!has_sampled).then(|| plugin.clone())
-    }
-
-    /// When a plugin began to sample again that had stopped at this time.
-    fn resumed_at(&self, cause: &Cause, sampler: &Name, stopped_at: MonoTime) -> Option<MonoTime> {
-        let Cause::Plugin { plugin, .. } = cause else { return None };
-        self.daemons.own.get(sampler)?.sampling.resumed_at(plugin, stopped_at)
-    }
-
-    /// The plugins of samplers that do not sample as they should.
-    fn not_sampled(&self) -> Vec<Missing> {
-        let mut missing = Vec::new();
-        for (sampler, own) in &self.daemons.own {
-            for PluginFault { plugin, amiss, mut sets, sampled, since } in own.faults(&self.plugin_stats) {
-                if sets.is_empty() {
-                    sets.push(plugin.to_string());
-                }
-                let cause = Cause::Plugin { plugin, amiss };
-                missing.extend(sets.into_iter().map(|set| Missing {
-                    cause: cause.clone(),
-                    schema: own.observed.published.get(&set).map_or("", |found| &found.schema).into(),
-                    set: set.into(),
-                    sampler: sampler.clone(),
-                    policy: None,
-                    sampled,
-                    since,
-                }));
-            }
-        }
-        missing
-    }
-
-    fn copies_of(&self, group: &Name) -> Vec<(&Name, &SetCopies)> {
-        let aggregators = self.site.cluster.groups.get(group).into_iter().flat_map(|group| &group.aggregators);
-        let known = aggregators.filter_map(|name| Some((name, &self.daemons.own.get(name)?.copies)));
-        known.filter(|(_, copies)| copies.polled_at.is_some()).collect()
-    }
-
-    /// The metric sets that a group lacks, and those that it has.
-    fn missing_in(
-        &self,
-        name: &Name,
-        arrived: &BTreeMap<&Name, BTreeMap<Arc<str>, Arrived>>,
-    ) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
-        let (Some(planner), Some(group)) = (self.groups.get(name), self.site.cluster.groups.get(name)) else {
-            return Default::default();
+    /// Returns the fetch schedule of the alert's group or, without one, of the first group that collects its first set.
+    fn fetch_ticks(&self, state: &ClusterState) -> Option<Ticks> {
+        let group = match &self.group {
+            Some(group) => group,
+            None => &state.site.relations.collected_by(&self.problem.sets.first()?.sampler).first()?.0,
         };
-        let below: BTreeSet<&Name> = groups_below(&self.site, name).collect();
-        let below = below.into_iter().filter_map(|group| arrived.get(group)).flatten();
-        let below = below.map(|(set, arrived)| (Arc::clone(set), arrived.clone())).collect();
-        find_missing_sets(&Level {
-            group,
-            aggregators: self.copies_of(name),
-            collects: &|aggregator, producer| planner.owners().get(producer).is_none_or(|owner| owner == aggregator),
-            aggregators_below: self.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
-            below: &below,
-            fetch_interval: fetch_interval(group),
-            sampling_interval: &|sampler, set, schema| self.sampling_interval(sampler, set, schema),
-            wanted_by: &|schema| self.wanting(name, schema),
-            has_lists: &|schema| self.plugin_stats.has_lists(schema),
-            metrics_of: &|sampler, set| self.daemons.own.get(sampler)?.observed.published.get(set)?.metrics,
-        })
+        slowest_ticks(state.group(group)?)
+    }
+}
+
+/// Returns the plugin that is the cause of these missing sets, if it has not sampled on any of their daemons since
+/// `since`. An alert also ends because the daemon is down, the plugin was removed, or the diagnosis changed.
+fn plugin_without_new_samples(state: &ClusterState, sets: &[Missing], since: MonoTime) -> Option<Name> {
+    let Cause::Plugin { plugin, .. } = &sets.first()?.cause else { return None };
+    let mut samplers = sets.iter().filter_map(|missing| state.daemons.get(&missing.sampler));
+    let has_sampled = samplers.any(|sampler| sampler.sampling().has_sampled_since(plugin, since));
+    if has_sampled { None } else { Some(plugin.clone()) }
+}
+
+/// Returns when the plugin of a set resumed sampling, if a stopped plugin is why the set was missing.
+fn plugin_resumed_at(state: &ClusterState, missing: &Missing) -> Option<MonoTime> {
+    let Cause::Plugin { plugin, .. } = &missing.cause else { return None };
+    state.daemons.get(&missing.sampler)?.sampling().resumed_at(plugin, missing.since)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, listing, name};
+    use crate::ldmsd::status::SetState;
+
+    /// Runs a survey, which `a-1` answers with one set in the given state.
+    fn survey(monitor: &mut ArrivalMonitor, state: &mut ClusterState, set_state: SetState, second: u64) -> Evaluation {
+        let Some(Survey::Started(requests)) = monitor.poll(state, at(second)) else {
+            panic!("no survey at {second} s")
+        };
+        assert_eq!(requests.len(), 1);
+        let mut response = listing(&[("s-1/meminfo", "s-1-ep")], second);
+        response.sets[0].state = set_state;
+        state.daemons.get_mut(&name("a-1")).unwrap().record_collected(response, at(second));
+        monitor.on_response(state, &name("a-1"), at(second)).unwrap()
     }
 
-    /// How often a set is sampled; `None` if its plugin waits for something. Of a sampler of another instance, only the
-    /// configuration is known: that of the plugin that is named like the schema, or else of the slowest one.
-    pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
-        if let Some(own) = self.daemons.own.get(sampler) {
-            return own
-                .plugin_of_set(set)
-                .filter(|(plugin, _)| !self.plugin_stats.is_event_driven(plugin))
-                .map(|(_, interval)| interval);
-        }
-        let groups = self.site.relations.sampler_groups_of(sampler).iter();
-        let groups = groups.filter_map(|group| self.site.cluster.samplers.get(group));
-        let plugins = groups.flat_map(|group| &group.plugins).filter_map(|key| self.site.cluster.plugins.get(key));
-        let interval =
-            plugins.filter_map(|plugin| Some((plugin.plugin == schema, plugin.interval.as_ref()?.duration()?)));
-        interval.max().map(|(_, interval)| interval)
-    }
+    #[test]
+    fn missing_set_is_reported_after_two_surveys_and_resolved_when_it_arrives() {
+        let mut state = collecting();
+        state.daemons.get_mut(&name("a-1")).unwrap().pretend_in_sync();
+        let mut monitor = ArrivalMonitor::default();
+        assert!(monitor.poll(&state, at(5)).is_none(), "the first survey waits for one interval");
 
-    /// The storage policy, of a group or of one above, that is for a schema and gets no set of it.
-    fn wanting(&self, group: &Name, schema: &str) -> Option<String> {
-        let level = self.site.relations.level_of(group);
-        let is_here_or_above = |name: &Name| name == group || self.site.relations.level_of(name) > level;
-        self.site.cluster.groups.iter().filter(|(name, _)| is_here_or_above(name)).find_map(|(name, above)| {
-            // One that is for some producers only may rightly have none here.
-            let mut policies = above.stores.values().filter(|policy| policy.producers.is_empty());
-            let policy = policies.find(|policy| schemas_of(policy)(schema))?;
-            let mut sets = self.copies_of(name).into_iter().flat_map(|(_, copies)| copies.all());
-            let is_stored = sets.any(|(_, copy)| copy.is_ready && *copy.schema == *schema);
-            (!is_stored).then(|| format!("policy {} of {name}", policy.name))
-        })
+        survey(&mut monitor, &mut state, SetState::Unready, 10);
+        survey(&mut monitor, &mut state, SetState::Unready, 15);
+        assert_eq!(monitor.alerts().count(), 0, "the set is overdue, but only one survey has shown that");
+        assert!(survey(&mut monitor, &mut state, SetState::Unready, 20).alerts_changed);
+        assert_eq!(monitor.alerts().map(|fact| fact.lost).collect::<Vec<_>>(), [Some(1)]);
+
+        assert_eq!(survey(&mut monitor, &mut state, SetState::Ready, 25).resolved.len(), 1);
+        assert_eq!(monitor.alerts().count(), 0);
     }
 }

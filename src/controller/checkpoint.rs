@@ -1,45 +1,60 @@
-//! Keeps what the next maestro has to know: what each daemon was sent and has because of maestro, and where producers
-//! belong.
+//! Records what the next instance needs to know: what each daemon was sent, which objects maestro created on it, and the
+//! preferred aggregator (the *home*) of each producer.
 //!
-//! The controller has an entry written whenever something in it has changed, and is given all entries when it begins.
-//! The entries hold what a daemon does not show; everything else is read from the daemons. A lost entry costs little:
-//! what cannot be observed is sent again, and objects that left the configuration meanwhile stay on their daemons.
+//! The checkpoint holds only what a daemon does not report. A lost entry costs little: settings that cannot be observed are
+//! sent again, and objects that left the configuration meanwhile stay on their daemons.
 //!
-//! A daemon's entry is written when there is nothing to send to the daemon, or when the daemon was lost in the middle
-//! of changes. The entry does not contain the daemon's producers. So a takeover changes only the count of commands in
-//! it, and that is written only when the takeover is over. The producers of a group are listed once, by the aggregators
-//! that they belong to. Producers that have left the configuration stay on the list until no aggregator has them.
+//! A daemon's record is written when there is nothing to send to the daemon, or when the daemon went down in the middle of
+//! changes. The record does not list producers, so a failover changes only its command counter, and that is written once
+//! the failover is over. The producers of a group are listed once, by home. A producer that has been removed from the
+//! configuration stays listed, as *retired*, until no aggregator has it.
+
+mod entries;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
-
-use super::daemon::Reconciler;
+pub use self::entries::{CheckpointEntries, CheckpointWrite, HomeAssignment};
+use super::daemon::{Activity, Reconciler};
 use super::daemons::Daemons;
 use crate::cluster::{Cluster, Daemon};
 use crate::desired::{DaemonRecord, Inventory, Site};
-use crate::notation::{Name, NameSet, Shared};
+use crate::notation::{Name, Shared};
 
-/// Names in one part of a group's list: with the longest names that there are, a part stays below a mebibyte.
-const NAMES_IN_A_PART: usize = 4_096;
-/// The parts of one aggregator have consecutive numbers, and there are at most so many.
-const PARTS_OF_AN_AGGREGATOR: u16 = 16;
-/// The number of the first part with producers that belong to no aggregator.
-const PARTS_OF_NOBODY: u16 = u16::MAX - 255;
+/// Keeps one part of a group's list below 1 MiB, even with names of the maximum length.
+const MAX_NAMES_PER_PART: usize = 4_096;
+/// The range of consecutive part numbers that is reserved for each aggregator.
+const PARTS_PER_AGGREGATOR: u16 = 16;
+/// The number of the first part with retired producers.
+const FIRST_RETIRED_PART: u16 = u16::MAX - 255;
+
+/// The producers of one group, by part number.
+type Parts = BTreeMap<u16, HomeAssignment>;
 
 #[derive(Debug, Default)]
 pub(super) struct Checkpoint {
     daemons: BTreeMap<Name, DaemonRecord>,
-    groups: BTreeMap<Name, BTreeMap<u16, HomeAssignment>>,
-    /// The entries that have changed and are to be written.
-    pub(super) writes: Vec<CheckpointWrite>,
-    /// The inventory of the daemon that was noted last.
+    groups: BTreeMap<Name, Parts>,
+    pending_writes: Vec<CheckpointWrite>,
+    /// The inventory that was recorded last. Thousands of samplers have the same one, and share it.
     last_inventory: Shared<Inventory>,
 }
 
+/// The daemons of this instance that have left the configuration.
+#[derive(Debug, Default)]
+pub(super) struct RemovedDaemons {
+    pub(super) names: BTreeSet<Name>,
+    /// What to call them: the name, or the address if another daemon now has that name.
+    pub(super) labels: BTreeSet<Name>,
+}
+
 impl Checkpoint {
-    /// Takes in entries of an earlier maestro, or of the instance that had a daemon before.
-    pub(super) fn recall(&mut self, entries: CheckpointEntries) {
+    /// Returns the changes since the last call, in order.
+    pub(super) fn take_writes(&mut self) -> impl Iterator<Item = CheckpointWrite> {
+        self.pending_writes.drain(..)
+    }
+
+    /// Loads the entries of the previous run, or of the instance that managed some daemons before.
+    pub(super) fn restore(&mut self, entries: CheckpointEntries) {
         for (group, _) in entries.producers.keys() {
             self.groups.remove(group);
         }
@@ -49,247 +64,232 @@ impl Checkpoint {
         self.daemons.extend(entries.daemons);
     }
 
-    /// Where the producers of a group belong.
-    pub(super) fn homes(&self, group: &Name) -> BTreeMap<Name, Name> {
-        let parts = self.groups.get(group).into_iter().flat_map(BTreeMap::values);
-        let homes = parts.filter_map(|part| Some((part.home.as_ref()?, &part.names)));
-        homes.flat_map(|(home, names)| names.iter().map(|name| (name.clone(), home.clone()))).collect()
+    /// Passes the record of a daemon to its new reconciler, before the daemon has responded.
+    pub(super) fn restore_daemon(&self, site: &Site, name: &Name, reconciler: &mut Reconciler) {
+        if let Some(record) = self.daemons.get(name) {
+            reconciler.to_prune_mut().add(self.leftovers(site, name));
+            reconciler.restore(record);
+        }
     }
 
-    /// Another instance has a daemon from now on. This instance does not know what the other one sends to it.
-    pub(super) fn forget_what_was_sent(&mut self, daemon: &Name) {
+    /// Returns the home of each producer of a group.
+    pub(super) fn homes(&self, group: &Name) -> BTreeMap<Name, Name> {
+        let parts = self.parts(group).filter_map(|part| Some((part.home.as_ref()?, &part.names)));
+        parts.flat_map(|(home, names)| names.iter().map(|name| (name.clone(), home.clone()))).collect()
+    }
+
+    /// Returns the producers that have been removed from a group and may still exist on an aggregator.
+    pub(super) fn retired(&self, group: &Name) -> BTreeSet<&Name> {
+        self.parts(group).filter(|part| part.home.is_none()).flat_map(|part| part.names.iter()).collect()
+    }
+
+    fn parts(&self, group: &Name) -> impl Iterator<Item = &HomeAssignment> + use<'_> {
+        self.groups.get(group).into_iter().flat_map(BTreeMap::values)
+    }
+
+    /// Returns the objects that a previous run may have created on a daemon, and that the configuration no longer has.
+    pub(super) fn leftovers(&self, site: &Site, daemon: &Name) -> Inventory {
+        let record = self.daemons.get(daemon);
+        let mut leftovers = record.map(|record| Inventory::clone(&record.has)).unwrap_or_default();
+        leftovers.remove(&Inventory::wanted(site, daemon));
+
+        let recorded_groups = record.into_iter().flat_map(|record| &record.groups);
+        let groups: BTreeSet<&Name> = recorded_groups.chain(site.relations.group_of(daemon)).collect();
+        let configured = site.group_of(daemon);
+        let is_wanted = |name: &Name| configured.is_some_and(|group| group.producers.contains_key(name));
+        for part in groups.into_iter().flat_map(|group| self.parts(group)) {
+            leftovers.producers.extend(part.names.iter().filter(|name| !is_wanted(name)).cloned());
+        }
+        leftovers
+    }
+
+    /// Forgets what a daemon was sent, because another instance manages it from now on and will send other commands.
+    pub(super) fn forget_sent_commands(&mut self, daemon: &Name) {
         if let Some(record) = self.daemons.get_mut(daemon) {
             *record = DaemonRecord { groups: std::mem::take(&mut record.groups), ..DaemonRecord::default() };
         }
     }
 
-    /// Gives what is noted of a daemon to its reconciler, before the daemon has answered.
-    pub(super) fn remind(&self, site: &Site, daemon: &mut Reconciler) {
-        let name = &daemon.target.daemon;
-        if let Some(record) = self.daemons.get(name) {
-            daemon.to_prune.add(self.left_behind(site, name));
-            daemon.recall(record);
-        }
-    }
-
-    /// Everything that a daemon may have because of an earlier maestro, and should not have.
-    pub(super) fn left_behind(&self, site: &Site, daemon: &Name) -> Inventory {
-        let record = self.daemons.get(daemon);
-        let mut to_prune = record.map(|record| Inventory::clone(&record.has)).unwrap_or_default();
-        to_prune.remove(&Inventory::wanted(site, daemon));
-        let own = site.relations.group_of(daemon);
-        let configured = site.group_of(daemon);
-        let groups: BTreeSet<&Name> = record.into_iter().flat_map(|record| &record.groups).chain(own).collect();
-        for parts in groups.into_iter().filter_map(|group| self.groups.get(group)) {
-            let is_wanted = |name: &&Name| configured.is_some_and(|group| group.producers.contains_key(*name));
-            let names = parts.values().flat_map(|part| part.names.iter());
-            to_prune.producers.extend(names.filter(|name| !is_wanted(name)).cloned());
-        }
-        to_prune
-    }
-
-    /// Forgets the daemons that a configuration no longer has. Returns those that `is_own` is true of, if they have not just
-    /// got another name: each with what it is called now, which is its address if another daemon has its name.
-    pub(super) fn forget_gone(&mut self, cluster: &Cluster, is_own: &dyn Fn(&Name) -> bool) -> Vec<(Name, Name)> {
-        let address = |daemon: &Daemon| {
-            let control = daemon.control_endpoint()?;
-            Some(format!("{}:{}", daemon.host_of(control), control.port))
-        };
-        let is_gone = |name: &Name, record: &mut DaemonRecord| match cluster.daemons.get(name).map(address) {
-            Some(Some(address)) => address != record.address && !record.address.is_empty() && is_own(name),
-            Some(None) => false,
+    /// Deletes the records of the daemons that `cluster` no longer has. Returns those for which `is_own` holds, except
+    /// daemons that have only been renamed.
+    pub(super) fn forget_removed(&mut self, cluster: &Cluster, is_own: impl Fn(&Name) -> bool) -> RemovedDaemons {
+        let is_removed = |name: &Name, record: &mut DaemonRecord| match cluster.daemons.get(name) {
+            Some(daemon) => {
+                let has_moved = control_address(daemon).is_some_and(|address| address != record.address);
+                has_moved && !record.address.is_empty() && is_own(name)
+            }
             None => true,
         };
-        let gone: Vec<(Name, DaemonRecord)> = self.daemons.extract_if(.., is_gone).collect();
-        let forget = |(daemon, _): &(Name, _)| CheckpointWrite::Daemon { daemon: daemon.clone(), record: None };
-        self.writes.extend(gone.iter().map(forget));
-        let addresses: BTreeSet<String> = cluster.daemons.values().filter_map(address).collect();
-        let told = gone.into_iter().filter(|(name, record)| is_own(name) && !addresses.contains(&record.address));
-        told.map(|(name, record)| match cluster.daemons.contains_key(&name) {
-            true => (name, record.address.into()),
-            false => (name.clone(), name),
-        })
-        .collect()
+        let records: Vec<(Name, DaemonRecord)> = self.daemons.extract_if(.., is_removed).collect();
+        let addresses: BTreeSet<String> = cluster.daemons.values().filter_map(control_address).collect();
+        let mut removed = RemovedDaemons::default();
+        for (name, record) in records {
+            self.pending_writes.push(CheckpointWrite::Daemon { daemon: name.clone(), record: None });
+            if is_own(&name) && !addresses.contains(&record.address) {
+                removed.labels.insert(if cluster.daemons.contains_key(&name) {
+                    record.address.into()
+                } else {
+                    name.clone()
+                });
+                removed.names.insert(name);
+            }
+        }
+        removed
     }
 
-    /// The configuration has changed: of a group that it no longer has, keeps only the producers that some aggregator may
-    /// still have. Other instances take care of their own groups.
-    pub(super) fn revise(&mut self, site: &Site, daemons: &Daemons, is_others: &dyn Fn(&Name) -> bool) {
-        // The groups of the configuration are brought up to date when they are planned.
-        let is_gone = |group: &&Name| !site.cluster.groups.contains_key(*group) && !is_others(group);
-        let groups: Vec<Name> = self.groups.keys().filter(is_gone).cloned().collect();
-        for group in groups {
-            self.retire(site, daemons, &group, &BTreeSet::new());
-        }
+    pub(super) fn end_drain(&mut self, daemon: &Name) {
+        self.pending_writes.push(CheckpointWrite::EndDrain(daemon.clone()));
     }
 
-    /// Notes what a daemon was sent and has, if that has changed. While the daemon is not `at_rest`, a higher count of
-    /// commands alone is not worth writing.
-    pub(super) fn note_daemon(&mut self, site: &Site, daemons: &Daemons, name: &Name, at_rest: bool) {
-        let Some(daemon) = daemons.own.get(name) else { return };
-        let left = daemon.left();
-        let own = site.relations.group_of(name).cloned();
-        let has_some = |parts: &BTreeMap<u16, HomeAssignment>| {
-            left.producers.iter().any(|name| parts.values().any(|part| part.names.contains(name)))
-        };
-        let others = self.groups.iter().filter(|(_, parts)| has_some(parts));
-        let groups: BTreeSet<Name> = others.map(|(group, _)| group.clone()).chain(own).collect();
-        let mut has = Inventory::wanted(site, name);
-        has.add(Inventory { producers: BTreeSet::new(), ..left });
-        // Thousands of samplers have the same.
-        if *self.last_inventory != has {
-            self.last_inventory = has.into();
-        }
-        let record = DaemonRecord { groups, has: self.last_inventory.clone(), ..daemon.to_record() };
-        let before = self.daemons.get(name);
-        let is_noted = before.is_some_and(|before| {
-            // A daemon whose count of commands is lower than before has restarted, which is worth writing.
-            let is_further = !at_rest && before.cfg_cntr <= record.cfg_cntr;
-            *before == record || (is_further && *before == DaemonRecord { cfg_cntr: before.cfg_cntr, ..record.clone() })
-        });
-        let former = before.map(|before| before.groups.clone()).unwrap_or_default();
-        let concerned: Vec<Name> = former.union(&record.groups).cloned().collect();
-        if !is_noted {
+    /// Updates the record of a daemon. While the daemon is [`Activity::Busy`], a higher command counter alone is not written.
+    pub(super) fn record_daemon(&mut self, site: &Site, daemons: &Daemons, name: &Name, activity: Activity) {
+        let Some(reconciler) = daemons.get(name) else { return };
+        let record = self.current_record(site, name, reconciler);
+        let previous = self.daemons.get(name);
+        let mut groups = record.groups.clone();
+        groups.extend(previous.into_iter().flat_map(|previous| &previous.groups).cloned());
+        if previous.is_none_or(|previous| is_worth_writing(previous, &record, activity)) {
             self.daemons.insert(name.clone(), record.clone());
-            self.writes.push(CheckpointWrite::Daemon { daemon: name.clone(), record: Some(Box::new(record)) });
+            self.pending_writes.push(CheckpointWrite::Daemon { daemon: name.clone(), record: Some(Box::new(record)) });
         }
-        for group in concerned {
-            let has_left = |parts: &BTreeMap<u16, HomeAssignment>| parts.values().any(|part| part.home.is_none());
-            if self.groups.get(&group).is_some_and(has_left) {
-                self.retire(site, daemons, &group, &BTreeSet::new());
+        // The daemon may have been the last one that had a retired producer.
+        for group in &groups {
+            if self.parts(group).any(|part| part.home.is_none()) {
+                self.retire(site, daemons, group, &BTreeSet::new());
             }
         }
     }
 
-    /// The producers that have left the configuration of a group and may still be on some aggregator.
-    pub(super) fn retired(&self, group: &Name) -> BTreeSet<&Name> {
-        let parts = self.groups.get(group).into_iter().flat_map(BTreeMap::values);
-        parts.filter(|part| part.home.is_none()).flat_map(|part| part.names.iter()).collect()
+    fn current_record(&mut self, site: &Site, name: &Name, reconciler: &Reconciler) -> DaemonRecord {
+        let leftovers = reconciler.leftovers();
+        let lists_leftovers = |parts: &Parts| {
+            leftovers.producers.iter().any(|producer| parts.values().any(|part| part.names.contains(producer)))
+        };
+        let previous_groups = self.groups.iter().filter(|(_, parts)| lists_leftovers(parts)).map(|(group, _)| group);
+        let groups = previous_groups.chain(site.relations.group_of(name)).cloned().collect();
+
+        let mut inventory = Inventory::wanted(site, name);
+        inventory.add(Inventory { producers: BTreeSet::new(), ..leftovers });
+        if *self.last_inventory != inventory {
+            self.last_inventory = inventory.into();
+        }
+        DaemonRecord { groups, has: self.last_inventory.clone(), ..reconciler.to_record() }
     }
 
-    /// Notes that producers have left a group: some that had advertised themselves, and those that aggregators no longer
-    /// have.
+    /// Retires the producers of the groups that the configuration no longer has. The other groups are updated when they
+    /// are planned.
+    pub(super) fn retire_removed_groups(&mut self, site: &Site, daemons: &Daemons) {
+        let removed: Vec<Name> =
+            self.groups.keys().filter(|group| !site.cluster.groups.contains_key(*group)).cloned().collect();
+        for group in &removed {
+            self.retire(site, daemons, group, &BTreeSet::new());
+        }
+    }
+
+    /// Adds advertised producers to the retired producers of a group, and drops those that no aggregator has any more.
     pub(super) fn retire(&mut self, site: &Site, daemons: &Daemons, group: &Name, advertised: &BTreeSet<Name>) {
-        self.note_homes(site, daemons, group, &self.homes(group), advertised);
+        self.record_homes(site, daemons, group, &self.homes(group), advertised);
     }
 
-    /// Notes where the producers of a group belong, and which producers have left its configuration but may still be on
-    /// some aggregator: those noted before, and those that are `leaving`.
-    pub(super) fn note_homes(
+    /// Replaces the list of a group's producers. Those that are listed or `retiring`, and no longer configured, stay as
+    /// retired while an aggregator may have them.
+    pub(super) fn record_homes(
         &mut self,
         site: &Site,
         daemons: &Daemons,
         group: &Name,
         homes: &BTreeMap<Name, Name>,
-        leaving: &BTreeSet<Name>,
+        retiring: &BTreeSet<Name>,
     ) {
         let config = site.cluster.groups.get(group);
-        let is_wanted = |name: &Name| config.is_some_and(|config| config.producers.contains_key(name));
-        let before = self.groups.remove(group).unwrap_or_default();
-        let noted = self.daemons.iter().filter(|(_, record)| record.groups.contains(group)).map(|(name, _)| name);
-        let holders: BTreeSet<&Name> = noted.chain(config.into_iter().flat_map(|config| &config.aggregators)).collect();
-        let may_have = |holder: &Name, producer: &Name| {
-            let is_its_own = site.group_of(holder).is_some_and(|group| group.producers.contains_key(producer));
-            let up = daemons.own.get(holder).filter(|daemon| daemon.is_up());
-            !is_its_own && up.is_none_or(|daemon| daemon.observed.producers.contains_key(producer))
-        };
-        let noted = before.values().flat_map(|part| part.names.iter());
-        let gone = noted.chain(leaving).filter(|name| !is_wanted(name));
-        let left = gone.filter(|name| holders.iter().any(|holder| may_have(holder, name))).cloned();
-        let left: BTreeSet<Name> = left.collect();
+        let members = config.map_or(&[][..], |config| &config.aggregators);
+        let is_configured = |producer: &Name| config.is_some_and(|config| config.producers.contains_key(producer));
+        let previous = self.groups.remove(group).unwrap_or_default();
 
-        let mut parts: BTreeMap<u16, HomeAssignment> = BTreeMap::new();
-        let mut list = |first: u16, home: Option<&Name>, names: Vec<Name>| {
-            for (number, names) in (first..).zip(names.chunks(NAMES_IN_A_PART)) {
-                parts.insert(number, HomeAssignment { home: home.cloned(), names: names.iter().cloned().collect() });
-            }
-        };
-        let mut by_home: BTreeMap<&Name, Vec<Name>> = BTreeMap::new();
-        for (producer, home) in homes.iter().filter(|(producer, _)| is_wanted(producer)) {
-            by_home.entry(home).or_default().push(producer.clone());
+        let past_members =
+            self.daemons.iter().filter(|(_, record)| record.groups.contains(group)).map(|(name, _)| name);
+        let holders: BTreeSet<&Name> = past_members.chain(members).collect();
+        let retired: BTreeSet<&Name> = previous
+            .values()
+            .flat_map(|part| part.names.iter())
+            .chain(retiring)
+            .filter(|producer| !is_configured(producer))
+            .filter(|producer| holders.iter().any(|holder| may_have_leftover(site, daemons, holder, producer)))
+            .collect();
+        let mut by_home: BTreeMap<&Name, Vec<&Name>> = BTreeMap::new();
+        for (producer, home) in homes.iter().filter(|(producer, _)| is_configured(producer)) {
+            by_home.entry(home).or_default().push(producer);
         }
-        for (number, aggregator) in (0_u16..).zip(config.into_iter().flat_map(|config| &config.aggregators)) {
-            let first = number.saturating_mul(PARTS_OF_AN_AGGREGATOR).min(PARTS_OF_NOBODY - PARTS_OF_AN_AGGREGATOR);
-            list(first, Some(aggregator), by_home.remove(aggregator).unwrap_or_default());
-        }
-        list(PARTS_OF_NOBODY, None, left.into_iter().collect());
 
-        let numbers: BTreeSet<u16> = before.keys().chain(parts.keys()).copied().collect();
-        let changed = numbers.into_iter().filter(|part| before.get(part) != parts.get(part));
-        let write =
-            |part| CheckpointWrite::Producers { group: group.clone(), part, producers: parts.get(&part).cloned() };
-        self.writes.extend(changed.map(write));
+        let mut parts = Parts::new();
+        for (number, aggregator) in (0_u16..).zip(members) {
+            let first = number.saturating_mul(PARTS_PER_AGGREGATOR).min(FIRST_RETIRED_PART - PARTS_PER_AGGREGATOR);
+            add_parts(&mut parts, first, Some(aggregator), &by_home.remove(aggregator).unwrap_or_default());
+        }
+        add_parts(&mut parts, FIRST_RETIRED_PART, None, &Vec::from_iter(retired));
+
+        let numbers: BTreeSet<u16> = previous.keys().chain(parts.keys()).copied().collect();
+        for part in numbers.into_iter().filter(|part| previous.get(part) != parts.get(part)) {
+            let producers = parts.get(&part).cloned();
+            self.pending_writes.push(CheckpointWrite::Producers { group: group.clone(), part, producers });
+        }
         if !parts.is_empty() {
             self.groups.insert(group.clone(), parts);
         }
     }
 }
 
-/// The whole checkpoint, or a part of it.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct CheckpointEntries {
-    pub daemons: BTreeMap<Name, DaemonRecord>,
-    /// The producers of each group, in numbered parts.
-    pub producers: BTreeMap<(Name, u16), HomeAssignment>,
-    /// The calls that people have had, as [`crate::facts::Facts::told`] has them.
-    pub told: Option<String>,
+fn control_address(daemon: &Daemon) -> Option<String> {
+    let endpoint = daemon.control_endpoint()?;
+    Some(format!("{}:{}", daemon.host_of(endpoint), endpoint.port))
 }
 
-/// Producers that belong to the same aggregator.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Written")]
-pub struct HomeAssignment {
-    /// The aggregator; `None` for producers that have left the configuration.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub home: Option<Name>,
-    pub names: NameSet,
-}
-
-/// A list of producers in the present form, or as earlier releases wrote it, without homes.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Written {
-    Now { home: Option<Name>, names: NameSet },
-    Before(NameSet),
-}
-
-impl From<Written> for HomeAssignment {
-    fn from(written: Written) -> HomeAssignment {
-        match written {
-            Written::Now { home, names } => HomeAssignment { home, names },
-            Written::Before(names) => HomeAssignment { home: None, names },
-        }
+fn is_worth_writing(previous: &DaemonRecord, current: &DaemonRecord, activity: Activity) -> bool {
+    if previous == current {
+        return false;
     }
+    // A lower counter means that the daemon has restarted.
+    if activity == Activity::AtRest || current.cfg_cntr < previous.cfg_cntr {
+        return true;
+    }
+    *previous != DaemonRecord { cfg_cntr: previous.cfg_cntr, ..current.clone() }
 }
 
-/// An entry that has changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CheckpointWrite {
-    Daemon {
-        daemon: Name,
-        /// `None` if the daemon can be forgotten.
-        record: Option<Box<DaemonRecord>>,
-    },
-    /// A part of the list of the producers that the aggregators of a group may have.
-    Producers {
-        group: Name,
-        part: u16,
-        /// `None` if the part has none any more.
-        producers: Option<HomeAssignment>,
-    },
-    /// A sampler that was drained until it is started again has been started.
-    EndDrain(Name),
+/// Returns whether an aggregator may have a producer that its current group does not. Only one that is up can show otherwise.
+fn may_have_leftover(site: &Site, daemons: &Daemons, aggregator: &Name, producer: &Name) -> bool {
+    if site.group_of(aggregator).is_some_and(|group| group.producers.contains_key(producer)) {
+        return false;
+    }
+    daemons.get(aggregator).is_none_or(|daemon| !daemon.is_up() || daemon.observed().producers.contains_key(producer))
+}
+
+fn add_parts(parts: &mut Parts, first_number: u16, home: Option<&Name>, producers: &[&Name]) {
+    for (number, names) in (first_number..).zip(producers.chunks(MAX_NAMES_PER_PART)) {
+        parts.insert(number, HomeAssignment { home: home.cloned(), names: names.iter().copied().cloned().collect() });
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::controller::fakes::{bring_up, collecting, name};
 
     #[test]
-    fn a_list_of_an_earlier_maestro_is_read_and_tells_no_homes() {
-        let before: HomeAssignment = serde_json::from_str(r#"["node-1", ["node-", "7", "9", ""]]"#).unwrap();
-        assert_eq!((before.home, before.names.len()), (None, 4));
-        let now = HomeAssignment { home: Some("a-1".into()), names: ["node-1".into()].into_iter().collect() };
-        assert_eq!(serde_json::from_str::<HomeAssignment>(&serde_json::to_string(&now).unwrap()).unwrap(), now);
+    fn removed_producer_stays_retired_until_no_aggregator_has_it() {
+        let mut state = collecting();
+        bring_up(&mut state, "a-1", &["s-1-ep", "removed-ep"], 5);
+        let group = name("a-[1-2]");
+        let homes = BTreeMap::from([(name("s-1-ep"), name("a-1"))]);
+        let mut checkpoint = Checkpoint::default();
+        checkpoint.record_homes(&state.site, &state.daemons, &group, &homes, &[name("removed-ep")].into());
+        assert_eq!(checkpoint.take_writes().count(), 2);
+        assert_eq!(checkpoint.homes(&group), homes);
+        assert!(checkpoint.leftovers(&state.site, &name("a-2")).producers.contains(&name("removed-ep")));
+
+        bring_up(&mut state, "a-1", &["s-1-ep"], 6);
+        checkpoint.record_daemon(&state.site, &state.daemons, &name("a-1"), Activity::AtRest);
+        assert!(checkpoint.retired(&group).is_empty());
+        let deletion = CheckpointWrite::Producers { group, part: FIRST_RETIRED_PART, producers: None };
+        assert_eq!(checkpoint.take_writes().last(), Some(deletion));
     }
 }

@@ -1,150 +1,225 @@
-//! Finds the connections between daemons that are dead although both ends are back.
+//! Detects and repairs dead connections between aggregators and their producers.
 //!
-//! When a host has lost its network or its power, its peers keep their connections, and so does the host itself if it
-//! still runs. After its return they wait for the next retransmission of TCP, which may take as long as the outage
-//! ([`crate::ldmsd::operations::silence`]). An aggregator that stops the producer and starts it again has samples after
-//! some seconds. A producer is not touched where the fetches of the aggregator come to an end.
+//! When a host loses its network or its power, its peers keep their TCP connections open, and so does the host if it is
+//! still running. After the outage they wait for the next retransmission, which can take as long as the outage did
+//! ([`crate::ldmsd::operations::silence`]). Restarting the producer on the aggregator restores samples within seconds. A
+//! connection on which fetches complete is never restarted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::Controller;
-use super::daemons::collectors;
+use super::state::{ClusterState, Connection};
 use super::view::{CollectionState, DaemonViews};
 use crate::facts::Fact;
-use crate::notation::time::{MonoTime, Now};
-use crate::notation::{ExponentialBackoff, Name};
+use crate::notation::{ExponentialBackoff, MonoTime, Name};
 
-/// How long after the return of a daemon its connections are looked at.
-const DOUBTED: Duration = Duration::from_secs(10);
-/// How often they are looked at. A fetch that is well takes some milliseconds.
-const ASK_EVERY: Duration = Duration::from_millis(150);
-/// The most connections of an aggregator that are looked at together.
-const MOST_AT_ONCE: usize = 50;
-
-/// How long to wait between two attempts to free the copies of a producer.
-const FREEING: ExponentialBackoff =
+/// How long the connections of a daemon are probed after the daemon returns.
+const PROBE_WINDOW: Duration = Duration::from_secs(10);
+/// The time between two probes. A healthy fetch takes a few milliseconds.
+const PROBE_INTERVAL: Duration = Duration::from_millis(150);
+const MAX_PRODUCERS_PER_PROBE: usize = 50;
+/// The backoff between restarts of a producer whose metric sets are stuck.
+const STUCK_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
 
-/// The connections that may be dead, since one of their ends has just come back.
+/// Tracks the connections that may be dead, and decides which of them to restart.
 #[derive(Debug, Default)]
-pub(super) struct DeadConnections {
-    /// The aggregator and its producer, and since when both are back.
-    doubted: BTreeMap<(Name, Name), MonoTime>,
-    queried_at: MonoTime,
-    /// The aggregators and producers that were connected anew because copies stood still: how often, and when that may
-    /// be tried again.
-    freed: BTreeMap<(Name, Name), (u32, MonoTime)>,
+pub(super) struct ConnectionRepair {
+    /// The connections that may be dead, each with the time at which one of its ends returned.
+    suspects: BTreeMap<Connection, MonoTime>,
+    last_probe: MonoTime,
+    /// The connections that have been restarted because of stuck metric sets.
+    retries: BTreeMap<Connection, Retry>,
 }
 
-impl DeadConnections {
-    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        (!self.doubted.is_empty()).then_some(self.queried_at + ASK_EVERY)
-    }
+#[derive(Debug, Default)]
+struct Retry {
+    attempts: u32,
+    not_before: MonoTime,
 }
 
-impl Controller {
-    /// A daemon answers again: the connections of its aggregators to it may be dead, and its own to its producers.
-    pub(super) fn doubt_connections_of(&mut self, daemon: &Name, now: Now) {
-        let mut doubted = self.collectors_of(daemon);
-        if let Some(own) = self.daemons.own.get(daemon).filter(|_| !self.replaced.contains(daemon)) {
-            let connected = own.view.producers.iter().filter(|(_, found)| found.state().has_sets());
-            doubted.extend(connected.map(|(producer, _)| (daemon.clone(), producer.clone())));
+/// A decision of [`ConnectionRepair`].
+#[derive(Debug, PartialEq)]
+pub(super) enum Repair {
+    /// Discard the fetches observed so far, so that only later ones decide whether the connection is dead.
+    ResetFlow(Connection),
+    /// Query an aggregator for the newest samples of some producers.
+    Probe {
+        aggregator: Name,
+        producers: Vec<Name>,
+    },
+    /// Restart some producers on an aggregator. `advertisers` are the daemons that must then advertise again.
+    Reconnect {
+        aggregator: Name,
+        producers: BTreeSet<Name>,
+        advertisers: Vec<Name>,
+    },
+    Report(Box<Fact>),
+}
+
+impl ConnectionRepair {
+    /// Starts probing the connections to and from a daemon that responds again.
+    #[must_use]
+    pub(super) fn on_daemon_back(
+        &mut self,
+        state: &ClusterState,
+        replaced: &BTreeSet<Name>,
+        daemon: &Name,
+        now: MonoTime,
+    ) -> Vec<Repair> {
+        let mut connections = state.connections_to(daemon);
+        // A replaced aggregator is about to stop its producers, so its own connections do not matter.
+        if let Some(reconciler) = state.daemons.get(daemon)
+            && !replaced.contains(daemon)
+        {
+            let connected = reconciler.view().producers.iter().filter(|(_, producer)| producer.state().has_sets());
+            connections.extend(connected.map(|(producer, _)| Connection::new(daemon, producer)));
         }
-        for (aggregator, producer) in doubted {
-            if let Some(reconciler) = self.daemons.own.get_mut(&aggregator) {
-                reconciler.reset_flow(&producer);
-                self.dead_connections.doubted.insert((aggregator, producer), now.mono);
-            }
+        connections.retain(|connection| state.daemons.manages(&connection.aggregator));
+        for connection in &connections {
+            self.suspects.insert(connection.clone(), now);
         }
+        connections.into_iter().map(Repair::ResetFlow).collect()
     }
 
-    /// The host of a daemon lost an address `age` ago. An ldmsd looks the host of a producer up only when the producer
-    /// is added, so the aggregators may call a former address for ever.
-    pub(super) fn look_up_anew(&mut self, daemon: &Name, age: Duration, now: Now) {
-        for (aggregator, producer) in collectors(&self.site, daemon) {
-            if let Some(reconciler) = self.daemons.own.get_mut(aggregator) {
-                reconciler.moved.insert(producer.clone(), age, now.mono);
-                self.due_daemons.by(aggregator, now.mono, (daemon, "has another address"));
-            }
-        }
-    }
-
-    /// The producers of an aggregator whose hosts have moved and whose daemons are down.
-    pub(super) fn moved_and_down(&self, aggregator: &Name) -> BTreeSet<Name> {
-        let (Some(own), Some(group)) = (self.daemons.own.get(aggregator), self.site.group_of(aggregator)) else {
-            return BTreeSet::new();
-        };
-        let is_down = |name: &&Name| group.producers.get(*name).is_some_and(|found| !self.daemons.is_up(&found.daemon));
-        own.moved.producers().filter(is_down).cloned().collect()
-    }
-
-    /// Has aggregators connect anew where the connection has turned out to be dead, and asks about the rest.
-    pub(super) fn review_connections(&mut self, now: Now) {
-        if self.dead_connections.next_deadline().is_none_or(|at| at > now.mono) {
-            return;
-        }
-        self.dead_connections.queried_at = now.mono;
-        let mut questions: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
-        let mut dead: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
-        self.dead_connections.doubted.retain(|(aggregator, producer), since| {
-            let Some(found) = self.daemons.running(aggregator, producer) else { return false };
-            let has_fetched = found.flow.fetched_after >= Some(*since);
-            if !found.is_connected || has_fetched || now.mono > *since + DOUBTED {
-                return false;
-            }
-            if found.state() == (CollectionState::Stuck { is_confirmed: true }) {
-                dead.entry(aggregator.clone()).or_default().insert(producer.clone());
-                return false;
-            }
-            questions.entry(aggregator.clone()).or_default().push(producer.clone());
-            true
-        });
-        for (aggregator, producers) in dead {
-            self.connect_anew(&aggregator, producers, now);
-        }
-        for (aggregator, mut producers) in questions {
-            producers.truncate(MOST_AT_ONCE);
-            self.ask_for_samples(&aggregator, &producers, true);
-        }
-    }
-
-    fn connect_anew(&mut self, aggregator: &Name, producers: BTreeSet<Name>, now: Now) {
-        let Some(reconciler) = self.daemons.own.get_mut(aggregator) else { return };
-        producers.iter().for_each(|producer| reconciler.reconnect(producer));
-        reconciler.boost(&self.site, producers.clone(), &BTreeMap::new(), Some(producers.len()), now);
-        self.due_daemons.by(aggregator, MonoTime::ORIGIN, "some of its connections are dead");
-        let group = self.site.relations.group_of(aggregator).and_then(|group| self.groups.get_key_value(group));
-        let advertisers = group.map(|(name, planner)| planner.advertisers(&self.site, name, &self.daemons));
-        let cut_off: Vec<Name> = advertisers
-            .into_iter()
-            .flatten()
-            .filter(|(_, producer)| producers.contains(*producer))
-            .map(|(daemon, _)| daemon.clone())
-            .collect();
-        for daemon in cut_off {
-            if let Some(own) = self.daemons.own.get_mut(&daemon) {
-                own.cut_off_by.insert(aggregator.clone());
-                self.due_daemons.by(&daemon, now.mono, (aggregator, "has no connection to it"));
-            }
-        }
-    }
-
-    /// Some copies that an aggregator has of a producer stand still for good, as it happens on the line 4.4 when another
-    /// producer drops sets of the same names. Only a new connection helps. Each one costs samples of the other sets, so it
-    /// is tried less and less often.
-    pub(super) fn free_stuck_copies(&mut self, stuck: BTreeSet<(Name, Name)>, now: Now) {
-        for (aggregator, producer) in stuck {
-            let freed = self.dead_connections.freed.entry((aggregator.clone(), producer.clone()));
-            let (tries, next_deadline) = freed.or_default();
-            if now.mono < *next_deadline {
+    /// Restarts connections on which some metric sets have stopped updating permanently.
+    ///
+    /// On LDMS 4.4 this happens when another producer drops sets with the same names, and only a new connection helps.
+    /// Each restart loses samples of the producer's other sets, so the attempts back off.
+    #[must_use]
+    pub(super) fn on_stuck_sets(
+        &mut self,
+        state: &ClusterState,
+        connections: BTreeSet<Connection>,
+        now: MonoTime,
+    ) -> Vec<Repair> {
+        let mut repairs = Vec::new();
+        for connection in connections {
+            let retry = self.retries.entry(connection.clone()).or_default();
+            if now < retry.not_before {
                 continue;
             }
-            *tries += 1;
-            *next_deadline = now.mono + FREEING.delay(*tries);
-            let what = format!("{aggregator} gets no new samples of some metric sets of {producer}");
-            self.happened([Fact::warning(what).because("the fetches hang. It connects to it anew").of([&aggregator])]);
-            self.connect_anew(&aggregator, [producer].into(), now);
+            retry.attempts += 1;
+            retry.not_before = now + STUCK_BACKOFF.delay(retry.attempts);
+
+            let Connection { aggregator, producer } = connection;
+            let warning = Fact::warning(format!("{aggregator} gets no new samples of some metric sets of {producer}"))
+                .because("the fetches hang. It connects to it anew")
+                .of([&aggregator]);
+            repairs.push(Repair::Report(Box::new(warning)));
+            repairs.push(reconnect(state, aggregator, BTreeSet::from([producer])));
         }
+        repairs
+    }
+
+    /// Restarts the suspect connections that have proved dead, and probes those that are still undecided.
+    #[must_use]
+    pub(super) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<Repair> {
+        if self.next_deadline().is_none_or(|deadline| now < deadline) {
+            return Vec::new();
+        }
+        self.last_probe = now;
+
+        let mut dead: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
+        let mut undecided: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
+        self.suspects.retain(|connection, since| {
+            let Connection { aggregator, producer } = connection;
+            let verdict = diagnose(state, connection, *since, now);
+            match verdict {
+                Verdict::Cleared => {}
+                Verdict::Dead => {
+                    dead.entry(aggregator.clone()).or_default().insert(producer.clone());
+                }
+                Verdict::Undecided => undecided.entry(aggregator.clone()).or_default().push(producer.clone()),
+            }
+            verdict == Verdict::Undecided
+        });
+
+        let reconnects = dead.into_iter().map(|(aggregator, producers)| reconnect(state, aggregator, producers));
+        let probes = undecided.into_iter().map(|(aggregator, mut producers)| {
+            producers.truncate(MAX_PRODUCERS_PER_PROBE);
+            Repair::Probe { aggregator, producers }
+        });
+        reconnects.chain(probes).collect()
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        if self.suspects.is_empty() { None } else { Some(self.last_probe + PROBE_INTERVAL) }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    /// The connection works, no longer exists, or has been probed for the whole [`PROBE_WINDOW`].
+    Cleared,
+    Dead,
+    Undecided,
+}
+
+/// Judges a connection by the fetches observed since it became suspect.
+fn diagnose(state: &ClusterState, connection: &Connection, since: MonoTime, now: MonoTime) -> Verdict {
+    let Some(producer) = state.daemons.running(&connection.aggregator, &connection.producer) else {
+        return Verdict::Cleared;
+    };
+    let has_fetched = producer.flow.fetched_after.is_some_and(|time| time >= since);
+    if !producer.is_connected || has_fetched || now > since + PROBE_WINDOW {
+        Verdict::Cleared
+    } else if producer.state() == (CollectionState::Stuck { is_confirmed: true }) {
+        Verdict::Dead
+    } else {
+        Verdict::Undecided
+    }
+}
+
+/// Builds a [`Repair::Reconnect`], looking up which of the producers belong to daemons that advertised themselves.
+fn reconnect(state: &ClusterState, aggregator: Name, producers: BTreeSet<Name>) -> Repair {
+    let mut advertisers = Vec::new();
+    if let Some(group) = state.site.relations.group_of(&aggregator)
+        && let Some(planner) = state.planners.get(group)
+    {
+        for (daemon, producer) in planner.advertisers(&state.site, group, &state.daemons) {
+            if producers.contains(producer) {
+                advertisers.push(daemon.clone());
+            }
+        }
+    }
+    Repair::Reconnect { aggregator, producers, advertisers }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, name, set_flow};
+    use crate::controller::view::Flow;
+
+    /// Returns the repairs one second after `s-1` has returned, if `a-1` then shows this flow.
+    fn repairs_with(flow: Flow) -> Vec<Repair> {
+        let mut state = collecting();
+        let mut repair = ConnectionRepair::default();
+        let resets = repair.on_daemon_back(&state, &BTreeSet::new(), &name("s-1"), at(10).mono);
+        assert_eq!(resets, [Repair::ResetFlow(Connection::new(&name("a-1"), &name("s-1-ep")))]);
+        set_flow(&mut state, "a-1", "s-1-ep", flow);
+        repair.poll(&state, at(11).mono)
+    }
+
+    #[test]
+    fn connection_is_restarted_only_if_its_fetch_certainly_hangs() {
+        let reconnect =
+            Repair::Reconnect { aggregator: name("a-1"), producers: [name("s-1-ep")].into(), advertisers: Vec::new() };
+        assert_eq!(repairs_with(Flow { stuck_polls: 3, ..Flow::default() }), [reconnect]);
+        let probe = Repair::Probe { aggregator: name("a-1"), producers: vec![name("s-1-ep")] };
+        assert_eq!(repairs_with(Flow { stuck_polls: 2, ..Flow::default() }), [probe]);
+        assert_eq!(repairs_with(Flow { fetched_after: Some(at(10).mono), ..Flow::default() }), []);
+    }
+
+    #[test]
+    fn restarts_for_stuck_sets_back_off() {
+        let state = collecting();
+        let mut repair = ConnectionRepair::default();
+        let stuck = BTreeSet::from([Connection::new(&name("a-1"), &name("s-1-ep"))]);
+        let restarts: Vec<u64> = (0..500)
+            .filter(|second| !repair.on_stuck_sets(&state, stuck.clone(), at(*second).mono).is_empty())
+            .collect();
+        assert_eq!(restarts, [0, 60, 180, 420]);
     }
 }

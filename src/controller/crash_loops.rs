@@ -1,110 +1,165 @@
-//! Leaves a daemon alone for a while if it dies again and again of its configuration.
+//! Backs off from a daemon that its configuration keeps crashing.
 //!
-//! Some settings kill an ldmsd, for example a CSV store whose path cannot be written: the daemon dies with the first
-//! sample that it stores. If it were configured at each of its starts, it would do nothing but die. So after a few such
-//! deaths it counts as lost for longer and longer, although it answers. Meanwhile others collect its producers.
+//! Some settings kill an ldmsd. With a CSV store whose path is not writable, for example, the daemon dies on the first
+//! sample that it stores. Configuring it at every start would only crash it again. So after a few such crashes, the daemon
+//! counts as down for increasing periods even though it responds, and other aggregators collect its producers.
 //!
-//! A daemon that worked for a while before it was lost has not died of its configuration, however often it is restarted,
-//! and whatever it has been told to take over since.
+//! A daemon that worked for a while before it went down is not in a crash loop, however often it restarts, and whatever it
+//! has taken over since.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::state::ClusterState;
 use crate::desired::Change;
 use crate::facts::Fact;
 use crate::ldmsd::Command;
-use crate::notation::time::{MonoTime, Now};
-use crate::notation::{ExponentialBackoff, Name};
+use crate::notation::{ExponentialBackoff, MonoTime, Name};
 
-/// A daemon that is lost so soon after its first command may have died of that. Most updaters tick within this time.
-const SOON: Duration = Duration::from_secs(10);
-/// A few deaths in succession are a restart, or an operator at work. After each further one, the daemon is left alone.
-const RESTS: ExponentialBackoff =
+/// A crash within this time of the first command counts as caused by the configuration. Most updaters tick within it.
+const CRASH_WINDOW: Duration = Duration::from_secs(10);
+/// A few consecutive crashes are free, because they may be restarts by an operator.
+const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(10), max: Duration::from_secs(300) };
-/// How long an aggregator is left alone while no other of its group works: nobody collects its producers meanwhile.
-const LONGEST_OF_THE_LAST: Duration = Duration::from_secs(10);
+/// The maximum backoff while no other member of the group is up, because the producers are not collected meanwhile.
+const MAX_BACKOFF_OF_LAST_MEMBER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct CrashLoopBackoff {
-    of: BTreeMap<Name, Record>,
-    /// The daemons that are left alone, and until when.
-    resting: BTreeMap<Name, MonoTime>,
+    histories: BTreeMap<Name, History>,
+    /// The daemons that are in backoff, and when each backoff ends.
+    backoff_until: BTreeMap<Name, MonoTime>,
 }
 
 #[derive(Debug, Default)]
-struct Record {
-    /// When this run of the daemon got its first command.
-    begun_at: Option<MonoTime>,
-    /// The last one soon after that. It is noted only of a daemon that has died before.
-    command: Option<Box<Command>>,
-    /// When it was lost after that.
-    lost_at: Option<MonoTime>,
-    /// How many times in succession it has died soon after its first command.
-    deaths: u32,
+struct History {
+    /// When the current process got its first command.
+    first_command_at: Option<MonoTime>,
+    /// The last command within [`CRASH_WINDOW`]. To save memory, it is kept only for a daemon that has crashed before.
+    last_command: Option<Box<Command>>,
+    down_at: Option<MonoTime>,
+    consecutive_crashes: u32,
 }
 
 impl CrashLoopBackoff {
-    /// Takes note of changes that a daemon is sent.
-    pub(super) fn change(&mut self, daemon: &Name, changes: &[Change], now: Now) {
-        let Some(step) = changes.last().and_then(|change| change.steps.last()) else { return };
-        let record = self.of.entry(daemon.clone()).or_default();
-        let begun_at = *record.begun_at.get_or_insert(now.mono);
-        if record.deaths > 0 && now.mono < begun_at + SOON {
-            record.command = Some(Box::new(step.command.clone()));
+    pub(super) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change], now: MonoTime) {
+        let Some(last_step) = changes.last().and_then(|change| change.steps.last()) else { return };
+        let history = self.histories.entry(daemon.clone()).or_default();
+        let first_command_at = *history.first_command_at.get_or_insert(now);
+        if history.consecutive_crashes > 0 && now < first_command_at + CRASH_WINDOW {
+            history.last_command = Some(Box::new(last_step.command.clone()));
         }
     }
 
-    pub(super) fn lose(&mut self, daemon: &Name, now: Now) {
-        self.resting.remove(daemon);
-        if let Some(record) = self.of.get_mut(daemon) {
-            record.lost_at.get_or_insert(now.mono);
+    pub(super) fn on_down(&mut self, daemon: &Name, now: MonoTime) {
+        self.backoff_until.remove(daemon);
+        if let Some(history) = self.histories.get_mut(daemon) {
+            history.down_at.get_or_insert(now);
         }
     }
 
-    /// A daemon answers again. If it is to be left alone for a while, says so. `is_last` says that no other aggregator of
-    /// its group works.
-    pub(super) fn come_up(&mut self, daemon: &Name, has_restarted: bool, is_last: bool, now: Now) -> Option<Fact> {
-        let record = self.of.get_mut(daemon)?;
-        let lost_at = record.lost_at.take().filter(|_| has_restarted)?;
-        let begun_at = record.begun_at.take().unwrap_or(MonoTime::ORIGIN);
-        record.deaths = if lost_at <= begun_at + SOON { record.deaths + 1 } else { 0 };
-        if record.deaths <= RESTS.free_retries {
+    /// Records that a daemon responds again. Returns a warning if the daemon must keep counting as down for a while.
+    #[must_use]
+    pub(super) fn on_up(
+        &mut self,
+        state: &ClusterState,
+        daemon: &Name,
+        has_restarted: bool,
+        now: MonoTime,
+    ) -> Option<Fact> {
+        let history = self.histories.get_mut(daemon)?;
+        let down_at = history.down_at.take()?;
+        if !has_restarted {
             return None;
         }
-        let rest = RESTS.delay(record.deaths).min(if is_last { LONGEST_OF_THE_LAST } else { Duration::MAX });
-        self.resting.insert(daemon.clone(), now.mono + rest);
-        let (times, command, rest_s) = (record.deaths, record.command.as_ref()?.without_secrets(), rest.as_secs());
-        let what = format!("{daemon} has died {times} times soon after it was configured, last after `{command}`");
-        let doing =
-            format!("its log may say why. It is configured again in {rest_s} s, or when the configuration changes");
-        Some(Fact::warning(what).because(doing).of([daemon]))
+        let first_command_at = history.first_command_at.take().unwrap_or(MonoTime::ORIGIN);
+        let crashes = if down_at <= first_command_at + CRASH_WINDOW { history.consecutive_crashes + 1 } else { 0 };
+        history.consecutive_crashes = crashes;
+        if crashes <= BACKOFF.free_retries {
+            return None;
+        }
+
+        let mut delay = BACKOFF.delay(crashes);
+        if state.is_last_of_group(daemon) {
+            delay = delay.min(MAX_BACKOFF_OF_LAST_MEMBER);
+        }
+        self.backoff_until.insert(daemon.clone(), now + delay);
+        let command = history.last_command.as_ref()?.without_secrets();
+        let seconds = delay.as_secs();
+        let problem = format!("{daemon} has died {crashes} times soon after it was configured, last after `{command}`");
+        let action =
+            format!("its log may say why. It is configured again in {seconds} s, or when the configuration changes");
+        Some(Fact::warning(problem).because(action).of([daemon]))
     }
 
-    /// The configuration has changed, so that all daemons may live now: none is left alone any longer.
-    pub(super) fn forgive(&mut self) {
-        self.of.values_mut().for_each(|record| record.deaths = 0);
-        self.resting.values_mut().for_each(|until| *until = MonoTime::ORIGIN);
+    /// Shortens the backoffs in the group of an aggregator that has gone down, if no other member is up.
+    pub(super) fn on_member_lost(&mut self, state: &ClusterState, aggregator: &Name, now: MonoTime) {
+        let Some(group) = state.site.group_of(aggregator) else { return };
+        if !state.is_last_of_group(aggregator) {
+            return;
+        }
+        for member in &group.aggregators {
+            if let Some(until) = self.backoff_until.get_mut(member) {
+                *until = (*until).min(now + MAX_BACKOFF_OF_LAST_MEMBER);
+            }
+        }
     }
 
-    /// Nobody else works for the producers of these daemons any more.
-    pub(super) fn hurry(&mut self, daemons: &[Name], now: Now) {
-        for (_, until) in self.resting.iter_mut().filter(|(daemon, _)| daemons.contains(daemon)) {
-            *until = (*until).min(now.mono + LONGEST_OF_THE_LAST);
+    /// Ends all backoffs at the next poll, because the new configuration may have fixed the cause.
+    pub(super) fn on_configured(&mut self) {
+        for history in self.histories.values_mut() {
+            history.consecutive_crashes = 0;
+        }
+        for until in self.backoff_until.values_mut() {
+            *until = MonoTime::ORIGIN;
         }
     }
 
     pub(super) fn forget(&mut self, daemon: &Name) {
-        self.of.remove(daemon);
-        self.resting.remove(daemon);
+        self.histories.remove(daemon);
+        self.backoff_until.remove(daemon);
     }
 
-    /// Takes the daemons that have been left alone for long enough.
-    pub(super) fn take_rested(&mut self, now: Now) -> BTreeSet<Name> {
-        self.resting.extract_if(.., |_, until| *until <= now.mono).map(|(daemon, _)| daemon).collect()
+    /// Returns the daemons whose backoff has ended, and which are to be connected again.
+    #[must_use]
+    pub(super) fn poll(&mut self, now: MonoTime) -> Vec<Name> {
+        self.backoff_until.extract_if(.., |_, until| *until <= now).map(|(daemon, _)| daemon).collect()
     }
 
-    /// When to call [`CrashLoopBackoff::take_rested`].
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.resting.values().min().copied()
+        self.backoff_until.values().min().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, name};
+    use crate::desired::Subject;
+    use crate::ldmsd::Verb;
+
+    /// Configures `a-1` every 100 s and crashes it `uptime` seconds later, four times. Returns which restarts back off.
+    fn backoffs(backoff: &mut CrashLoopBackoff, uptime: u64) -> [bool; 4] {
+        let state = collecting();
+        let daemon = name("a-1");
+        let changes = [Change::visible(Subject::Plugin(name("csv")), vec![Command::new(Verb::Load).into()])];
+        [100, 200, 300, 400].map(|start| {
+            backoff.on_changes_sent(&daemon, &changes, at(start).mono);
+            backoff.on_down(&daemon, at(start + uptime).mono);
+            backoff.on_up(&state, &daemon, true, at(start + uptime).mono).is_some()
+        })
+    }
+
+    #[test]
+    fn fourth_crash_soon_after_configuring_starts_a_backoff() {
+        let mut backoff = CrashLoopBackoff::default();
+        assert_eq!(backoffs(&mut backoff, 2), [false, false, false, true]);
+        assert!(backoff.poll(at(411).mono).is_empty());
+        assert_eq!(backoff.poll(at(412).mono), [name("a-1")]);
+    }
+
+    #[test]
+    fn restarts_after_a_long_uptime_are_no_crash_loop() {
+        assert_eq!(backoffs(&mut CrashLoopBackoff::default(), 60), [false; 4]);
     }
 }

@@ -1,4 +1,4 @@
-//! Keeps the daemons of this instance, and what other instances publish of theirs.
+//! The table of all known daemons: those that this instance manages, and those that other instances publish.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,40 +8,95 @@ use crate::desired::{Site, note_what_left};
 use crate::ldmsd::Observation;
 use crate::notation::Name;
 
-/// All daemons that something is known of.
 #[derive(Debug, Default)]
 pub(super) struct Daemons {
-    /// Those that this instance talks to. Boxed, since half of the room in such a map is empty.
-    pub(super) own: BTreeMap<Name, Box<Reconciler>>,
-    /// Samplers of other instances, as these publish them.
-    reported: BTreeMap<Name, DaemonView>,
+    /// Boxed, because a `BTreeMap` leaves about half of its slots empty.
+    managed: BTreeMap<Name, Box<Reconciler>>,
+    /// The daemons of other instances, as these instances publish them.
+    remote: BTreeMap<Name, DaemonView>,
 }
 
 impl Daemons {
-    /// The configuration has changed: notes for each daemon what it had and has to be pruned, and forgets what was
-    /// published of others that have left it.
-    pub(super) fn reconfigure(&mut self, before: &Site, after: &Site) {
-        let to_prune = self.own.iter_mut().map(|(name, daemon)| (name, &mut daemon.to_prune));
-        note_what_left(before, after, to_prune);
-        self.own.values_mut().for_each(|daemon| daemon.reconfigure(before, after));
-        self.reported.retain(|daemon, _| after.cluster.daemons.contains_key(daemon));
+    /// Returns the state of a daemon, if this instance manages it.
+    pub(super) fn get(&self, name: &Name) -> Option<&Reconciler> {
+        self.managed.get(name).map(Box::as_ref)
     }
 
-    /// Takes over what another instance publishes of a sampler, and returns what that had published before.
-    pub(super) fn report(&mut self, daemon: &Name, source: SourceView) -> Option<SourceView> {
+    pub(super) fn get_mut(&mut self, name: &Name) -> Option<&mut Reconciler> {
+        self.managed.get_mut(name).map(Box::as_mut)
+    }
+
+    pub(super) fn manages(&self, name: &Name) -> bool {
+        self.managed.contains_key(name)
+    }
+
+    pub(super) fn manages_any(&self) -> bool {
+        !self.managed.is_empty()
+    }
+
+    /// Returns the daemons that this instance manages, ordered by name.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Name, &Reconciler)> {
+        self.managed.iter().map(|(name, daemon)| (name, daemon.as_ref()))
+    }
+
+    /// Returns the names of the daemons that this instance manages, in order.
+    pub(super) fn names(&self) -> impl Iterator<Item = &Name> {
+        self.managed.keys()
+    }
+
+    pub(super) fn insert(&mut self, name: Name, daemon: Reconciler) {
+        self.managed.insert(name, Box::new(daemon));
+    }
+
+    /// Stops managing a daemon. If `site` still has the daemon, its last state stands in until another instance publishes.
+    pub(super) fn release(&mut self, name: &Name, site: &Site) {
+        if let Some(daemon) = self.managed.remove(name)
+            && site.cluster.daemons.contains_key(name)
+        {
+            self.set_remote(name, daemon.view().source.clone());
+        }
+    }
+
+    /// Records what each daemon has to delete after a change of the configuration, and forgets removed remote daemons.
+    pub(super) fn reconfigure(&mut self, before: &Site, after: &Site) {
+        note_what_left(before, after, self.managed.iter_mut().map(|(name, daemon)| (name, daemon.to_prune_mut())));
+        for daemon in self.managed.values_mut() {
+            daemon.reconfigure(before, after);
+        }
+        self.remote.retain(|name, _| after.cluster.daemons.contains_key(name));
+    }
+
+    /// Returns the producers of an aggregator whose hosts have changed address and whose daemons are down.
+    pub(super) fn moved_and_down(&self, site: &Site, aggregator: &Name) -> BTreeSet<Name> {
+        let Some(reconciler) = self.get(aggregator) else { return BTreeSet::new() };
+        let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
+        let is_down = |name: &Name| group.producers.get(name).is_some_and(|producer| !self.is_up(&producer.daemon));
+        reconciler.moved_producers().filter(|name| is_down(name)).cloned().collect()
+    }
+
+    /// Stores what another instance has published about a daemon. Returns the previous publication.
+    pub(super) fn set_remote(&mut self, name: &Name, source: SourceView) -> Option<SourceView> {
         let health = if source.down.is_some() { Health::Down } else { Health::Up };
         let view = DaemonView { health, source, ..DaemonView::default() };
-        self.reported.insert(daemon.clone(), view).map(|before| before.source)
-    }
-
-    /// The sets that an aggregator has shown of some producers, by name, each with its schema.
-    pub(super) fn sets_on(&self, aggregator: &Name, producers: &BTreeSet<Name>) -> BTreeMap<String, String> {
-        let found = producers.iter().filter_map(|producer| self.observed(aggregator)?.producers.get(producer));
-        found.flat_map(|found| &found.sets).map(|set| (set.instance.clone(), set.schema.to_string())).collect()
+        self.remote.insert(name.clone(), view).map(|previous| previous.source)
     }
 }
 
-/// The aggregators that may collect from a daemon, each with the name that the daemon has there as a producer.
+impl DaemonViews for Daemons {
+    fn of(&self, daemon: &Name) -> Option<&DaemonView> {
+        self.get(daemon).map(Reconciler::view).or_else(|| self.remote.get(daemon))
+    }
+
+    fn observed(&self, daemon: &Name) -> Option<&Observation> {
+        self.get(daemon).map(Reconciler::observed)
+    }
+
+    fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {
+        self.get(aggregator).is_some_and(|aggregator| aggregator.is_starting(producer))
+    }
+}
+
+/// Returns the aggregators that may collect from a daemon, each with the daemon's producer name on that aggregator.
 pub(super) fn collectors<'a>(site: &'a Site, daemon: &Name) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
     site.relations.collected_by(daemon).iter().flat_map(|(group, producer)| {
         let group = site.cluster.groups.get(group).into_iter();
@@ -49,26 +104,12 @@ pub(super) fn collectors<'a>(site: &'a Site, daemon: &Name) -> impl Iterator<Ite
     })
 }
 
-impl DaemonViews for Daemons {
-    fn of(&self, daemon: &Name) -> Option<&DaemonView> {
-        self.own.get(daemon).map(|own| &own.view).or_else(|| self.reported.get(daemon))
-    }
-
-    fn observed(&self, daemon: &Name) -> Option<&Observation> {
-        self.own.get(daemon).map(|own| &own.observed)
-    }
-
-    fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {
-        self.own.get(aggregator).is_some_and(|own| own.is_starting(producer))
-    }
-}
-
 /// The daemons that this instance connects to and configures, and whether it may act.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Shard {
-    /// The daemons; `None` for all of them, as for a single maestro.
+    /// `None` means all daemons, as for a single instance.
     pub daemons: Option<BTreeSet<Name>>,
-    /// Without quorum or without etcd, this instance cannot know what the others do: it observes and sends nothing.
+    /// Without quorum or without etcd, an instance cannot know what the others do. It observes, and sends no commands.
     pub is_suspended: bool,
 }
 

@@ -1,303 +1,385 @@
-//! Keeps ldmsds of the development line from hanging because metric sets are deleted.
+//! Keeps ldmsds of the development branch from deadlocking when metric sets are deleted.
 //!
-//! Since build 176 of 4.5.1, a daemon from which several aggregators fetch loses count of their connections with each set
-//! that it deletes. When a count is used up, the daemon hangs for good ([`crate::ldmsd::operations::deletions`]).
+//! Since build 176 of 4.5.1, a daemon from which several aggregators fetch drops references to their connections with each
+//! set that it deletes. When a reference count is used up, the daemon hangs permanently
+//! ([`crate::ldmsd::operations::deletions`]).
 //!
-//! So maestro counts, too. Where a change would use up the count, all aggregators end their connections to the daemon
-//! first, and connect again after the change. That costs each of its other sets a sample at most. Connections whose count
-//! is half used up are renewed in the same way, because samplers that come and go use it up as well.
+//! maestro therefore counts the lost references too. If a change would use up the count, all aggregators disconnect from
+//! the daemon first, and reconnect after the change. That costs each of the daemon's other sets at most one sample.
+//! Connections whose count is half used up are renewed in the same way, because samplers that come and go also use it up.
 //!
-//! All that maestro does about the defect is in this file, and in the calls to it. When no such build runs any more, only
-//! [`Controller::release`] has to stay, for hand-overs ([`crate::ldmsd::operations::moving`]).
+//! The whole workaround is in this file. When no such build is in use any more, only [`DeletionGuard::disconnect`] has to
+//! stay, for handovers ([`crate::ldmsd::operations::moving`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::daemon::ReconcileOutcome;
+use super::daemon::{ObserveOutcome, ReconcileOutcome};
 use super::daemons::collectors;
 use super::finding::{Finding, FindingKind};
 use super::group::GroupPlanner;
-use super::plan::{Disconnection, MovePhase};
-use super::view::{CollectionState, DaemonViews, Health, ProducerView};
-use super::{Controller, ObserveOutcome};
-use crate::facts::Moving;
+use super::plan::Disconnection;
+use super::state::ClusterState;
+use super::view::{CollectionState, DaemonViews, Health};
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now};
+use crate::notation::{MonoTime, Name, Now};
 
 /// The first build of 4.5.1 with the defect.
-const FIRST_BUILD: u32 = 176;
-/// A new connection bears so many more miscounts than it has sets.
-const SPARE: usize = 3;
-/// How long the aggregators may take to end their connections, and then the daemons to make their changes.
-const LONGEST: Duration = Duration::from_secs(5);
-/// How late an aggregator may tell that it has connected.
-const TOLD_WITHIN: Duration = Duration::from_secs(5);
-/// Connections that are half used up are renewed so long after the last sets went: more may go, or come back.
-const RENEWED_AFTER: Duration = Duration::from_secs(10);
+const FIRST_AFFECTED_BUILD: u32 = 176;
+/// The references that a new connection has in addition to one for each of its sets.
+const SPARE_REFERENCES: usize = 3;
+/// The time limit for the aggregators to disconnect, and again for the daemons to apply their changes.
+const PHASE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How late an aggregator may report a new connection.
+const REPORTING_DELAY: Duration = Duration::from_secs(5);
+/// The time from the last deletion until worn connections are renewed, because more sets may disappear or return.
+const RENEWAL_DELAY: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
-pub(super) struct Deletions {
-    counts: BTreeMap<Name, Count>,
-    pub(super) released: BTreeMap<Name, Disconnection>,
-    /// The daemons whose connections are to be renewed, and when.
-    worn: BTreeMap<Name, MonoTime>,
+pub(super) struct DeletionGuard {
+    lost_references: BTreeMap<Name, LostReferences>,
+    /// The daemons from which all aggregators must currently stay disconnected.
+    disconnections: BTreeMap<Name, Disconnection>,
+    /// The daemons whose connections are half used up, and when to renew them.
+    renewals: BTreeMap<Name, MonoTime>,
 }
 
-/// The miscounts of one daemon.
+/// A step in the disconnection of a daemon, to which the planners and reconcilers must react.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Transition {
+    /// The downstream aggregators must disconnect from this daemon.
+    Started(Name),
+    /// All connections to `daemon` have closed, so the `waiting` daemons may delete their sets.
+    Disconnected { daemon: Name, waiting: Vec<Name> },
+    /// The downstream aggregators may reconnect to this daemon.
+    Ended(Name),
+}
+
+/// The references that one daemon has dropped from its connections.
 #[derive(Debug, Default)]
-struct Count {
-    all: usize,
-    /// The last ones, with their times. An aggregator tells late that it has connected, so they may be of the new connection.
-    last: Vec<(MonoTime, usize)>,
-    /// The value of `all` when each aggregator connected, except those that were connected before maestro looked.
-    at_connection: BTreeMap<Name, usize>,
+struct LostReferences {
+    total: usize,
+    /// The losses within [`REPORTING_DELAY`]. They may already affect a connection that has not been reported yet.
+    recent: Vec<(MonoTime, usize)>,
+    /// The value of `total` when each aggregator connected. Aggregators that connected before maestro started are missing.
+    total_at_connect: BTreeMap<Name, usize>,
 }
 
-impl Count {
-    fn add(&mut self, miscounts: usize, now: Now) {
-        self.all += miscounts;
-        self.last.retain(|(at, _)| now.mono < *at + TOLD_WITHIN);
-        self.last.push((now.mono, miscounts));
+impl LostReferences {
+    fn add(&mut self, references: usize, now: MonoTime) {
+        self.total += references;
+        self.recent.retain(|(time, _)| now < *time + REPORTING_DELAY);
+        self.recent.push((now, references));
     }
 
-    /// An aggregator has told that it has connected.
-    fn connect(&mut self, aggregator: &Name, now: Now) {
-        let last = self.last.iter().filter(|(at, _)| now.mono < *at + TOLD_WITHIN);
-        let since: usize = last.map(|(_, miscounts)| miscounts).sum();
-        self.at_connection.insert(aggregator.clone(), self.all - since);
+    fn on_connected(&mut self, aggregator: &Name, now: MonoTime) {
+        let recent = self.recent.iter().filter(|(time, _)| now < *time + REPORTING_DELAY);
+        let recently_lost: usize = recent.map(|(_, references)| references).sum();
+        self.total_at_connect.insert(aggregator.clone(), self.total - recently_lost);
     }
 }
 
-/// The connections to a daemon that loses count of them.
+/// How far the reference counts of the connections to a daemon have run down.
 struct Wear {
     connections: usize,
-    /// How many miscounts each of them bears, and how many the worst has had.
-    most: usize,
+    /// The number of references that the weakest connection started with.
+    capacity: usize,
+    /// The number of references that the oldest connection has lost.
     used: usize,
 }
 
-impl Deletions {
-    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.released.values().map(|release| release.until).chain(self.worn.values().copied()).min()
+impl DeletionGuard {
+    pub(super) fn disconnections(&self) -> &BTreeMap<Name, Disconnection> {
+        &self.disconnections
     }
-}
 
-/// Whether a daemon of this version has the defect. A build that was not made from a repository tells no number.
-fn loses_count(version: &str) -> bool {
-    match version.strip_prefix("4.5.1.") {
-        Some(build) => {
-            build.split(|c: char| !c.is_ascii_digit()).next().and_then(|build| build.parse().ok()) >= Some(FIRST_BUILD)
+    /// Removes from `outcome` the deletions that could deadlock `daemon` or a downstream aggregator, and starts
+    /// disconnecting the endangered daemons. The deletions pass once that is complete.
+    #[must_use]
+    pub(super) fn filter(
+        &mut self,
+        state: &ClusterState,
+        daemon: &Name,
+        outcome: &mut ReconcileOutcome,
+        now: Now,
+    ) -> Vec<Transition> {
+        let Some(reconciler) = state.daemons.get(daemon) else { return Vec::new() };
+        let deleted = outcome.order.as_ref().map_or(0, |order| reconciler.sets_deleted_by(&order.changes, now));
+        if deleted == 0 {
+            return Vec::new();
         }
-        None => version.eq_ignore_ascii_case("unknown"),
-    }
-}
-
-/// What is told of a daemon whose changes have to wait for other instances.
-fn withheld() -> Finding {
-    let cure = "aggregators of several maestros collect from there, and this version of ldmsd would hang if its metric sets \
-                were made anew now. Restart its service: it gets the present configuration then";
-    Finding::new(FindingKind::DeletionsWithheld, cure)
-}
-
-impl Controller {
-    /// The aggregators that fetch from a daemon, each with how many of its sets it has shown.
-    fn fetching_from(&self, daemon: &Name) -> Vec<(&Name, usize)> {
-        let fetching = collectors(&self.site, daemon).filter_map(|(above, producer)| {
-            let found = self.daemons.running(above, producer)?;
-            // Since it last told, it may have connected and looked sets up.
-            (found.state() != CollectionState::StandsBy).then_some((above, found.ready))
-        });
-        fetching.collect()
-    }
-
-    /// `None` if any number of sets may be deleted on a daemon.
-    fn wear(&self, daemon: &Name) -> Option<Wear> {
-        if !loses_count(&self.daemons.own.get(daemon)?.observed.version) {
-            return None;
-        }
-        let fetching = self.fetching_from(daemon);
-        let connections = fetching.len() + usize::from(self.is_shared_with_others(daemon));
-        let most = SPARE + fetching.iter().map(|(_, sets)| *sets).min()?;
-        let none = Count::default();
-        let count = self.deletions.counts.get(daemon).unwrap_or(&none);
-        let used = fetching.iter().map(|(above, _)| match count.at_connection.get(*above) {
-            Some(before) => count.all - before,
-            None => count.all + most / 4,
-        });
-        (connections > 1).then_some(Wear { connections, most, used: used.max()? })
-    }
-
-    /// Whether aggregators of other instances collect from a daemon, too.
-    fn is_shared_with_others(&self, daemon: &Name) -> bool {
-        self.site.relations.collected_by(daemon).iter().any(|(group, _)| !self.groups.contains_key(group))
-    }
-
-    /// A daemon, and all aggregators that have copies of its sets.
-    fn holders_of(&self, daemon: &Name) -> BTreeSet<Name> {
-        let (mut holders, mut next) = (BTreeSet::new(), vec![daemon.clone()]);
-        while let Some(holder) = next.pop() {
-            if holders.insert(holder.clone()) {
-                next.extend(self.fetching_from(&holder).into_iter().map(|(above, _)| above.clone()));
-            }
-        }
-        holders
-    }
-
-    /// Leaves out of an order what would make a daemon hang, and has the aggregators end their connections to it first.
-    pub(super) fn withhold_harmful_deletions(&mut self, daemon: &Name, orders: &mut ReconcileOutcome, now: Now) {
-        let Some(own) = self.daemons.own.get(daemon) else { return };
-        let sets = orders.order.as_ref().map_or(0, |order| own.sets_deleted_by(&order.changes, now));
-        if sets == 0 {
-            return;
-        }
-        // The aggregator may not have told yet which sets it lost with other daemons.
-        let is_lost = |(name, _): &(&Name, &ProducerView)| {
-            let producer = self.site.group_of(daemon).and_then(|group| group.producers.get(*name));
-            producer.is_some_and(|producer| self.daemons.health(&producer.daemon) == Health::Down)
-        };
-        let lost: usize = own.view.producers.iter().filter(is_lost).map(|(_, found)| found.ready).sum();
-        let holders = self.holders_of(daemon);
-        let is_complete =
-            |holder: &Name| self.deletions.released.get(holder).is_some_and(|release| release.is_complete);
-        let is_endangered = |holder: &&Name| {
-            let is_too_much = |wear: Wear| sets + lost > wear.most.saturating_sub(wear.used) / wear.connections;
-            !is_complete(holder) && self.wear(holder).is_some_and(is_too_much)
-        };
-        let endangered: Vec<Name> = holders.iter().filter(is_endangered).cloned().collect();
+        let at_stake = deleted + sets_of_down_producers(state, daemon);
+        let holders = holders_of_sets(state, daemon);
+        let endangered: Vec<&Name> =
+            holders.iter().filter(|holder| self.is_endangered(state, holder, at_stake)).collect();
         if endangered.is_empty() {
-            holders.iter().for_each(|holder| self.count(holder, sets, now));
-            let waiting = self.deletions.released.values_mut().filter_map(|release| release.waiting.get_mut(daemon));
-            waiting.for_each(|is_sent| *is_sent = true);
-            return;
-        }
-        orders.remove_deletions();
-        if endangered.iter().any(|holder| self.is_shared_with_others(holder)) {
-            orders.findings = Some(vec![withheld()]);
-            orders.requeue_by(now.mono + RENEWED_AFTER);
-            return;
-        }
-        for holder in endangered {
-            self.release(&holder, Some(daemon), now);
-        }
-    }
-
-    fn count(&mut self, holder: &Name, sets: usize, now: Now) {
-        if let Some(wear) = self.wear(holder) {
-            self.deletions.counts.entry(holder.clone()).or_default().add((wear.connections - 1) * sets, now);
-        }
-    }
-
-    /// Has the aggregators end their connections to a daemon, until the changes of those who wait have been made.
-    pub(super) fn release(&mut self, holder: &Name, waiting: Option<&Name>, now: Now) {
-        let until = now.mono + LONGEST;
-        let new = || Disconnection { until, is_complete: false, waiting: BTreeMap::new() };
-        let release = self.deletions.released.entry(holder.clone()).or_insert_with(new);
-        release.waiting.extend(waiting.map(|daemon| (daemon.clone(), false)));
-        self.plan_above(holder, "is about to delete sets", now);
-    }
-
-    /// Goes on with the daemons to which the connections have ended, and renews connections that are worn.
-    pub(super) fn review_deletions(&mut self, now: Now) {
-        let due = self.deletions.worn.extract_if(.., |_, at| *at <= now.mono).map(|(name, _)| name);
-        for daemon in due.collect::<Vec<_>>() {
-            if !self.is_worn(&daemon) || self.is_shared_with_others(&daemon) {
-                continue;
+            for holder in &holders {
+                self.record_deletion(state, holder, deleted, now.mono);
             }
-            if self.is_at_rest_around(&daemon) {
-                self.release(&daemon, None, now);
-            } else {
-                self.deletions.worn.insert(daemon, now.mono + RENEWED_AFTER);
+            for disconnection in self.disconnections.values_mut() {
+                if let Some(is_sent) = disconnection.waiting.get_mut(daemon) {
+                    *is_sent = true;
+                }
+            }
+            return Vec::new();
+        }
+
+        outcome.remove_deletions();
+        if endangered.iter().any(|holder| has_remote_collectors(state, holder)) {
+            outcome.findings = Some(vec![deletions_withheld()]);
+            outcome.requeue_by(now.mono + RENEWAL_DELAY);
+            return Vec::new();
+        }
+        endangered.into_iter().map(|holder| self.disconnect(holder, Some(daemon), now.mono)).collect()
+    }
+
+    /// Keeps all aggregators disconnected from `daemon` until the `waiting` daemon has applied its changes.
+    #[must_use]
+    pub(super) fn disconnect(&mut self, daemon: &Name, waiting: Option<&Name>, now: MonoTime) -> Transition {
+        let disconnection = self.disconnections.entry(daemon.clone()).or_insert_with(|| Disconnection {
+            until: now + PHASE_TIMEOUT,
+            is_complete: false,
+            waiting: BTreeMap::new(),
+        });
+        if let Some(waiting) = waiting {
+            disconnection.waiting.insert(waiting.clone(), false);
+        }
+        Transition::Started(daemon.clone())
+    }
+
+    /// Records what a daemon's report has shown: applied changes, deleted sets and new connections.
+    pub(super) fn on_observed(&mut self, state: &ClusterState, daemon: &Name, outcome: &ObserveOutcome, now: MonoTime) {
+        if outcome.order_completed {
+            for disconnection in self.disconnections.values_mut() {
+                disconnection.waiting.retain(|waiting, is_sent| waiting != daemon || !*is_sent);
             }
         }
-        for holder in self.deletions.released.keys().cloned().collect::<Vec<_>>() {
-            let is_complete = self.has_no_connection(&holder);
-            let Some(release) = self.deletions.released.get_mut(&holder) else { continue };
-            let is_late = now.mono >= release.until;
-            let is_freed = !release.is_complete && (is_complete || is_late);
-            if is_freed {
-                (release.is_complete, release.until) = (true, now.mono + LONGEST);
-                let why = (&holder, "has no connections any more");
-                release.waiting.keys().for_each(|daemon| self.due_daemons.by(daemon, now.mono, why));
-            }
-            let is_over = release.is_complete && (release.waiting.is_empty() || now.mono >= release.until);
-            if is_freed {
-                self.plan_at_once(&holder, "has no connections any more", now);
-            }
-            if is_over {
-                self.deletions.released.remove(&holder);
-                self.plan_above(&holder, "has deleted its sets", now);
-                self.fetch_quickly(&holder, now);
-            }
-        }
-    }
-
-    /// Whether nothing is being handed over in the group of a daemon and in those that collect from it.
-    fn is_at_rest_around(&self, daemon: &Name) -> bool {
-        let mut around = self.site.relations.groups_above(daemon).chain(self.site.relations.group_of(daemon));
-        around.all(|group| self.groups.get(group).is_none_or(GroupPlanner::is_at_rest))
-    }
-
-    /// Whether no aggregator of this instance fetches from a daemon.
-    fn has_no_connection(&self, daemon: &Name) -> bool {
-        collectors(&self.site, daemon).all(|(above, producer)| {
-            let found = self.daemons.own.get(above).and_then(|above| above.observed.producers.get(producer));
-            let stands_by = |view: &ProducerView| view.state() == CollectionState::StandsBy;
-            !self.daemons.is_up(above)
-                || self.daemons.running(above, producer).is_some_and(stands_by)
-                || found.is_none_or(|found| matches!(found.state, ProducerState::Stopped | ProducerState::Standby))
-        })
-    }
-
-    /// Has the sets of a daemon fetched quickly by the aggregators that connect to it again.
-    fn fetch_quickly(&mut self, daemon: &Name, now: Now) {
-        let owner = |(group, producer): &(Name, Name)| {
-            let owner = self.groups.get(group)?.owners().get(producer)?.clone();
-            let producers = [producer.clone()].into_iter().collect();
-            Some((MovePhase::Lost, Moving { from: owner.clone(), to: owner, producers }))
-        };
-        let moved: Vec<(MovePhase, Moving)> =
-            self.site.relations.collected_by(daemon).iter().filter_map(owner).collect();
-        self.boost(&moved, now);
-    }
-
-    /// Whether the connections to a daemon are half used up.
-    fn is_worn(&self, daemon: &Name) -> bool {
-        self.wear(daemon).is_some_and(|wear| wear.used > wear.most / 2)
-    }
-
-    /// Takes note of what a daemon has told: sets that have gone, connections that it has made, changes that it has made.
-    pub(super) fn note_deletions(&mut self, daemon: &Name, news: &ObserveOutcome, now: Now) {
-        if news.order_completed {
-            for release in self.deletions.released.values_mut() {
-                release.waiting.retain(|waiting, is_sent| waiting != daemon || !*is_sent);
-            }
-        }
-        if news.sets_deleted > 0 {
-            for holder in self.holders_of(daemon) {
-                self.count(&holder, news.sets_deleted, now);
-                if self.is_worn(&holder) {
-                    self.deletions.worn.insert(holder, now.mono + RENEWED_AFTER);
+        if outcome.sets_deleted > 0 {
+            for holder in holders_of_sets(state, daemon) {
+                self.record_deletion(state, &holder, outcome.sets_deleted, now);
+                if self.is_worn(state, &holder) {
+                    self.renewals.insert(holder, now + RENEWAL_DELAY);
                 }
             }
         }
-        let Some(group) = self.site.group_of(daemon).filter(|_| !news.connected.is_empty()) else { return };
-        for producer in news.connected.iter().filter_map(|producer| group.producers.get(producer)) {
-            // Others are fetched from by one aggregator, or by two for some seconds.
-            let relations = &self.site.relations;
-            if relations.collected_by(&producer.daemon).len() > 1 || relations.group_of(&producer.daemon).is_some() {
-                self.deletions.counts.entry(producer.daemon.clone()).or_default().connect(daemon, now);
+        let Some(group) = state.site.group_of(daemon) else { return };
+        for producer in outcome.connected.iter().filter_map(|producer| group.producers.get(producer)) {
+            // Any other sampler has one connection, or two for a few seconds.
+            let source = &producer.daemon;
+            if state.site.relations.collected_by(source).len() > 1 || state.is_aggregator(source) {
+                self.lost_references.entry(source.clone()).or_default().on_connected(daemon, now);
             }
         }
     }
+
+    /// Starts the renewals that are due, and advances the disconnections.
+    #[must_use]
+    pub(super) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<Transition> {
+        let mut transitions = self.start_renewals(state, now);
+        self.disconnections.retain(|daemon, disconnection| {
+            if !disconnection.is_complete && (is_disconnected(state, daemon) || now >= disconnection.until) {
+                disconnection.is_complete = true;
+                disconnection.until = now + PHASE_TIMEOUT;
+                let waiting = disconnection.waiting.keys().cloned().collect();
+                transitions.push(Transition::Disconnected { daemon: daemon.clone(), waiting });
+            }
+            let has_ended =
+                disconnection.is_complete && (disconnection.waiting.is_empty() || now >= disconnection.until);
+            if has_ended {
+                transitions.push(Transition::Ended(daemon.clone()));
+            }
+            !has_ended
+        });
+        transitions
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        let timeouts = self.disconnections.values().map(|disconnection| disconnection.until);
+        timeouts.chain(self.renewals.values().copied()).min()
+    }
+
+    fn start_renewals(&mut self, state: &ClusterState, now: MonoTime) -> Vec<Transition> {
+        let due: Vec<Name> = self.renewals.extract_if(.., |_, time| *time <= now).map(|(daemon, _)| daemon).collect();
+        let mut transitions = Vec::new();
+        for daemon in due {
+            if !self.is_worn(state, &daemon) || has_remote_collectors(state, &daemon) {
+                continue;
+            }
+            if has_handovers_nearby(state, &daemon) {
+                self.renewals.insert(daemon, now + RENEWAL_DELAY);
+            } else {
+                transitions.push(self.disconnect(&daemon, None, now));
+            }
+        }
+        transitions
+    }
+
+    fn record_deletion(&mut self, state: &ClusterState, daemon: &Name, sets: usize, now: MonoTime) {
+        if let Some(wear) = self.wear(state, daemon) {
+            self.lost_references.entry(daemon.clone()).or_default().add((wear.connections - 1) * sets, now);
+        }
+    }
+
+    /// Returns whether deleting this number of sets could use up a reference count of `daemon`.
+    fn is_endangered(&self, state: &ClusterState, daemon: &Name, sets: usize) -> bool {
+        if self.disconnections.get(daemon).is_some_and(|disconnection| disconnection.is_complete) {
+            return false;
+        }
+        self.wear(state, daemon).is_some_and(|wear| sets > wear.capacity.saturating_sub(wear.used) / wear.connections)
+    }
+
+    fn is_worn(&self, state: &ClusterState, daemon: &Name) -> bool {
+        self.wear(state, daemon).is_some_and(|wear| wear.used > wear.capacity / 2)
+    }
+
+    /// Returns `None` if any number of sets can safely be deleted on `daemon`.
+    fn wear(&self, state: &ClusterState, daemon: &Name) -> Option<Wear> {
+        if !is_affected(&state.daemons.get(daemon)?.observed().version) {
+            return None;
+        }
+        let fetchers = fetchers(state, daemon);
+        let connections = fetchers.len() + usize::from(has_remote_collectors(state, daemon));
+        if connections < 2 {
+            return None;
+        }
+        let capacity = SPARE_REFERENCES + fetchers.iter().map(|(_, sets)| *sets).min()?;
+        let lost = self.lost_references.get(daemon);
+        let total = lost.map_or(0, |lost| lost.total);
+        let used_by = |aggregator: &Name| match lost.and_then(|lost| lost.total_at_connect.get(aggregator)) {
+            Some(total_at_connect) => total - total_at_connect,
+            // The connection is older than this maestro, so assume that a quarter is already used up.
+            None => total + capacity / 4,
+        };
+        let used = fetchers.iter().map(|(aggregator, _)| used_by(aggregator)).max()?;
+        Some(Wear { connections, capacity, used })
+    }
+}
+
+/// Returns whether an ldmsd of this version has the defect. A build that was not made from a repository reports `UNKNOWN`.
+fn is_affected(version: &str) -> bool {
+    let Some(build) = version.strip_prefix("4.5.1.") else { return version.eq_ignore_ascii_case("unknown") };
+    let number = build.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u32>().ok());
+    number.is_some_and(|number| number >= FIRST_AFFECTED_BUILD)
+}
+
+fn deletions_withheld() -> Finding {
+    let advice = "aggregators of several maestros collect from there, and this version of ldmsd would hang if its metric \
+                  sets were made anew now. Restart its service: it gets the present configuration then";
+    Finding::new(FindingKind::DeletionsWithheld, advice)
+}
+
+/// Returns the aggregators that fetch from a daemon, each with the number of ready sets that it has reported.
+///
+/// An aggregator that was still connecting counts too, because it may have looked up sets since its last report.
+fn fetchers<'a>(state: &'a ClusterState, daemon: &Name) -> Vec<(&'a Name, usize)> {
+    collectors(&state.site, daemon)
+        .filter_map(|(aggregator, producer)| Some((aggregator, state.daemons.running(aggregator, producer)?)))
+        .filter(|(_, producer)| producer.state() != CollectionState::StandsBy)
+        .map(|(aggregator, producer)| (aggregator, producer.ready))
+        .collect()
+}
+
+/// Returns a daemon, and all downstream aggregators that have copies of its sets.
+fn holders_of_sets(state: &ClusterState, daemon: &Name) -> BTreeSet<Name> {
+    let mut holders = BTreeSet::new();
+    let mut to_visit = vec![daemon];
+    while let Some(holder) = to_visit.pop() {
+        if holders.insert(holder.clone()) {
+            to_visit.extend(fetchers(state, holder).into_iter().map(|(aggregator, _)| aggregator));
+        }
+    }
+    holders
+}
+
+/// Counts the sets that an aggregator still lists for daemons that are down. It may have deleted them already.
+fn sets_of_down_producers(state: &ClusterState, aggregator: &Name) -> usize {
+    let Some(group) = state.site.group_of(aggregator) else { return 0 };
+    let Some(view) = state.daemons.of(aggregator) else { return 0 };
+    let is_down = |name: &Name| {
+        group.producers.get(name).is_some_and(|producer| state.daemons.health(&producer.daemon) == Health::Down)
+    };
+    view.producers.iter().filter(|(name, _)| is_down(name)).map(|(_, producer)| producer.ready).sum()
+}
+
+/// Returns whether aggregators of other instances collect from a daemon. This instance cannot disconnect those.
+fn has_remote_collectors(state: &ClusterState, daemon: &Name) -> bool {
+    state.site.relations.collected_by(daemon).iter().any(|(group, _)| !state.planners.contains_key(group))
+}
+
+/// Returns whether producers are being handed over in a daemon's own group, or in a group that collects from it.
+fn has_handovers_nearby(state: &ClusterState, daemon: &Name) -> bool {
+    let groups = state.site.relations.groups_above(daemon).chain(state.site.relations.group_of(daemon));
+    !groups.filter_map(|group| state.planners.get(group)).all(GroupPlanner::is_at_rest)
+}
+
+/// Returns whether no aggregator of this instance fetches from a daemon.
+fn is_disconnected(state: &ClusterState, daemon: &Name) -> bool {
+    collectors(&state.site, daemon).all(|(aggregator, producer)| {
+        let observed = state.daemons.observed(aggregator).and_then(|observed| observed.producers.get(producer));
+        let running = state.daemons.running(aggregator, producer);
+        !state.daemons.is_up(aggregator)
+            || running.is_some_and(|running| running.state() == CollectionState::StandsBy)
+            || observed.is_none_or(|observed| matches!(observed.state, ProducerState::Stopped | ProducerState::Standby))
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::agent::{Observed, Order, Scope};
+    use crate::controller::fakes::{at, bring_up, bring_up_with, collecting, name, producers};
+    use crate::desired::{Change, Subject};
+    use crate::ldmsd::{Command, Verb};
+
+    /// Returns a cluster in which both aggregators fetch from `s-1`, which runs this version and has one plugin.
+    fn fetched_twice(version: &str) -> ClusterState {
+        let mut state = collecting();
+        bring_up(&mut state, "a-2", &["s-1-ep"], 5);
+        let observed =
+            Observed { version: Some(version.into()), producers: Some(producers(&["x"], 9)), ..Observed::default() };
+        bring_up_with(&mut state, "s-1", observed, 5);
+        state
+    }
+
+    /// Returns an outcome that deletes the nine sets of the producer `x`.
+    fn deletion() -> ReconcileOutcome {
+        let change = Change::visible(Subject::ProducerStopped(name("x")), vec![Command::new(Verb::PrdcrStop).into()]);
+        let order = Order { session: 1, changes: [change].into(), scope: Scope::default(), within_us: None };
+        ReconcileOutcome { order: Some(order), ..ReconcileOutcome::default() }
+    }
 
     #[test]
-    fn the_builds_with_the_defect_are_known_by_their_version() {
+    fn dangerous_deletion_waits_until_the_aggregators_have_disconnected() {
+        let mut state = fetched_twice("4.5.1.210-279bd");
+        let daemon = name("s-1");
+        let mut guard = DeletionGuard::default();
+        let mut outcome = deletion();
+        assert_eq!(guard.filter(&state, &daemon, &mut outcome, at(10)), [Transition::Started(daemon.clone())]);
+        assert!(outcome.order.is_none());
+        assert_eq!(guard.poll(&state, at(11).mono), []);
+
+        bring_up(&mut state, "a-1", &[], 12);
+        bring_up(&mut state, "a-2", &[], 12);
+        let disconnected = Transition::Disconnected { daemon: daemon.clone(), waiting: vec![daemon.clone()] };
+        assert_eq!(guard.poll(&state, at(12).mono), [disconnected]);
+        let mut outcome = deletion();
+        assert_eq!(guard.filter(&state, &daemon, &mut outcome, at(12)), []);
+        assert!(outcome.order.is_some());
+
+        let applied = ObserveOutcome { order_completed: true, ..ObserveOutcome::default() };
+        guard.on_observed(&state, &daemon, &applied, at(13).mono);
+        assert_eq!(guard.poll(&state, at(13).mono), [Transition::Ended(daemon)]);
+    }
+
+    #[test]
+    fn deletion_passes_on_a_version_without_the_defect() {
+        let mut outcome = deletion();
+        assert_eq!(DeletionGuard::default().filter(&fetched_twice("4.5.3"), &name("s-1"), &mut outcome, at(10)), []);
+        assert!(outcome.order.is_some());
+    }
+
+    #[test]
+    fn affected_builds_are_recognized_by_their_version() {
         for (version, has_defect) in [
             ("4.5.1.210-279bd", true),
             ("4.5.1.176-1a2b3", true),
@@ -307,7 +389,7 @@ mod tests {
             ("4.5.3.2-348a8", false),
             ("", false),
         ] {
-            assert_eq!(loses_count(version), has_defect, "{version}");
+            assert_eq!(is_affected(version), has_defect, "{version}");
         }
     }
 }

@@ -1,103 +1,134 @@
-//! Which aggregators are to have no work, who says so, and since when.
+//! Tracks which daemons are drained or paused, why, and since when.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::cluster::{Cluster, Exemption, Exemptions};
-use crate::notation::Name;
-use crate::notation::time::{Now, WallTime};
+use crate::notation::{Name, WallTime};
 
-/// Why an aggregator is to have no work.
+/// The minimum length of a drain after a store failure, because a store that works again may fail again.
+const MIN_STORE_FAILURE_DRAIN: Duration = Duration::from_secs(600);
+
+/// Why an aggregator must have no producers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum DrainCause {
-    /// It has left the configuration, and stays only until it has handed over its producers.
+    /// The aggregator has been removed from the configuration, and stays only until it has handed over its producers.
     Removal,
-    /// The configuration says `drained: true`.
+    /// The configuration has `drained: true`.
     Configuration,
-    /// The operator has said `maestro_ctrl drain`.
+    /// The operator has run `maestro_ctrl drain`.
     Command,
-    /// It cannot store, and another one of its group can.
+    /// The aggregator cannot store, and another member of its group can.
     StoreFailure,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Drain {
-    pub(super) by: DrainCause,
-    /// Since when, in milliseconds since the epoch; `None` if it was so before this maestro started.
-    pub(super) since_ms: Option<u64>,
+    pub(super) cause: DrainCause,
+    /// `None` if the drain is older than this process.
+    pub(super) since: Option<WallTime>,
 }
-
-/// How long an aggregator that could not store has no work at least: what works again may fail again.
-const SPARED_FOR: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Drains {
-    /// Those that the configuration drains, or that have left it.
+    /// The aggregators that the configuration drains or no longer has.
     configured: BTreeMap<Name, Drain>,
-    /// The drains and pauses by command, also of daemons that the configuration does not have.
-    pub(super) commanded: Exemptions,
-    /// Those that cannot store, and since when they have no work.
-    unable: BTreeMap<Name, WallTime>,
+    /// The drains and pauses by command, including those of daemons that the configuration does not have.
+    commanded: Exemptions,
+    /// The aggregators that cannot store, and since when they are drained.
+    store_failures: BTreeMap<Name, WallTime>,
 }
 
 impl Drains {
+    /// Returns the drain of an aggregator. If there are several causes, the first one in [`DrainCause`] wins.
     pub(super) fn of(&self, aggregator: &Name) -> Option<Drain> {
-        let commanded =
-            || Some(Drain { by: DrainCause::Command, since_ms: self.commanded_drain(aggregator)?.since_ms });
-        let unable =
-            || Some(Drain { by: DrainCause::StoreFailure, since_ms: Some(self.unable.get(aggregator)?.as_millis()) });
-        self.configured.get(aggregator).copied().or_else(commanded).or_else(unable)
+        if let Some(drain) = self.configured.get(aggregator) {
+            return Some(*drain);
+        }
+        if let Some(drain) = self.commanded_drain(aggregator) {
+            return Some(Drain { cause: DrainCause::Command, since: drain.since_ms.map(WallTime::from_millis) });
+        }
+        let since = *self.store_failures.get(aggregator)?;
+        Some(Drain { cause: DrainCause::StoreFailure, since: Some(since) })
     }
 
-    pub(super) fn has(&self, aggregator: &Name) -> bool {
+    pub(super) fn is_drained(&self, aggregator: &Name) -> bool {
         self.of(aggregator).is_some()
     }
 
-    /// The drain of a daemon by command, even if the configuration drains it too.
+    /// Returns the drain of a daemon by command, even if the configuration drains it too.
     pub(super) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
         self.commanded.drained.get(daemon)
     }
 
-    /// Whether nothing may be sent to a daemon, because an operator works on it.
+    pub(super) fn commanded(&self) -> &Exemptions {
+        &self.commanded
+    }
+
+    /// Returns whether no command may be sent to a daemon, because an operator is working on it.
     pub(super) fn is_paused(&self, daemon: &Name) -> bool {
         self.commanded.pause_of(daemon).is_some()
     }
 
-    /// Those that have left the configuration.
-    pub(super) fn leaving(&self) -> impl Iterator<Item = &Name> {
-        self.configured.iter().filter(|(_, drain)| drain.by == DrainCause::Removal).map(|(name, _)| name)
+    /// Returns the aggregators that have been removed from the configuration and are still handing over.
+    pub(super) fn removed(&self) -> impl Iterator<Item = &Name> {
+        self.configured.iter().filter(|(_, drain)| drain.cause == DrainCause::Removal).map(|(name, _)| name)
     }
 
-    /// Takes the drains of the cluster in force. `leaving` has left the configuration. `is_first` says that there was no
-    /// configuration before.
-    pub(super) fn configure(&mut self, cluster: &Cluster, leaving: &BTreeSet<Name>, is_first: bool, now: Now) {
-        let drain = |(name, by): (&Name, DrainCause)| {
-            let since_ms = match self.configured.get(name).filter(|drain| drain.by == by) {
-                Some(drain) => drain.since_ms,
-                None => (!is_first).then_some(now.wall.as_millis()),
-            };
-            (name.clone(), Drain { by, since_ms })
-        };
-        let configured = cluster.groups.values().flat_map(|group| &group.aggregators);
-        let configured = configured.filter(|name| cluster.is_drained(name));
-        let configured = configured.map(|name| (name, DrainCause::Configuration));
-        let leaving = leaving.iter().map(|name| (name, DrainCause::Removal));
-        self.configured = configured.chain(leaving).map(drain).collect();
-    }
-
-    /// Takes those that cannot store now. Returns the aggregators for which that has changed anything.
-    pub(super) fn spare(&mut self, unable: BTreeSet<Name>, now: WallTime) -> BTreeSet<Name> {
-        let before = self.clone();
-        self.unable.retain(|aggregator, since| unable.contains(aggregator) || now < *since + SPARED_FOR);
-        for aggregator in unable {
-            self.unable.entry(aggregator).or_insert(WallTime::from_millis(now.as_millis()));
+    /// Replaces the drains that follow from the configuration. A new drain counts from `since`.
+    pub(super) fn set_configured(&mut self, cluster: &Cluster, removed: &BTreeSet<Name>, since: Option<WallTime>) {
+        let aggregators = cluster.groups.values().flat_map(|group| &group.aggregators);
+        let drained = aggregators.filter(|name| cluster.is_drained(name)).map(|name| (name, DrainCause::Configuration));
+        let removed = removed.iter().map(|name| (name, DrainCause::Removal));
+        let previous = std::mem::take(&mut self.configured);
+        for (name, cause) in drained.chain(removed) {
+            let drain = previous.get(name).filter(|drain| drain.cause == cause).copied();
+            self.configured.insert(name.clone(), drain.unwrap_or(Drain { cause, since }));
         }
-        self.changed_since(&before)
     }
 
-    pub(super) fn changed_since(&self, before: &Drains) -> BTreeSet<Name> {
-        let names =
-            [before, self].into_iter().flat_map(|drains| drains.commanded.drained.keys().chain(drains.unable.keys()));
-        names.filter(|name| before.of(name) != self.of(name)).cloned().collect()
+    pub(super) fn set_commanded(&mut self, exemptions: Exemptions) {
+        self.commanded = exemptions;
+    }
+
+    /// Replaces the aggregators that cannot store. Returns the aggregators whose drain has changed.
+    #[must_use]
+    pub(super) fn set_store_failures(&mut self, failing: BTreeSet<Name>, now: WallTime) -> BTreeSet<Name> {
+        let previous = self.clone();
+        // The status publishes the start of a drain in milliseconds.
+        let now = WallTime::from_millis(now.as_millis());
+        self.store_failures.retain(|name, since| failing.contains(name) || now < *since + MIN_STORE_FAILURE_DRAIN);
+        for aggregator in failing {
+            self.store_failures.entry(aggregator).or_insert(now);
+        }
+        self.changed_since(&previous)
+    }
+
+    /// Returns the daemons whose drain differs from `previous` because of a command or a store failure.
+    pub(super) fn changed_since(&self, previous: &Drains) -> BTreeSet<Name> {
+        [previous, self]
+            .into_iter()
+            .flat_map(|drains| drains.commanded.drained.keys().chain(drains.store_failures.keys()))
+            .filter(|name| previous.of(name) != self.of(name))
+            .cloned()
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn store_failure_drains_for_at_least_ten_minutes() {
+        let at = |second: u64| WallTime::from_millis(second * 1_000);
+        let aggregator = Name::from("top-1");
+        let only_it = BTreeSet::from([aggregator.clone()]);
+        let mut drains = Drains::default();
+        assert_eq!(drains.set_store_failures(only_it.clone(), at(100)), only_it);
+        assert_eq!(drains.set_store_failures(BTreeSet::new(), at(699)), BTreeSet::new());
+        assert!(drains.is_drained(&aggregator));
+        assert_eq!(drains.set_store_failures(BTreeSet::new(), at(700)), only_it);
+        assert!(!drains.is_drained(&aggregator));
     }
 }

@@ -1,129 +1,143 @@
-//! Computes the cluster in force: the configured one, and the aggregators that have left it but still hand over.
+//! Computes the cluster in effect: the configured cluster, plus the removed aggregators that are still handing over.
 //!
-//! An aggregator that leaves the YAML while it is alive stays in its group until the others have taken over what it
-//! collects. The levels above go on collecting from it until then, so its producers lose no sample. The rest of the
-//! controller sees only the cluster in force.
+//! An aggregator that is removed from the YAML file while it is up stays in its group until the others have taken over its
+//! producers. The downstream levels keep collecting from it until then, so no sample is lost. The rest of the controller
+//! sees only the cluster in effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use regex::RegexSet;
 
+use super::state::ClusterState;
 use crate::cluster::{AggregatorGroup, Cluster, Updater};
 use crate::desired::Site;
 use crate::notation::Name;
 use crate::notation::regex::escape;
 
-/// The cluster in force when `configured` becomes the configuration and `before` was in force, with the aggregators that
-/// have left the configuration: they stay as long as `has_work` is true of them.
-pub(super) fn effective(
+#[derive(Debug, PartialEq)]
+pub(super) struct EffectiveCluster {
+    pub(super) cluster: Arc<Cluster>,
+    /// The aggregators in `cluster` that the configuration no longer has.
+    pub(super) removed: BTreeSet<Name>,
+}
+
+/// Returns the cluster that follows `previous` under the `configured` cluster. A removed aggregator stays while it has work.
+pub(super) fn effective_cluster(
     configured: &Arc<Cluster>,
-    before: &Site,
-    has_work: &dyn Fn(&Name) -> bool,
-) -> (Arc<Cluster>, BTreeSet<Name>) {
-    let Site { cluster: before, relations, .. } = before;
-    let aggregates = |daemon: &Name| configured.groups.values().any(|group| group.aggregators.contains(daemon));
-    let mut leaving: BTreeMap<&Name, &Name> = BTreeMap::new();
-    for group in before.groups.values() {
-        for aggregator in group.aggregators.iter().filter(|name| !aggregates(name) && has_work(name)) {
+    previous: &Site,
+    has_work: impl Fn(&Name) -> bool,
+) -> EffectiveCluster {
+    let is_configured = |daemon: &Name| configured.groups.values().any(|group| group.aggregators.contains(daemon));
+    let mut groups_of_removed: BTreeMap<&Name, &Name> = BTreeMap::new();
+    for group in previous.cluster.groups.values() {
+        for aggregator in group.aggregators.iter().filter(|name| !is_configured(name) && has_work(name)) {
             if let Some(successor) = successor(configured, &group.aggregators) {
-                leaving.insert(aggregator, successor);
+                groups_of_removed.insert(aggregator, successor);
             }
         }
     }
-    let mut in_force = Arc::clone(configured);
-    for (aggregator, successor) in &leaving {
-        let cluster = Arc::make_mut(&mut in_force);
-        if let Some(daemon) = before.daemons.get(*aggregator) {
+    let mut cluster = Arc::clone(configured);
+    for (aggregator, group) in &groups_of_removed {
+        let cluster = Arc::make_mut(&mut cluster);
+        if let Some(daemon) = previous.cluster.daemons.get(*aggregator) {
             cluster.daemons.entry((*aggregator).clone()).or_insert_with(|| daemon.clone());
         }
-        if let Some(group) = cluster.groups.get_mut(*successor) {
+        if let Some(group) = cluster.groups.get_mut(*group) {
             group.aggregators.push((*aggregator).clone());
             group.aggregators.sort();
         }
-        for (above, producer) in relations.collected_by(aggregator) {
-            let Some(above) = before.groups.get(above) else { continue };
-            let Some(name) = self::successor(configured, &above.aggregators) else { continue };
-            if let (Some(group), Some(definition)) = (cluster.groups.get_mut(name), above.producers.get(producer)) {
-                group.producers.entry(producer.clone()).or_insert_with(|| definition.clone());
-                keep_fetching(group, above, producer);
+        for (downstream, producer) in previous.relations.collected_by(aggregator) {
+            if let Some(downstream) = previous.cluster.groups.get(downstream)
+                && let Some(name) = successor(configured, &downstream.aggregators)
+                && let Some(group) = cluster.groups.get_mut(name)
+            {
+                keep_producer(group, downstream, producer);
             }
         }
     }
-    (in_force, leaving.into_keys().cloned().collect())
+    EffectiveCluster { cluster, removed: groups_of_removed.into_keys().cloned().collect() }
 }
 
-/// The updaters that fetched from a producer go on, also where they name their producers and this one has left.
-fn keep_fetching(group: &mut AggregatorGroup, before: &AggregatorGroup, producer: &Name) {
-    let is_for = |updater: &Updater| RegexSet::new(&updater.producers).is_ok_and(|set| set.is_match(producer));
-    for updater in group.updaters.iter_mut().filter(|updater| !is_for(updater)) {
-        if before.updaters.iter().any(|former| former.name == updater.name && is_for(former)) {
+/// Copies a removed producer from the previous version of a group, and keeps it in the updaters that fetched from it.
+fn keep_producer(group: &mut AggregatorGroup, previous: &AggregatorGroup, producer: &Name) {
+    let Some(definition) = previous.producers.get(producer) else { return };
+    group.producers.entry(producer.clone()).or_insert_with(|| definition.clone());
+    let matches = |updater: &Updater| RegexSet::new(&updater.producers).is_ok_and(|set| set.is_match(producer));
+    for updater in group.updaters.iter_mut().filter(|updater| !matches(updater)) {
+        if previous.updaters.iter().any(|before| before.name == updater.name && matches(before)) {
             updater.producers.push(format!("^{}$", escape(producer)));
         }
     }
 }
 
-/// The former group whose work each group of a cluster goes on with: the one of the same name, or one that has changed
-/// its name. `before` has the former groups with their aggregators.
-pub fn formers<'a>(
-    cluster: &'a Cluster,
-    before: impl Iterator<Item = (&'a Name, &'a [Name])>,
-) -> BTreeMap<&'a Name, &'a Name> {
-    let (same, gone): (Vec<_>, Vec<_>) = before.partition(|(name, _)| cluster.groups.contains_key(*name));
-    let renamed = gone.into_iter().filter_map(|(name, aggregators)| Some((successor(cluster, aggregators)?, name)));
-    renamed.chain(same.into_iter().map(|(name, _)| (name, name))).collect()
+/// Returns whether a removed aggregator has handed everything over, so that the cluster in effect must be rebuilt.
+pub(super) fn has_finished_removal(state: &ClusterState) -> bool {
+    state.drains.removed().any(|aggregator| !state.has_work(aggregator))
 }
 
-/// The group of a cluster that goes on with the work of a former group: the one that has most of its aggregators. A
-/// group is named after its hostlist, so its name changes when an aggregator comes or goes.
-pub(super) fn successor<'c>(cluster: &'c Cluster, former: &[Name]) -> Option<&'c Name> {
-    let common =
-        |group: &AggregatorGroup| group.aggregators.iter().filter(|name| former.binary_search(name).is_ok()).count();
-    let groups = cluster.groups.iter().map(|(name, group)| (common(group), name));
-    groups.filter(|(common, _)| *common > 0).max_by_key(|(common, _)| *common).map(|(_, name)| name)
+/// Returns, for each group, the producers of advertising daemons that `previous` had and the current cluster does not.
+/// An aggregator keeps such a producer until it restarts.
+pub(super) fn removed_advertisers(state: &ClusterState, previous: &Site) -> Vec<(Name, BTreeSet<Name>)> {
+    let is_removed = |daemon: &Name| !state.site.cluster.daemons.contains_key(daemon);
+    let mut removed = Vec::new();
+    for (group, planner) in &state.planners {
+        if previous.relations.advertising_to(group).any(is_removed) {
+            let advertisers = planner.advertisers(previous, group, &state.daemons).into_iter();
+            let producers = advertisers.filter(|(daemon, _)| is_removed(daemon)).map(|(_, producer)| producer.clone());
+            removed.push((group.clone(), producers.collect()));
+        }
+    }
+    removed
+}
+
+/// Maps each group of a cluster to its predecessor: the previous group of the same name, or one that has been renamed.
+/// `previous` lists the previous groups with their aggregators.
+pub fn match_renamed_groups<'a>(
+    cluster: &'a Cluster,
+    previous: impl Iterator<Item = (&'a Name, &'a [Name])>,
+) -> BTreeMap<&'a Name, &'a Name> {
+    let (kept, missing): (Vec<_>, Vec<_>) = previous.partition(|(name, _)| cluster.groups.contains_key(*name));
+    let renamed = missing.into_iter().filter_map(|(name, aggregators)| Some((successor(cluster, aggregators)?, name)));
+    renamed.chain(kept.into_iter().map(|(name, _)| (name, name))).collect()
+}
+
+/// Returns the group that has most of the aggregators of a previous group. A group is named after its hostlist, so its
+/// name changes when an aggregator is added or removed.
+pub(super) fn successor<'c>(cluster: &'c Cluster, previous_members: &[Name]) -> Option<&'c Name> {
+    let overlap = |group: &AggregatorGroup| {
+        group.aggregators.iter().filter(|name| previous_members.binary_search(name).is_ok()).count()
+    };
+    let groups = cluster.groups.iter().map(|(name, group)| (overlap(group), name));
+    groups.filter(|(overlap, _)| *overlap > 0).max_by_key(|(overlap, _)| *overlap).map(|(_, name)| name)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec;
+    use crate::controller::fakes::{name, two_level_cluster};
 
-    /// Two levels of aggregators over four nodes.
-    fn cluster(first_level: &str) -> Arc<Cluster> {
-        let hosts = first_level.replace("a-", "h-");
-        let yaml = format!(
-            "daemons:
-  - {{ names: 's-[1-4]', hosts: 'n-[1-4]', endpoints: [ {{ names: 's-[1-4]-ep', ports: '1', maestro_comm: true }} ] }}
-  - {{ names: '{first_level}', hosts: '{hosts}', endpoints: [ {{ names: '{first_level}-ep', ports: '1', maestro_comm: true }} ] }}
-  - {{ names: top, hosts: top, endpoints: [ {{ names: top-ep, ports: '1', maestro_comm: true }} ] }}
-aggregators:
-  - daemons: '{first_level}'
-    peers: [ {{ endpoints: 's-[1-4]-ep', reconnect: 1s, updaters: [ {{ interval: 1s }} ] }} ]
-  - daemons: top
-    peers: [ {{ endpoints: '{first_level}-ep', reconnect: 1s, updaters: [ {{ interval: 1s }} ] }} ]
-"
-        );
-        Arc::new(spec::read_cluster("effective.yaml", &yaml).0.unwrap())
+    #[test]
+    fn removed_aggregator_and_its_downstream_producer_stay_while_it_has_work() {
+        let previous = Site::of(two_level_cluster("a-[1-3]", "1s"));
+        let configured = two_level_cluster("a-[1-2]", "1s");
+        let busy = effective_cluster(&configured, &previous, |name| *name == "a-3");
+        assert_eq!(busy.removed, [name("a-3")].into());
+        assert_eq!(busy.cluster.groups[&name("a-[1-2]")].aggregators, ["a-1", "a-2", "a-3"].map(name));
+        assert!(busy.cluster.groups[&name("top")].producers.contains_key(&name("a-3-ep")));
+        assert!(busy.cluster.daemons.contains_key(&name("a-3")));
+
+        let idle = effective_cluster(&configured, &Site::of(busy.cluster), |_| false);
+        assert_eq!(idle, EffectiveCluster { cluster: configured, removed: BTreeSet::new() });
     }
 
     #[test]
-    fn an_aggregator_that_left_stays_until_it_has_no_work_and_so_does_the_way_up() {
-        let (before, configured) = (cluster("a-[1-3]"), cluster("a-[1-2]"));
-        let (busy, leaving) = effective(&configured, &Site::of(before), &|name| *name == "a-3");
-        assert_eq!(leaving, ["a-3".into()].into());
-        assert_eq!(busy.groups[&Name::from("a-[1-2]")].aggregators, ["a-1", "a-2", "a-3"].map(Name::from));
-        assert!(busy.groups[&Name::from("top")].producers.contains_key(&Name::from("a-3-ep")));
-        assert!(busy.daemons.contains_key(&Name::from("a-3")));
-        let idle = effective(&configured, &Site::of(busy), &|_| false);
-        assert_eq!(idle, (configured, BTreeSet::new()));
-    }
-
-    #[test]
-    fn a_group_that_left_as_a_whole_hands_nothing_over() {
-        let before = cluster("a-[1-3]");
-        let mut without = (*before).clone();
-        without.groups.remove(&Name::from("a-[1-3]"));
-        let without = Arc::new(without);
-        assert_eq!(effective(&without, &Site::of(before), &|_| true), (without, BTreeSet::new()));
+    fn completely_removed_group_hands_nothing_over() {
+        let previous = two_level_cluster("a-[1-3]", "1s");
+        let mut configured = Cluster::clone(&previous);
+        configured.groups.remove(&name("a-[1-3]"));
+        let configured = Arc::new(configured);
+        let effective = effective_cluster(&configured, &Site::of(previous), |_| true);
+        assert_eq!(effective, EffectiveCluster { cluster: configured, removed: BTreeSet::new() });
     }
 }

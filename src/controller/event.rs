@@ -13,55 +13,43 @@ use crate::notation::{Name, NameSet, Shared};
 
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// The checkpoint has been read: before the first configuration, what an earlier maestro has noted; later, what
-    /// another instance has noted of daemons that this instance is about to get.
+    /// The checkpoint has been read. Before the first configuration, it holds the records of the previous run. Later, it
+    /// holds another instance's records of the daemons that this instance is about to take over.
     CheckpointRead(CheckpointEntries),
-    /// There is a configuration, the first or a changed one.
+    /// The first configuration, or a changed one.
     Configured(Arc<Cluster>),
-    Daemon {
-        daemon: Name,
-        event: Report,
-    },
-    /// This instance has other daemons from now on, or it may not act any more, or it may act again. Before the first
-    /// such event, it has all daemons.
+    /// A report from the agent of a daemon.
+    Daemon { daemon: Name, event: Report },
+    /// The daemons of this instance, or its permission to act, have changed. Until the first such event, the instance
+    /// manages all daemons.
     ///
-    /// Before this event, [`Event::CheckpointRead`] tells what was noted of daemons that come from another instance.
+    /// [`Event::CheckpointRead`] precedes this event if daemons come from another instance.
     Sharded(Shard),
-    /// Another instance has published its view of a sampler.
-    Reported {
-        daemon: Name,
-        source: SourceView,
-    },
-    /// All that operators have said of daemons by command. Comes before the first configuration, so that a restart of maestro
-    /// gives drained aggregators nothing, and with each change.
+    /// Another instance has published its view of a daemon.
+    Reported { daemon: Name, source: SourceView },
+    /// All drains and pauses that operators have commanded. Sent on each change, and before the first configuration so
+    /// that a restart of maestro assigns nothing to drained aggregators.
     Exempted(Exemptions),
-    /// The disks of these aggregators take nothing, and those of no others.
+    /// The complete list of aggregators whose disks are full.
     StoringNothing(NameSet),
-    /// The time that [`super::Controller::next_wake`] named has come.
+    /// The deadline from [`super::Controller::next_wake`] has passed.
     Wake,
 }
 
 #[derive(Debug, Clone)]
 pub enum Action {
-    /// Keep a connection to a daemon, observe and probe it. Replaces an earlier target.
+    /// Start an agent that connects to a daemon, observes it and probes it. Replaces the daemon's previous agent.
     Connect(Shared<Target>),
-    Tell {
-        daemon: Name,
-        message: Message,
-    },
-    /// Have nothing more to do with a daemon.
+    /// Send a message to the agent of a daemon.
+    Tell { daemon: Name, message: Message },
+    /// Stop the agent of a daemon.
     Forget(Name),
-    /// Write to the checkpoint, for the next maestro; there is no hurry.
+    /// Update the checkpoint. The write may be delayed.
     WriteCheckpoint(CheckpointWrite),
-    /// Tell operators what has happened.
+    /// Report a one-time event to operators.
     Happened(Fact),
-    /// All that lasts now, by its keys, in place of what was told before. Operators are told what is new.
+    /// Replace all current conditions, by key. New conditions are reported to operators.
     Lasting(BTreeMap<String, Fact>),
-    /// Publish what the other instances have to know of a sampler of this instance, in place of what was published
-    /// before.
-    Publish {
-        daemon: Name,
-        /// `None` if the other instances need not know of the sampler any more.
-        source: Option<SourceView>,
-    },
+    /// Publish the state of a daemon for the other instances. `None` withdraws the publication.
+    Publish { daemon: Name, source: Option<SourceView> },
 }

@@ -1,110 +1,102 @@
-//! Takes in what operators say by command: which samplers nobody misses, which aggregators are to have no work, and which
-//! daemons nothing is sent to.
+//! Rules for the drains and pauses that operators command: their effects, their end, and how they are reported.
 
 use std::collections::BTreeMap;
 
-use super::checkpoint::CheckpointWrite;
-use super::{Controller, Shard};
+use super::daemons::Shard;
+use super::state::ClusterState;
 use crate::cluster::{EVERY_DAEMON, Exemption, Exemptions};
 use crate::facts::Fact;
-use crate::notation::time::{MonoTime, Now};
-use crate::notation::{Name, NameSet};
+use crate::notation::{Name, NameSet, WallTime};
 use crate::status::Exempted;
 use crate::status::exempted::terms;
 
-impl Controller {
-    /// Takes what operators say of daemons.
-    pub(super) fn exempt(&mut self, exemptions: Exemptions, now: Now) {
-        let before = self.drains.clone();
-        self.drains.commanded = exemptions;
-        for aggregator in self.drains.changed_since(&before) {
-            self.plan_at_once(&aggregator, "is drained, or not any more", now);
+/// Returns the shard on which this instance acts. A pause of all daemons suspends the instance.
+pub(super) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
+    let is_paused = state.drains.commanded().pause_of_all().is_some();
+    Shard { daemons: assigned.daemons.clone(), is_suspended: assigned.is_suspended || is_paused }
+}
+
+/// Returns whether a sampler that has just come up ends its `--until-up` drain.
+///
+/// A sampler that was up when it was drained must have restarted since. A new connection alone does not count.
+pub(super) fn ends_drain(
+    state: &ClusterState,
+    daemon: &Name,
+    has_restarted: bool,
+    down_since: Option<WallTime>,
+) -> bool {
+    let Some(drain) = state.drains.commanded_drain(daemon) else { return false };
+    let was_down_when_drained = match (down_since, drain.since_ms) {
+        (Some(down_since), Some(drained_ms)) => down_since.as_millis() <= drained_ms,
+        _ => false,
+    };
+    drain.until_up && (has_restarted || was_down_when_drained)
+}
+
+/// Returns the drained samplers, grouped by the terms of their drain.
+pub(super) fn drained_samplers(state: &ClusterState) -> Vec<Exempted> {
+    let drained = state.drains.commanded().drained.iter();
+    group_by_terms(drained.filter(|(daemon, _)| !state.is_aggregator(daemon) && is_configured(state, daemon)))
+}
+
+/// Returns the paused daemons, grouped by the terms of their pause.
+pub(super) fn paused_daemons(state: &ClusterState) -> Vec<Exempted> {
+    group_by_terms(state.drains.commanded().paused.iter().filter(|(daemon, _)| is_configured(state, daemon)))
+}
+
+fn is_configured(state: &ClusterState, daemon: &Name) -> bool {
+    *daemon == *EVERY_DAEMON || state.site.cluster.daemons.contains_key(daemon)
+}
+
+/// Returns the events for the pauses and sampler drains that differ from `previous`. The planner of an aggregator's group
+/// reports that aggregator's drain.
+pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<Fact> {
+    let current = state.drains.commanded();
+    let is_managed = |daemon: &Name| *daemon == *EVERY_DAEMON || state.daemons.manages(daemon);
+    let is_managed_sampler = |daemon: &Name| is_managed(daemon) && !state.is_aggregator(daemon);
+    let drains = Difference::between(&previous.drained, &current.drained, is_managed_sampler);
+    let pauses = Difference::between(&previous.paused, &current.paused, is_managed);
+    let mut events = drains.into_events("out of service", "in service again", now);
+    events.extend(pauses.into_events("paused", "no longer paused", now));
+    events
+}
+
+/// The drains or pauses that have started, changed or ended.
+struct Difference {
+    started: Vec<Exempted>,
+    ended: NameSet,
+}
+
+impl Difference {
+    fn between(
+        previous: &BTreeMap<Name, Exemption>,
+        current: &BTreeMap<Name, Exemption>,
+        is_reported: impl Fn(&Name) -> bool,
+    ) -> Difference {
+        let started =
+            current.iter().filter(|(daemon, terms)| previous.get(*daemon) != Some(terms) && is_reported(daemon));
+        let ended = previous.keys().filter(|daemon| !current.contains_key(*daemon) && is_reported(daemon));
+        Difference { started: group_by_terms(started), ended: ended.cloned().collect() }
+    }
+
+    fn into_events(self, started_text: &str, ended_text: &str, now: WallTime) -> Vec<Fact> {
+        let mut events = Vec::new();
+        for started in self.started {
+            let event = Fact::news(format!("{} {started_text}", started.subject()));
+            events.push(event.because(terms(&started.terms, now.as_millis())).of(&started.daemons));
         }
-        // The findings of drained daemons are told no more, and of others again.
-        self.findings.due_at = Some(MonoTime::ORIGIN);
-        self.tell_of_exemptions(&before.commanded, now);
-        let has_changed = |daemon: &&Name| before.is_paused(daemon) != self.drains.is_paused(daemon);
-        for daemon in self.daemons.own.keys().filter(has_changed).cloned().collect::<Vec<_>>() {
-            self.due_daemons.by(&daemon, now.mono, "is paused, or not any more");
-            self.plan_at_once(&daemon, "is paused, or not any more", now);
+        if !self.ended.is_empty() {
+            let ended = Exempted { daemons: self.ended, ..Exempted::default() };
+            events.push(Fact::news(format!("{} {ended_text}", ended.subject())).of(&ended.daemons));
         }
-        self.take_shard(self.told_shard.clone(), now);
-    }
-
-    /// The shard, as far as operators let this instance act.
-    pub(super) fn allowed(&self, shard: Shard) -> Shard {
-        let is_paused = self.drains.commanded.pause_of_all().is_some();
-        Shard { is_suspended: shard.is_suspended || is_paused, ..shard }
-    }
-
-    /// Whether a daemon is a sampler that an operator has taken out of service.
-    pub(super) fn is_out_of_service(&self, daemon: &Name) -> bool {
-        self.drains.commanded_drain(daemon).is_some() && self.site.relations.group_of(daemon).is_none()
-    }
-
-    /// A sampler is up again: that may be what an operator has waited for. One that was up when it was drained has to have
-    /// restarted since; another connection is none.
-    pub(super) fn end_drain(&mut self, daemon: &Name, has_restarted: bool, down_since: Option<MonoTime>, now: Now) {
-        let was_down = |drain: &Exemption| {
-            down_since.is_some_and(|down_since| Some(now.wall_at(down_since).as_millis()) <= drain.since_ms)
-        };
-        if self.drains.commanded_drain(daemon).is_some_and(|drain| drain.until_up && (has_restarted || was_down(drain)))
-        {
-            self.checkpoint.writes.push(CheckpointWrite::EndDrain(daemon.clone()));
-        }
-    }
-
-    /// The samplers that are out of service, and the daemons that are paused.
-    pub(super) fn status_of_exemptions(&self) -> [Vec<Exempted>; 2] {
-        let Exemptions { drained, paused } = &self.drains.commanded;
-        let samplers = drained.iter().filter(|(daemon, _)| self.is_out_of_service(daemon));
-        let is_known = |daemon: &Name| *daemon == *EVERY_DAEMON || self.site.cluster.daemons.contains_key(daemon);
-        [alike(samplers, is_known), alike(paused, is_known)]
-    }
-
-    /// Tells of the samplers and pauses for which something else holds than before. The group of an aggregator tells of its
-    /// drain.
-    fn tell_of_exemptions(&mut self, before: &Exemptions, now: Now) {
-        let is_told = |daemon: &Name| *daemon == *EVERY_DAEMON || self.daemons.own.contains_key(daemon);
-        let is_sampler = |daemon: &Name| is_told(daemon) && self.site.relations.group_of(daemon).is_none();
-        let Exemptions { drained, paused } = &self.drains.commanded;
-        let now_ms = now.wall.as_millis();
-        let mut facts = news((&before.drained, drained), is_sampler, ["out of service", "in service again"], now_ms);
-        facts.extend(news((&before.paused, paused), is_told, ["paused", "no longer paused"], now_ms));
-        self.happened(facts);
+        events
     }
 }
 
-type All = BTreeMap<Name, Exemption>;
-
-/// Those of which the same is said.
-fn alike<'e>(
-    all: impl IntoIterator<Item = (&'e Name, &'e Exemption)>,
-    is_meant: impl Fn(&Name) -> bool,
-) -> Vec<Exempted> {
-    let mut alike: BTreeMap<&Exemption, NameSet> = BTreeMap::new();
-    for (daemon, exemption) in all.into_iter().filter(|(daemon, _)| is_meant(daemon)) {
-        alike.entry(exemption).or_default().insert(daemon.clone());
+fn group_by_terms<'a>(exemptions: impl Iterator<Item = (&'a Name, &'a Exemption)>) -> Vec<Exempted> {
+    let mut by_terms: BTreeMap<&Exemption, NameSet> = BTreeMap::new();
+    for (daemon, terms) in exemptions {
+        by_terms.entry(terms).or_default().insert(daemon.clone());
     }
-    alike.into_iter().map(|(terms, daemons)| Exempted { daemons, terms: terms.clone() }).collect()
-}
-
-/// What has begun and ended between two moments, in these words.
-fn news(
-    (before, after): (&All, &All),
-    is_meant: impl Fn(&Name) -> bool,
-    [begins, ends]: [&str; 2],
-    now_ms: u64,
-) -> Vec<Fact> {
-    let begun = alike(after.iter().filter(|(daemon, exemption)| before.get(*daemon) != Some(exemption)), &is_meant);
-    let ended = before.keys().filter(|daemon| !after.contains_key(*daemon) && is_meant(daemon));
-    let ended: NameSet = ended.cloned().collect();
-    let begun = begun.into_iter().map(|one| {
-        Fact::news(format!("{} {begins}", one.subject())).because(terms(&one.terms, now_ms)).of(&one.daemons)
-    });
-    let ended = (!ended.is_empty()).then(|| {
-        let one = Exempted { daemons: ended, ..Exempted::default() };
-        Fact::news(format!("{} {ends}", one.subject())).of(&one.daemons)
-    });
-    begun.chain(ended).collect()
+    by_terms.into_iter().map(|(terms, daemons)| Exempted { daemons, terms: terms.clone() }).collect()
 }

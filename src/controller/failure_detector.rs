@@ -1,12 +1,18 @@
-//! Decides what it means that an aggregator does not answer: it is lost, or only out of this maestro's reach, or slow.
+//! Decides whether an unresponsive aggregator has failed, or is only slow or cut off from maestro.
 //!
-//! The level above knows. It fetches the samples of the aggregator all the time, so it is asked as soon as an answer is
-//! late. If new samples come, the aggregator works, and nobody takes over. If the fetches hang, it is lost, however many
-//! others fell silent together with it. Where the level above cannot tell, a single loss counts when the answer is
-//! overdue. If half of a group falls silent at once, maestro may be cut off from it, so these losses are withheld for a
-//! while.
+//! The downstream aggregator is the witness, because it fetches samples from the suspect all the time. It is probed as
+//! soon as a reply is late:
 //!
-//! A connection that was closed or refused never waits.
+//! | Evidence from downstream | Verdict |
+//! |---|---|
+//! | A fetch hangs, or the connection has closed | The suspect has failed, however many others are unresponsive |
+//! | New samples arrive | The suspect works, and keeps its producers |
+//! | None | The suspect has failed when its agent times out |
+//!
+//! Without evidence, two cases wait longer, because maestro itself may be cut off. If half of a group is unresponsive,
+//! the verdict waits for [`PARTITION_GRACE`]. If the whole group is, it waits until a member responds.
+//!
+//! A connection that was closed or refused never gets here: that daemon is down immediately.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,249 +22,371 @@ use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind};
 use crate::desired::Site;
 use crate::facts::Fact;
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now};
+use crate::notation::{MonoTime, Name};
 
-/// The time for which an answer is missing when an agent reports that a silence begins.
-const LATE: Duration = Duration::from_secs(1);
-/// While it is not known whether a silent aggregator works, the level above is asked so often. A fetch of an aggregator
-/// that is well takes 45 ms at most.
-const ASK_EVERY: Duration = Duration::from_millis(150);
-/// So long after a loss, the level above is still asked so often: its connection has to be ended once that is sure.
-const ASK_AFTER_LOSS: Duration = Duration::from_millis(1_500);
-/// Aggregators that fall silent within this time of each other do so together.
-const TOGETHER: Duration = Duration::from_secs(10);
-/// How long a loss is withheld without proof that the aggregator works.
-const WITHHELD: Duration = Duration::from_secs(30);
-/// If none of a group answers and one comes back, the others have so long to do the same.
-const BACK_TOGETHER: Duration = Duration::from_secs(5);
-/// The operator is told of an aggregator that works and does not answer if that lasts. One that is only slow answers
-/// sooner.
-const TOLD_AFTER: Duration = Duration::from_secs(10);
+/// How long a reply has been outstanding when an agent reports it as late.
+const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
+/// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
+const PROBE_INTERVAL: Duration = Duration::from_millis(150);
+/// How long probing continues after a failure. The downstream aggregator disconnects only once its fetch certainly hangs.
+const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
+/// Aggregators that become unresponsive within this window probably have a common cause.
+const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
+/// How long a failover is delayed if maestro may be cut off, counted from the timeout or from the last proof of life.
+const PARTITION_GRACE: Duration = Duration::from_secs(30);
+/// When one member of a completely unresponsive group returns, the others get this long to return too.
+const GROUP_RETURN_GRACE: Duration = Duration::from_secs(5);
+/// How long a working aggregator must be unresponsive before a warning. An aggregator that is only slow responds sooner.
+const WARNING_DELAY: Duration = Duration::from_secs(10);
 
+/// Tracks the unresponsive aggregators until they respond or have failed.
 #[derive(Debug, Default)]
 pub(super) struct FailureDetector {
-    silent: BTreeMap<Name, Silent>,
+    suspects: BTreeMap<Name, Suspect>,
 }
 
-#[derive(Debug, Default, Clone)]
-pub(super) struct Silent {
-    /// When it was sent the question that it has not answered.
-    pub(super) since: MonoTime,
-    /// Why it counts as lost unless it is proven to work; `None` while its answer is only late.
-    reason: Option<DownReason>,
-    pub(super) kind: Option<FailureKind>,
-    /// From this time on it counts as lost without proof.
-    lost_from: Option<MonoTime>,
-    /// No other aggregator of its group answers, so that nobody could take over.
-    is_last: bool,
-    /// After this time the level above has fetched new samples of it; `None` without such a proof.
-    proven_at: Option<MonoTime>,
-    lost_at: Option<MonoTime>,
-    /// When the level above was last asked about it at once.
-    queried_at: MonoTime,
-    /// The agent still waits for the answer on its connection.
+/// An agent's report that a request or a connection attempt has timed out.
+#[derive(Debug, Clone)]
+pub(super) struct Timeout {
+    pub(super) reason: DownReason,
+    pub(super) kind: FailureKind,
+    /// Whether the agent keeps waiting on its connection.
     pub(super) is_connected: bool,
-    /// The operator has been told that nobody takes over.
-    is_told: bool,
 }
 
-/// A sign that the level above gives of a silent aggregator.
-enum Sign {
-    /// New samples have come since that time.
-    Works { since: MonoTime },
-    /// A fetch of its samples hangs, or the connection to it is lost.
-    Lost,
+/// The decisions of one call of [`FailureDetector::poll`], in the order in which to apply them.
+#[derive(Debug, Default)]
+pub(super) struct Verdicts {
+    /// The aggregators that are down from now on.
+    pub(super) failures: Vec<Failure>,
+    /// Warnings about unresponsive aggregators that keep their producers.
+    pub(super) warnings: Vec<Fact>,
+    /// The suspects about which to probe the downstream aggregators.
+    pub(super) to_probe: Vec<Name>,
+}
+
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) aggregator: Name,
+    pub(super) timeout: Timeout,
+    /// When the unanswered request was sent.
+    pub(super) since: MonoTime,
+}
+
+#[derive(Debug)]
+struct Suspect {
+    /// When the unanswered request was sent.
+    since: MonoTime,
+    phase: Phase,
+    /// No other member of the group responds, so no aggregator could take over.
+    is_group_unresponsive: bool,
+    /// The downstream aggregator has fetched a new sample from the suspect after this time.
+    proven_alive_at: Option<MonoTime>,
+    last_probe: MonoTime,
+}
+
+#[derive(Debug)]
+enum Phase {
+    /// A reply is late, but the agent has not timed out.
+    Late,
+    /// The agent has timed out. Without further evidence, the suspect has failed at `deadline`.
+    TimedOut {
+        timeout: Timeout,
+        deadline: MonoTime,
+        is_reported: bool,
+    },
+    Failed {
+        at: MonoTime,
+    },
+}
+
+/// What the downstream aggregators show about a suspect.
+enum Evidence {
+    Alive {
+        fetched_after: MonoTime,
+    },
+    /// A fetch from the suspect hangs, or the connection to it has closed.
+    Failed,
 }
 
 impl FailureDetector {
-    /// An aggregator is late with an answer.
-    pub(super) fn begin(&mut self, aggregator: &Name, now: Now) {
-        self.silent.entry(aggregator.clone()).or_insert(Silent {
-            since: now.mono - LATE,
-            is_connected: true,
-            ..Silent::default()
+    /// Returns whether a timeout of this daemon needs a verdict. Any other daemon is down as soon as it times out.
+    pub(super) fn watches(site: &Site, views: &dyn DaemonViews, daemon: &Name) -> bool {
+        site.relations.group_of(daemon).is_some() && views.is_up(daemon)
+    }
+
+    /// Makes an aggregator a suspect, so that the next [`Self::poll`] starts probing downstream.
+    pub(super) fn on_late_reply(&mut self, aggregator: &Name, now: MonoTime) {
+        self.suspects.entry(aggregator.clone()).or_insert(Suspect {
+            since: now - LATE_REPLY_AGE,
+            phase: Phase::Late,
+            is_group_unresponsive: false,
+            proven_alive_at: None,
+            last_probe: MonoTime::ORIGIN,
         });
     }
 
-    /// An aggregator that counts as up has not answered in time, or cannot be reached.
-    pub(super) fn miss(
+    /// Records that the agent of an aggregator has timed out. The first timeout sets the deadline for the verdict.
+    pub(super) fn on_timeout(
         &mut self,
-        aggregator: &Name,
-        (reason, kind, is_connected): (DownReason, FailureKind, bool),
         site: &Site,
         views: &dyn DaemonViews,
-        now: Now,
+        aggregator: &Name,
+        timeout: Timeout,
+        now: MonoTime,
     ) {
-        self.begin(aggregator, now);
-        let group = site.group_of(aggregator).map_or(&[][..], |group| &group.aggregators);
-        let fell_silent =
-            |other: &&Name| self.silent.get(*other).is_some_and(|silence| now.mono < silence.since + TOGETHER);
-        let silent = group.iter().filter(fell_silent).count();
-        let others = group.iter().filter(|other| views.is_up(other) && !self.silent.contains_key(*other)).count();
-        let are_many = silent > 1 && silent >= others;
-        let Some(silence) = self.silent.get_mut(aggregator) else { return };
-        if silence.reason.is_none() {
-            silence.lost_from = Some(if are_many { now.mono + WITHHELD } else { now.mono });
+        self.on_late_reply(aggregator, now);
+        let deadline = if self.may_be_cut_off(site, views, aggregator, now) { now + PARTITION_GRACE } else { now };
+        let Some(suspect) = self.suspects.get_mut(aggregator) else { return };
+        match &mut suspect.phase {
+            Phase::Late => suspect.phase = Phase::TimedOut { timeout, deadline, is_reported: false },
+            Phase::TimedOut { timeout: previous, .. } => *previous = timeout,
+            Phase::Failed { .. } => {}
         }
-        silence.kind = Some(kind);
-        (silence.reason, silence.is_connected) = (Some(reason), is_connected);
     }
 
-    /// An aggregator answers. Says whether the operator had been told that nobody takes over.
-    pub(super) fn end(&mut self, aggregator: &Name) -> bool {
-        self.silent.remove(aggregator).is_some_and(|silence| silence.is_told && silence.lost_at.is_none())
+    /// Clears an aggregator that has responded. Returns an event if [`Self::poll`] had warned about it.
+    #[must_use]
+    pub(super) fn on_response(&mut self, aggregator: &Name) -> Option<Fact> {
+        let Phase::TimedOut { is_reported: true, .. } = self.suspects.remove(aggregator)?.phase else { return None };
+        Some(Fact::news(format!("aggregator {aggregator} answers again, and keeps its producers")).of([aggregator]))
     }
 
-    /// Why an aggregator that still counts as up does not answer, and since when; if the operator has been told.
+    pub(super) fn forget(&mut self, aggregator: &Name) {
+        self.suspects.remove(aggregator);
+    }
+
+    /// Judges each suspect by the latest evidence in `views`.
+    #[must_use]
+    pub(super) fn poll(&mut self, site: &Site, views: &dyn DaemonViews, now: MonoTime) -> Verdicts {
+        let mut verdicts = Verdicts::default();
+        if self.suspects.is_empty() {
+            return verdicts;
+        }
+        let in_unresponsive_group: BTreeSet<Name> =
+            self.suspects.keys().filter(|name| self.is_group_unresponsive(site, views, name)).cloned().collect();
+        for (aggregator, suspect) in &mut self.suspects {
+            if !matches!(suspect.phase, Phase::Failed { .. }) {
+                suspect.set_group_unresponsive(in_unresponsive_group.contains(aggregator), now);
+                if suspect.has_failed(evidence(site, views, aggregator, suspect.since), now) {
+                    verdicts.failures.push(suspect.fail(aggregator, now));
+                }
+            }
+            if suspect.warning_deadline().is_some_and(|deadline| deadline <= now) {
+                verdicts.warnings.extend(suspect.warn(aggregator));
+            }
+            if suspect.next_probe().is_some_and(|deadline| deadline <= now) {
+                suspect.last_probe = now;
+                verdicts.to_probe.push(aggregator.clone());
+            }
+        }
+        verdicts
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        let deadlines =
+            |suspect: &Suspect| [suspect.failure_deadline(), suspect.next_probe(), suspect.warning_deadline()];
+        self.suspects.values().flat_map(deadlines).flatten().min()
+    }
+
+    /// For the status: describes an unresponsive aggregator that keeps its producers, and returns since when it has been
+    /// unresponsive. Returns `None` until the warning has been reported.
     pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
-        let silence = self.withheld(aggregator).filter(|silence| silence.is_told)?;
-        let why = if silence.proven_at.is_some() {
+        let suspect = self.suspects.get(aggregator)?;
+        let Phase::TimedOut { timeout, is_reported: true, .. } = &suspect.phase else { return None };
+        let explanation = if suspect.proven_alive_at.is_some() {
             "the level above gets its samples, so it keeps its producers"
         } else {
             "maestro may be cut off from it, so nobody takes over yet"
         };
-        Some((format!("{}; {why}", silence.reason.as_ref()?), silence.since))
+        Some((format!("{}; {explanation}", timeout.reason), suspect.since))
     }
 
-    /// Since when an aggregator that still counts as up has not answered, if nothing has proven since then that it works.
+    /// Returns since when an aggregator has been unresponsive, if it has timed out and there is neither a proof of life
+    /// nor a verdict.
     pub(super) fn unproven_since(&self, aggregator: &Name) -> Option<MonoTime> {
-        self.withheld(aggregator).filter(|silence| silence.proven_at.is_none()).map(|silence| silence.since)
-    }
-
-    /// Takes what the operator has to be told now: aggregators do not answer, and nobody takes over.
-    pub(super) fn take_news(&mut self, now: Now) -> Vec<Fact> {
-        let due =
-            self.silent.iter_mut().filter(|(_, silence)| silence.report_deadline().is_some_and(|at| at <= now.mono));
-        due.filter_map(|(aggregator, silence)| {
-            silence.is_told = true;
-            Some(out_of_reach(aggregator, silence.reason.as_ref()?, silence.proven_at.is_some()))
-        })
-        .collect()
-    }
-
-    fn withheld(&self, aggregator: &Name) -> Option<&Silent> {
-        self.silent.get(aggregator).filter(|silence| silence.is_withheld())
-    }
-
-    /// Takes the aggregators that count as lost from now on.
-    pub(super) fn take_lost(
-        &mut self,
-        site: &Site,
-        views: &dyn DaemonViews,
-        now: Now,
-    ) -> Vec<(Name, DownReason, Silent)> {
-        let mut lost = Vec::new();
-        let are_all_silent: BTreeSet<Name> =
-            self.silent.keys().filter(|name| self.is_last(name, site, views)).cloned().collect();
-        for (aggregator, silence) in self.silent.iter_mut().filter(|(_, silence)| silence.lost_at.is_none()) {
-            let was_last = std::mem::replace(&mut silence.is_last, are_all_silent.contains(aggregator));
-            if was_last && !silence.is_last {
-                silence.lost_from = silence.lost_from.map(|at| at.max(now.mono + BACK_TOGETHER));
-            }
-            let is_lost = match sign(aggregator, silence.since, site, views) {
-                Some(Sign::Lost) => true,
-                Some(Sign::Works { since }) => {
-                    silence.proven_at = silence.proven_at.max(Some(since));
-                    false
-                }
-                None => !silence.is_last && silence.until().is_some_and(|until| now.mono >= until),
-            };
-            if is_lost {
-                let stands_still = "no answer within 1s, and the level above gets no samples of it";
-                let reason = silence.reason.get_or_insert_with(|| DownReason::Silent(stands_still.to_owned())).clone();
-                silence.lost_at = Some(now.mono);
-                lost.push((aggregator.clone(), reason, silence.clone()));
-            }
+        match self.suspects.get(aggregator)? {
+            Suspect { phase: Phase::TimedOut { .. }, proven_alive_at: None, since, .. } => Some(*since),
+            _ => None,
         }
-        lost
     }
 
-    /// Whether nobody could take over from a silent aggregator, since none of the others answers either. The only one of a
-    /// group has nobody to lose its work to.
-    fn is_last(&self, aggregator: &Name, site: &Site, views: &dyn DaemonViews) -> bool {
-        let answers = |other: &Name| views.is_up(other) && !self.silent.contains_key(other);
-        site.group_of(aggregator)
-            .is_some_and(|group| group.aggregators.len() > 1 && !group.aggregators.iter().any(answers))
+    /// Returns whether several members of an aggregator's group, and at least half, became unresponsive together.
+    fn may_be_cut_off(&self, site: &Site, views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
+        let Some(group) = site.group_of(aggregator) else { return false };
+        let suspects = group.aggregators.iter().filter_map(|member| self.suspects.get(member));
+        let unresponsive = suspects.filter(|suspect| now < suspect.since + CORRELATION_WINDOW).count();
+        let responsive = group.aggregators.iter().filter(|member| self.responds(views, member)).count();
+        unresponsive > 1 && unresponsive >= responsive
     }
 
-    /// The aggregators that the level above is to be asked about now.
-    pub(super) fn take_to_ask(&mut self, now: Now) -> Vec<Name> {
-        let is_due = |silence: &Silent| silence.next_query_at().is_some_and(|at| at <= now.mono);
-        let due = self.silent.iter_mut().filter(|(_, silence)| is_due(silence));
-        due.map(|(aggregator, silence)| {
-            silence.queried_at = now.mono;
-            aggregator.clone()
-        })
-        .collect()
+    /// Returns whether no member of a suspect's group responds. A group of one does not count: its aggregator cannot lose
+    /// producers by a wrong verdict.
+    fn is_group_unresponsive(&self, site: &Site, views: &dyn DaemonViews, suspect: &Name) -> bool {
+        let Some(group) = site.group_of(suspect) else { return false };
+        group.aggregators.len() > 1 && !group.aggregators.iter().any(|member| self.responds(views, member))
     }
 
-    /// When to look at the silent aggregators again, even if nothing happens before.
-    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        let waiting = self.silent.values();
-        let next = waiting.filter_map(|silence| {
-            let until = (silence.is_withheld() && !silence.is_last).then(|| silence.until()).flatten();
-            until.into_iter().chain(silence.next_query_at()).chain(silence.report_deadline()).min()
-        });
-        next.min()
+    fn responds(&self, views: &dyn DaemonViews, aggregator: &Name) -> bool {
+        views.is_up(aggregator) && !self.suspects.contains_key(aggregator)
     }
 }
 
-impl Silent {
-    /// Whether it has not answered in time, and still counts as up.
-    fn is_withheld(&self) -> bool {
-        self.reason.is_some() && self.lost_at.is_none()
+impl Suspect {
+    fn set_group_unresponsive(&mut self, is_unresponsive: bool, now: MonoTime) {
+        let has_member_returned = self.is_group_unresponsive && !is_unresponsive;
+        if has_member_returned && let Phase::TimedOut { deadline, .. } = &mut self.phase {
+            *deadline = (*deadline).max(now + GROUP_RETURN_GRACE);
+        }
+        self.is_group_unresponsive = is_unresponsive;
     }
 
-    fn report_deadline(&self) -> Option<MonoTime> {
-        (self.is_withheld() && !self.is_told).then_some(if self.proven_at.is_some() {
-            self.since + TOLD_AFTER
+    /// Applies the table in the module documentation, and records a proof of life.
+    fn has_failed(&mut self, evidence: Option<Evidence>, now: MonoTime) -> bool {
+        match evidence {
+            Some(Evidence::Failed) => true,
+            Some(Evidence::Alive { fetched_after }) => {
+                self.proven_alive_at = self.proven_alive_at.max(Some(fetched_after));
+                false
+            }
+            None => self.failure_deadline().is_some_and(|deadline| deadline <= now),
+        }
+    }
+
+    fn fail(&mut self, aggregator: &Name, now: MonoTime) -> Failure {
+        let timeout = match std::mem::replace(&mut self.phase, Phase::Failed { at: now }) {
+            Phase::TimedOut { timeout, .. } => timeout,
+            Phase::Late | Phase::Failed { .. } => Timeout {
+                reason: DownReason::Silent("no answer within 1s, and the level above gets no samples of it".to_owned()),
+                kind: FailureKind::Other,
+                is_connected: true,
+            },
+        };
+        Failure { aggregator: aggregator.clone(), timeout, since: self.since }
+    }
+
+    fn warn(&mut self, aggregator: &Name) -> Option<Fact> {
+        let Phase::TimedOut { timeout, is_reported, .. } = &mut self.phase else { return None };
+        *is_reported = true;
+        let reason = &timeout.reason;
+        let warning = if self.proven_alive_at.is_some() {
+            Fact::warning(format!("aggregator {aggregator} {reason}, but the level above gets its samples"))
+                .because("maestro is cut off from it, or it is busy. It keeps its producers")
         } else {
-            MonoTime::ORIGIN
-        })
+            Fact::warning(format!("aggregator {aggregator} {reason}, like others of its group at the same time")).because(
+                "maestro may be cut off from them. Nobody takes over for 30 s, or as long as the level above collects \
+                 from it",
+            )
+        };
+        Some(warning.of([aggregator]))
     }
 
-    fn until(&self) -> Option<MonoTime> {
-        let lost_from = self.lost_from?;
-        Some(self.proven_at.map_or(lost_from, |proven_at| lost_from.max(proven_at + WITHHELD)))
+    /// Returns when the suspect has failed if no evidence arrives.
+    fn failure_deadline(&self) -> Option<MonoTime> {
+        match self.phase {
+            Phase::TimedOut { deadline, .. } if !self.is_group_unresponsive => {
+                Some(self.proven_alive_at.map_or(deadline, |alive_at| deadline.max(alive_at + PARTITION_GRACE)))
+            }
+            _ => None,
+        }
     }
 
-    /// When the level above is to be asked next; `None` if it is known enough of the aggregator.
-    fn next_query_at(&self) -> Option<MonoTime> {
-        let at = self.queried_at + ASK_EVERY;
-        match self.lost_at {
-            Some(lost_at) => (at < lost_at + ASK_AFTER_LOSS).then_some(at),
-            None => (self.proven_at.is_none() && self.reason.is_none()).then_some(at),
+    fn warning_deadline(&self) -> Option<MonoTime> {
+        match self.phase {
+            Phase::TimedOut { is_reported: false, .. } if self.proven_alive_at.is_some() => {
+                Some(self.since + WARNING_DELAY)
+            }
+            Phase::TimedOut { is_reported: false, .. } => Some(MonoTime::ORIGIN),
+            _ => None,
+        }
+    }
+
+    /// Returns the time of the next urgent probe, or `None` if the routine probes are enough.
+    fn next_probe(&self) -> Option<MonoTime> {
+        let next = self.last_probe + PROBE_INTERVAL;
+        match self.phase {
+            Phase::Late if self.proven_alive_at.is_none() => Some(next),
+            Phase::Failed { at } if next < at + PROBING_AFTER_FAILURE => Some(next),
+            _ => None,
         }
     }
 }
 
-/// The sign that the level above has given of an aggregator since that fell silent. An aggregator above that does not
-/// answer, or has not fetched anything since, gives none.
-fn sign(aggregator: &Name, since: MonoTime, site: &Site, views: &dyn DaemonViews) -> Option<Sign> {
-    let mut works = None;
-    for found in collectors(site, aggregator).filter_map(|(above, producer)| views.running(above, producer)) {
-        let has_lost_it = !found.is_connected && found.connection_since > Some(since);
-        if matches!(found.state(), CollectionState::Stuck { .. }) || has_lost_it {
-            return Some(Sign::Lost);
+/// Returns what the downstream aggregators have shown about a suspect since it became unresponsive. A downstream
+/// aggregator that is down, or has not fetched since, gives no evidence.
+fn evidence(site: &Site, views: &dyn DaemonViews, suspect: &Name, since: MonoTime) -> Option<Evidence> {
+    let mut evidence = None;
+    for (downstream, producer) in collectors(site, suspect) {
+        let Some(producer) = views.running(downstream, producer) else { continue };
+        let has_disconnected = !producer.is_connected && producer.connection_since.is_some_and(|at| at > since);
+        if has_disconnected || matches!(producer.state(), CollectionState::Stuck { .. }) {
+            return Some(Evidence::Failed);
         }
-        if let Some(fetched_after) = found.flow.fetched_after.filter(|at| *at >= since) {
-            works = Some(Sign::Works { since: fetched_after });
+        if let Some(fetched_after) = producer.flow.fetched_after
+            && fetched_after >= since
+        {
+            evidence = Some(Evidence::Alive { fetched_after });
         }
     }
-    works
+    evidence
 }
 
-/// Maestro may only be cut off from an aggregator. With `is_at_work`, the level above gets its samples; otherwise half of
-/// its group or more has fallen silent at the same time.
-fn out_of_reach(aggregator: &Name, reason: &DownReason, is_at_work: bool) -> Fact {
-    let (why, doing) = if is_at_work {
-        ("but the level above gets its samples", "maestro is cut off from it, or it is busy. It keeps its producers")
-    } else {
-        (
-            "like others of its group at the same time",
-            "maestro may be cut off from them. Nobody takes over for 30 s, or as long as the level above collects from it",
-        )
-    };
-    Fact::warning(format!("aggregator {aggregator} {reason}, {why}")).because(doing).of([aggregator])
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, name, set_flow};
+    use crate::controller::state::ClusterState;
+    use crate::controller::view::Flow;
+
+    fn time_out(detector: &mut FailureDetector, state: &ClusterState, aggregator: &str, second: u64) {
+        let timeout =
+            Timeout { reason: DownReason::Silent("timeout".into()), kind: FailureKind::Other, is_connected: true };
+        detector.on_timeout(&state.site, &state.daemons, &name(aggregator), timeout, at(second).mono);
+    }
+
+    fn failures(detector: &mut FailureDetector, state: &ClusterState, second: u64) -> Vec<Name> {
+        let verdicts = detector.poll(&state.site, &state.daemons, at(second).mono);
+        verdicts.failures.into_iter().map(|failure| failure.aggregator).collect()
+    }
+
+    #[test]
+    fn late_aggregator_fails_before_its_timeout_if_the_downstream_fetch_hangs() {
+        let mut state = collecting();
+        let mut detector = FailureDetector::default();
+        detector.on_late_reply(&name("a-1"), at(10).mono);
+        let verdicts = detector.poll(&state.site, &state.daemons, at(10).mono);
+        assert!(verdicts.failures.is_empty());
+        assert_eq!(verdicts.to_probe, [name("a-1")]);
+
+        set_flow(&mut state, "top", "a-1-ep", Flow { stuck_polls: 2, ..Flow::default() });
+        assert_eq!(failures(&mut detector, &state, 11), [name("a-1")]);
+        assert!(failures(&mut detector, &state, 12).is_empty(), "a failure is reported once");
+    }
+
+    #[test]
+    fn timed_out_aggregator_survives_only_if_its_samples_arrive_downstream() {
+        let mut state = collecting();
+        let mut detector = FailureDetector::default();
+        time_out(&mut detector, &state, "a-1", 10);
+        assert_eq!(failures(&mut detector, &state, 10), [name("a-1")]);
+
+        set_flow(&mut state, "top", "a-1-ep", Flow { fetched_after: Some(at(10).mono), ..Flow::default() });
+        let mut detector = FailureDetector::default();
+        time_out(&mut detector, &state, "a-1", 10);
+        assert!(failures(&mut detector, &state, 20).is_empty());
+        assert!(detector.on_response(&name("a-1")).is_some(), "the warning is resolved");
+    }
+
+    #[test]
+    fn unresponsive_group_does_not_fail_until_a_member_returns() {
+        let state = collecting();
+        let mut detector = FailureDetector::default();
+        time_out(&mut detector, &state, "a-1", 10);
+        time_out(&mut detector, &state, "a-2", 10);
+        assert!(failures(&mut detector, &state, 100).is_empty());
+
+        assert!(detector.on_response(&name("a-1")).is_some());
+        assert!(failures(&mut detector, &state, 101).is_empty());
+        assert_eq!(failures(&mut detector, &state, 106), [name("a-2")]);
+    }
 }

@@ -1,12 +1,36 @@
-//! Helpers for the tests of several modules: a cluster, and a producer as an aggregator shows it.
+//! Builds the shared state for unit tests of components, without a [`Controller`](super::Controller).
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::checkpoint::Checkpoint;
+use super::daemon::{AgentSession, ReconcileContext, ReconcileOutcome, Reconciler};
+use super::group::GroupPlanner;
+use super::plan::{PlanContext, PlanOutcome};
+use super::plan_context::{self, PlanInputs};
+use super::state::ClusterState;
+use super::targets;
+use super::update_schedule::UpdateSchedule;
+use super::view::Flow;
+use crate::agent::{Collected, DownReason, FailureKind, Observed};
 use crate::cluster::Cluster;
+use crate::desired::Site;
+use crate::ldmsd::Numbering;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ProducerState, SetState};
+use crate::ldmsd::status::{self, CollectedSet};
+use crate::notation::{Name, Now};
 use crate::spec;
 
-/// A producer with so many sets, of which so many are ready.
+pub(super) fn name(text: &str) -> Name {
+    Name::from(text)
+}
+
+/// Returns the same time on both clocks.
+pub(super) fn at(second: u64) -> Now {
+    Now::from_micros(second * 1_000_000, second * 1_000_000)
+}
+
+/// Returns a producer that offers `sets` metric sets, of which the first `ready` are ready.
 pub(super) fn producer(is_started: bool, sets: usize, ready: usize) -> ObservedProducer {
     let set = |number| ObservedProducerSet {
         instance: format!("set-{number}"),
@@ -29,7 +53,25 @@ pub(super) fn producer(is_started: bool, sets: usize, ready: usize) -> ObservedP
     }
 }
 
-/// A cluster of so many samplers, which maestro does not configure, under one group of so many aggregators.
+/// Returns connected producers, each with this number of ready sets.
+pub(super) fn producers(names: &[&str], sets: usize) -> BTreeMap<Name, ObservedProducer> {
+    names.iter().map(|text| (name(text), producer(true, sets, sets))).collect()
+}
+
+/// Returns the response to a survey. Each set is given with its producer, and was sampled at `second`.
+pub(super) fn listing(sets: &[(&str, &str)], second: u64) -> Collected {
+    let sets = sets.iter().map(|(instance, producer)| CollectedSet {
+        instance: (*instance).to_owned(),
+        schema: "meminfo".into(),
+        state: status::SetState::Ready,
+        producer: (*producer).to_owned(),
+        timestamp_s: Some(second),
+        timestamp_us: None,
+    });
+    Collected { sets: sets.collect(), ..Collected::default() }
+}
+
+/// Returns a cluster of unmanaged samplers under one group of aggregators.
 pub(super) fn cluster(samplers: usize, aggregators: usize) -> Arc<Cluster> {
     let yaml = format!(
         "daemons:
@@ -42,4 +84,133 @@ aggregators:
 "
     );
     Arc::new(spec::read_cluster("cluster.yaml", &yaml).0.unwrap())
+}
+
+/// Returns a cluster in which the group `first_level` collects from the samplers `s-[1-4]`, and `top` from that group.
+pub(super) fn two_level_cluster(first_level: &str, sampling_interval: &str) -> Arc<Cluster> {
+    let hosts = first_level.replace("a-", "h-");
+    let yaml = format!(
+        "daemons:
+  - {{ names: 's-[1-4]', hosts: 'n-[1-4]', endpoints: [ {{ names: 's-[1-4]-ep', ports: '1', maestro_comm: true }} ] }}
+  - names: '{first_level}'
+    hosts: '{hosts}'
+    endpoints: [ {{ names: '{first_level}-ep', ports: '1', maestro_comm: true }} ]
+  - {{ names: top, hosts: top, endpoints: [ {{ names: top-ep, ports: '1', maestro_comm: true }} ] }}
+plugins:
+  meminfo: {{ name: meminfo, interval: {sampling_interval} }}
+samplers:
+  - {{ daemons: 's-[1-4]', plugins: [ meminfo ] }}
+aggregators:
+  - daemons: '{first_level}'
+    peers: [ {{ endpoints: 's-[1-4]-ep', reconnect: 1s, updaters: [ {{ interval: 1s }} ] }} ]
+  - daemons: top
+    peers: [ {{ endpoints: '{first_level}-ep', reconnect: 1s, updaters: [ {{ interval: 1s }} ] }} ]
+"
+    );
+    Arc::new(spec::read_cluster("cluster.yaml", &yaml).0.unwrap())
+}
+
+/// Returns the state of [`two_level_cluster`] with `a-[1-2]`, before any daemon has responded.
+pub(super) fn two_levels() -> ClusterState {
+    let site = Site::of(two_level_cluster("a-[1-2]", "1s").in_full());
+    let mut state = ClusterState { schedule: UpdateSchedule::of(&site), site, ..ClusterState::default() };
+    for (name, target) in targets::all(&state, &Checkpoint::default()) {
+        let mut reconciler = Reconciler::new(target);
+        if !state.is_aggregator(&name) {
+            reconciler.restore_assignment(Some(Arc::default()));
+        }
+        state.daemons.insert(name, reconciler);
+    }
+    for (name, group) in &state.site.cluster.groups {
+        let mut planner = GroupPlanner::new(at(0));
+        planner.configure(group, BTreeMap::new);
+        state.planners.insert(name.clone(), planner);
+    }
+    state
+}
+
+/// Returns [`two_levels`] at second 1, with all daemons up and both groups planned. `a-1` collects `s-[1-2]`, and `a-2`
+/// collects `s-[3-4]`. Each producer has one set.
+pub(super) fn collecting() -> ClusterState {
+    let mut state = two_levels();
+    for sampler in ["s-1", "s-2", "s-3", "s-4"] {
+        bring_up(&mut state, sampler, &[], 1);
+    }
+    bring_up(&mut state, "a-1", &["s-1-ep", "s-2-ep"], 1);
+    bring_up(&mut state, "a-2", &["s-3-ep", "s-4-ep"], 1);
+    bring_up(&mut state, "top", &["a-1-ep", "a-2-ep"], 1);
+    plan(&mut state, "a-[1-2]", 1);
+    plan(&mut state, "top", 1);
+    state
+}
+
+/// Returns [`collecting`] at second 30, after `a-[1-2]` has been reported as balanced.
+pub(super) fn balanced() -> ClusterState {
+    let mut state = collecting();
+    for aggregator in ["a-1", "a-2"] {
+        state.daemons.get_mut(&name(aggregator)).unwrap().pretend_in_sync();
+    }
+    plan(&mut state, "a-[1-2]", 30);
+    assert!(state.planners[&name("a-[1-2]")].is_announced());
+    state
+}
+
+/// Connects a daemon that has these producers, each with one ready set.
+pub(super) fn bring_up(state: &mut ClusterState, daemon: &str, running: &[&str], second: u64) {
+    bring_up_with(state, daemon, Observed { producers: Some(producers(running, 1)), ..Observed::default() }, second);
+}
+
+pub(super) fn bring_up_with(state: &mut ClusterState, daemon: &str, observed: Observed, second: u64) {
+    let session = AgentSession { id: 1, pid: None, numbering: Numbering::V45 };
+    state.daemons.get_mut(&name(daemon)).unwrap().on_up(session, observed, &state.site, at(second));
+}
+
+pub(super) fn bring_down(state: &mut ClusterState, daemon: &str, reason: DownReason, second: u64) {
+    state.daemons.get_mut(&name(daemon)).unwrap().on_down(reason, FailureKind::Other, at(second));
+}
+
+pub(super) fn set_flow(state: &mut ClusterState, aggregator: &str, producer: &str, flow: Flow) {
+    state.daemons.get_mut(&name(aggregator)).unwrap().update_flows(vec![(name(producer), flow)]);
+}
+
+/// Calls `test` with the input of a group's planner, with nothing from the other components.
+pub(super) fn with_context<T>(
+    state: &ClusterState,
+    group: &Name,
+    second: u64,
+    test: impl FnOnce(PlanContext<'_>) -> T,
+) -> T {
+    let inputs = PlanInputs {
+        replaced: &BTreeSet::new(),
+        checkpoint: &Checkpoint::default(),
+        disconnections: &BTreeMap::new(),
+        producer_limits: &BTreeMap::new(),
+    };
+    test(plan_context::for_group(state, inputs, group, at(second)).unwrap())
+}
+
+/// Plans a group, and passes the new assignments to its aggregators.
+pub(super) fn plan(state: &mut ClusterState, group: &str, second: u64) -> PlanOutcome {
+    let group = name(group);
+    let mut planner = state.planners.remove(&group).unwrap();
+    let outcome = with_context(state, &group, second, |context| planner.plan(context));
+    state.planners.insert(group, planner);
+    for (aggregator, assignment) in &outcome.assignments {
+        state.daemons.get_mut(aggregator).unwrap().assign(Arc::clone(assignment));
+    }
+    outcome
+}
+
+pub(super) fn reconcile(state: &mut ClusterState, daemon: &str, second: u64) -> ReconcileOutcome {
+    let context = ReconcileContext {
+        site: &state.site,
+        schedule: &state.schedule,
+        plugin_stats: &state.plugin_stats,
+        is_weighed: false,
+        is_paused: state.drains.is_paused(&name(daemon)),
+        disconnected_aggregators: BTreeSet::new(),
+        moved_and_down: BTreeSet::new(),
+        now: at(second),
+    };
+    state.daemons.get_mut(&name(daemon)).unwrap().reconcile(context)
 }

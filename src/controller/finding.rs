@@ -1,6 +1,6 @@
 //! A finding is a lasting problem on one daemon or in one group that the operator has to fix.
 //!
-//! [`super::findings`] merges findings of the same kind into one condition.
+//! [`super::conditions`] merges findings of the same kind into one condition.
 
 use crate::cluster::Collision;
 use crate::desired::Subject;

@@ -1,108 +1,167 @@
-//! Estimates how many samples were lost until something was over: until others collect what a lost aggregator had, or
-//! until missing metric sets arrive.
+//! Estimates how many samples are lost between the failure of an aggregator and the takeover of its producers.
 
 use std::cell::LazyCell;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::iter::successors;
 use std::time::Duration;
 
-use super::Controller;
 use super::plan::CompletedTakeover;
-use super::update_schedule::ticks;
-use crate::arrival::{GapEstimate, newest_arrived};
-use crate::cluster::{AggregatorGroup, Ticks};
+use super::state::ClusterState;
+use super::update_schedule::slowest_ticks;
+use crate::arrival::{GapEstimate, SetCopies, newest_arrived};
+use crate::cluster::Ticks;
 use crate::facts::Gap;
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now, WallTime};
+use crate::notation::{MonoTime, Name, Now, WallTime};
 
-/// A daemon does not update a metric set during the first second after the set is ready
-/// ([`crate::ldmsd::operations::ticks`]), and maestro sees some 0.2 s late that it is. The levels above look it up
-/// meanwhile.
-const FIRST_FETCH_AFTER: Duration = Duration::from_millis(900);
-/// Samplers that sample at the same time do so within this time.
-const AT_THE_SAME_TIME: Duration = Duration::from_millis(50);
+/// The time from when maestro sees that a metric set is ready until the set is first fetched.
+///
+/// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the set
+/// about 0.2 s late. The downstream levels look the set up in the meantime.
+const FIRST_FETCH_DELAY: Duration = Duration::from_millis(900);
+/// The maximum spread between the timestamps of samplers that sample on the same tick.
+const SAMPLING_JITTER: Duration = Duration::from_millis(50);
 
-impl Controller {
-    /// An aggregator has fetched nothing since some time, on the monotonic clock.
-    pub(super) fn note_interruption(&mut self, aggregator: &Name, since: MonoTime, now: Now) {
-        let copies = self.daemons.own.get_mut(aggregator).map(|own| std::mem::take(&mut own.copies));
-        if let Some(copies) = copies.filter(|copies| copies.polled_at.is_some()) {
-            let arrived = match self.newest_sample_above(aggregator).filter(|_| since < now.mono) {
-                Some(seen_at) => seen_at + AT_THE_SAME_TIME,
-                None => newest_arrived(&self.levels_from(aggregator), now.wall_at(since)),
-            };
-            self.arrivals.interrupted.insert(aggregator.clone(), (arrived, copies));
+/// Remembers what each failed aggregator was collecting until its producers have been taken over.
+#[derive(Debug, Default)]
+pub(super) struct GapTracker {
+    outages: BTreeMap<Name, Outage>,
+}
+
+#[derive(Debug)]
+struct Outage {
+    /// The samples taken up to this time were delivered.
+    delivered_until: WallTime,
+    /// The metric sets that the aggregator held when it failed.
+    copies: SetCopies,
+}
+
+impl GapTracker {
+    /// Records that an aggregator, which held `copies`, has fetched nothing since `since`.
+    pub(super) fn on_down(
+        &mut self,
+        state: &ClusterState,
+        aggregator: &Name,
+        copies: SetCopies,
+        since: MonoTime,
+        now: Now,
+    ) {
+        if copies.polled_at.is_none() {
+            return;
         }
-    }
-
-    /// When the newest sample was taken that the level above has of an aggregator, which it is asked for all the time
-    /// while the aggregator is silent.
-    fn newest_sample_above(&self, aggregator: &Name) -> Option<WallTime> {
-        let newest = |(above, producer): (Name, Name)| {
-            self.daemons
-                .own
-                .get(&above)?
-                .copies
-                .watched(&producer)
-                .map(|(_, copy)| copy.sampled_at.unwrap_or(WallTime::ORIGIN))
-                .max()
+        // While an aggregator is unresponsive, the downstream level is probed continuously and shows what was delivered.
+        let was_unresponsive = since < now.mono;
+        let delivered_until = if was_unresponsive && let Some(newest) = newest_sample_downstream(state, aggregator) {
+            newest + SAMPLING_JITTER
+        } else {
+            newest_arrived(&fetch_schedules(state, aggregator), now.wall_at(since))
         };
-        self.collectors_of(aggregator).into_iter().filter_map(newest).max()
+        self.outages.insert(aggregator.clone(), Outage { delivered_until, copies });
     }
 
-    /// When the group of an aggregator fetches, and those above it, the lowest first.
-    fn levels_from(&self, aggregator: &Name) -> Vec<Ticks> {
-        let groups = &self.site.cluster.groups;
-        let levels = successors(self.site.group_of(aggregator), |group| {
-            groups.get(group.aggregators.iter().flat_map(|one| self.site.relations.groups_above(one)).next()?)
-        });
-        levels.take(groups.len()).filter_map(slowest).collect()
-    }
+    /// Ends the outage of an aggregator. Returns the lost samples, or `None` if there are none or they are unknown.
+    #[must_use]
+    pub(super) fn on_takeover(
+        &mut self,
+        state: &ClusterState,
+        group: &Name,
+        takeover: &CompletedTakeover,
+        now: Now,
+    ) -> Option<Gap> {
+        let outage = self.outages.remove(&takeover.aggregator)?;
+        let group = state.group(group)?;
+        let fetch_ticks = slowest_ticks(group)?;
+        // An aggregator does not report which sampler a set comes from.
+        let samplers = LazyCell::new(|| samplers_by_set(state));
 
-    /// The samples lost until others had taken over; `None` if none were lost, or nobody knows.
-    pub(super) fn gap_of(&mut self, group: &Name, taken: &CompletedTakeover, now: Now) -> Option<Gap> {
-        let (from, copies) = self.arrivals.interrupted.remove(&taken.aggregator)?;
-        let group = self.site.cluster.groups.get(group)?;
-        let fetched = slowest(group)?;
         let mut estimate = GapEstimate::default();
-        // An aggregator does not tell who samples what it offers.
-        let samplers = LazyCell::new(|| self.samplers_of_sets());
-        for (producer, ready_at) in &taken.ready_at {
-            let Some(daemon) = group.producers.get(producer).map(|producer| &producer.daemon) else { continue };
-            let below = self.daemons.own.get(daemon).filter(|_| self.site.relations.group_of(daemon).is_some());
-            // The aggregator below may have taken over some sets just before.
-            let sets = below.map_or(&copies, |below| &below.copies).all();
-            let sets = sets.filter(|(_, copy)| below.is_some() || copy.producer == *producer);
-            for (set, copy) in sets.filter(|(_, copy)| copy.is_ready && copy.sampled_at.is_some()) {
-                let sampler = if below.is_some() { samplers.get(&**set).copied() } else { Some(daemon) };
-                let interval = sampler.and_then(|sampler| self.sampling_interval(sampler, set, &copy.schema));
-                let Some((sampler, interval)) = sampler.zip(interval).filter(|(_, interval)| !interval.is_zero())
-                else {
+        for (producer, ready_at) in &takeover.ready_at {
+            let Some(source) = group.producers.get(producer).map(|producer| &producer.daemon) else { continue };
+            let resumed_at = now.wall_at(*ready_at + FIRST_FETCH_DELAY);
+            // If the producer is an aggregator, its current sets count: it may have taken some over just before.
+            let upstream = state.aggregator(source);
+            let copies = upstream.map_or(&outage.copies, |upstream| upstream.copies());
+            for (set, copy) in copies.all() {
+                if !copy.is_ready || copy.sampled_at.is_none() {
                     continue;
+                }
+                let sampler = if upstream.is_some() {
+                    samplers.get(&**set).copied()
+                } else if copy.producer == *producer {
+                    Some(source)
+                } else {
+                    None
                 };
-                let until = now.wall_at(*ready_at + FIRST_FETCH_AFTER);
-                estimate.add(sampler, copy.ticks(interval), fetched, from..until);
+                if let Some(sampler) = sampler
+                    && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema)
+                    && !interval.is_zero()
+                {
+                    estimate.add(sampler, copy.ticks(interval), fetch_ticks, outage.delivered_until..resumed_at);
+                }
             }
         }
         estimate.gap()
     }
 
-    /// The daemons that sample the metric sets which the lowest aggregators have.
-    fn samplers_of_sets(&self) -> HashMap<&str, &Name> {
-        let mut samplers = HashMap::new();
-        for (aggregator, own) in &self.daemons.own {
-            let Some(group) = self.site.group_of(aggregator) else { continue };
-            for (set, copy) in own.copies.all() {
-                let producer = group.producers.get(&copy.producer);
-                let sampler = producer.filter(|producer| self.site.relations.group_of(&producer.daemon).is_none());
-                samplers.extend(sampler.map(|producer| (&**set, &producer.daemon)));
-            }
-        }
-        samplers
+    pub(super) fn reset(&mut self) {
+        self.outages.clear();
     }
 }
 
-/// When the slowest updater of a group fetches.
-pub(super) fn slowest(group: &AggregatorGroup) -> Option<Ticks> {
-    group.updaters.iter().filter_map(ticks).max_by_key(|ticks| ticks.interval_us)
+/// Returns the timestamp of the newest sample that the downstream level has received from an aggregator.
+fn newest_sample_downstream(state: &ClusterState, aggregator: &Name) -> Option<WallTime> {
+    state
+        .connections_to(aggregator)
+        .iter()
+        .filter_map(|connection| {
+            let copies = state.daemons.get(&connection.aggregator)?.copies().watched(&connection.producer);
+            copies.map(|(_, copy)| copy.sampled_at.unwrap_or(WallTime::ORIGIN)).max()
+        })
+        .max()
+}
+
+/// Returns the fetch schedule of an aggregator's group, followed by that of each downstream level.
+fn fetch_schedules(state: &ClusterState, aggregator: &Name) -> Vec<Ticks> {
+    let levels = successors(state.site.relations.group_of(aggregator), |group| state.downstream_groups(group).next());
+    // The limit ends the iteration if groups collect from each other in a cycle.
+    levels.take(state.site.cluster.groups.len()).filter_map(|group| slowest_ticks(state.group(group)?)).collect()
+}
+
+/// Maps each metric set that an aggregator collects directly from a sampler to that sampler.
+fn samplers_by_set(state: &ClusterState) -> HashMap<&str, &Name> {
+    let mut samplers = HashMap::new();
+    for (name, daemon) in state.daemons.iter() {
+        let Some(group) = state.site.group_of(name) else { continue };
+        for (set, copy) in daemon.copies().all() {
+            if let Some(producer) = group.producers.get(&copy.producer)
+                && !state.is_aggregator(&producer.daemon)
+            {
+                samplers.insert(&**set, &producer.daemon);
+            }
+        }
+    }
+    samplers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, listing, name};
+    use crate::facts::Fact;
+
+    #[test]
+    fn samples_between_the_failure_and_the_takeover_are_counted_once() {
+        let state = collecting();
+        let mut copies = SetCopies::default();
+        copies.record(listing(&[("s-1/meminfo", "s-1-ep")], 100), at(100).mono);
+        let mut tracker = GapTracker::default();
+        tracker.on_down(&state, &name("a-1"), copies, at(100).mono, at(100));
+
+        let ready_at = [(name("s-1-ep"), at(105).mono)].into();
+        let takeover = CompletedTakeover { aggregator: name("a-1"), ready_at, fact: Fact::default() };
+        let gap = tracker.on_takeover(&state, &name("a-[1-2]"), &takeover, at(106)).unwrap();
+        // The sample of second 99 was the last to reach `top`, and that of second 105 is fetched late.
+        assert_eq!(gap.samples, 5);
+        assert_eq!(gap.samplers, [name("s-1")].into_iter().collect());
+        assert_eq!(tracker.on_takeover(&state, &name("a-[1-2]"), &takeover, at(107)), None);
+    }
 }

@@ -1,161 +1,241 @@
-//! Cuts samplers that are too heavy for one aggregator into shares.
+//! Splits samplers that are too heavy for one aggregator into shares.
 //!
-//! On the daemons, a share is a producer of its own (`node-7~1`), with an updater that fetches just the sets of the
-//! share. The rest of the controller treats it like any other producer. A sampler is cut only once: weights swing, and
-//! a running share cannot shrink, because a daemon drops a set only when it lets the producer go
-//! ([`crate::ldmsd::operations::shares`]). A new set joins the lightest share. After a restart, maestro reads back from
-//! the updaters what has been cut.
+//! On the daemons, a share is a producer of its own (`node-7~1`), with an updater that fetches only the sets of the share.
+//! The rest of the controller treats it like any other producer. A sampler is split only once: weights fluctuate, and a
+//! running share cannot shrink, because a daemon drops a set only when it stops the producer
+//! ([`crate::ldmsd::operations::shares`]). A new set joins the lightest share. After a restart, maestro reads the splits
+//! back from the updaters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::daemons::Daemons;
-use super::view::{DaemonViews, SetsView};
-use crate::cluster::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, share_name, whole_of};
+use super::effective::successor;
+use super::group::{GroupPlanner, shares_of};
+use super::plan::PlanContext;
+use super::state::ClusterState;
+use super::view::SetsView;
+use crate::cluster::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, whole_of};
 use crate::notation::Name;
 use crate::notation::alternation::names_in;
-use crate::placement::{Aggregator, Band, Weight, cut, lightest_share};
+use crate::placement::{Aggregator, Weight, cut, lightest_share};
 
-/// The schemas of some metric sets, by the names of the sets.
+/// The schemas of some metric sets, by set name.
 type Sets = BTreeMap<String, String>;
+/// The sets of each share of one producer, by share number.
+type Shares = BTreeMap<usize, Sets>;
 
-/// The shares of each producer that has been cut, by its group.
 #[derive(Debug, Default)]
 pub(super) struct ProducerSplits {
-    groups: BTreeMap<Name, BTreeMap<Name, BTreeMap<usize, Sets>>>,
+    /// The shares of each split producer, by group and producer.
+    groups: BTreeMap<Name, BTreeMap<Name, Shares>>,
+    /// The groups in which sets or weights have changed since the last search for heavy samplers.
+    reweighed: BTreeSet<Name>,
 }
 
 impl ProducerSplits {
-    /// Puts the shares into a cluster in place of the producers that were cut. A producer that still runs somewhere
-    /// stays beside its shares until these have taken over.
-    pub(super) fn apply(&self, cluster: &mut Cluster, runs: &dyn Fn(&Name, &Name) -> bool) {
-        for (name, cuts) in &self.groups {
-            let Some(group) = cluster.groups.get_mut(name) else { continue };
-            for (of, shares) in cuts {
-                let Some(whole) = group.producers.get(of).cloned() else { continue };
+    /// Replaces the split producers of `cluster` by their shares. A producer that is still running stays beside its shares
+    /// until they have taken over.
+    pub(super) fn apply(&self, state: &ClusterState, cluster: &mut Arc<Cluster>) {
+        for (name, splits) in self.groups.iter().filter(|(_, splits)| !splits.is_empty()) {
+            let Some(group) = Arc::make_mut(cluster).groups.get_mut(name) else { continue };
+            for (producer, shares) in splits {
+                let Some(whole) = group.producers.get(producer).cloned() else { continue };
                 for (number, sets) in shares {
-                    let share = whole.cut(*number, Share { of: of.clone(), sets: Arc::new(sets.clone()) });
+                    let share = whole.cut(*number, Share { of: producer.clone(), sets: Arc::new(sets.clone()) });
                     group.producers.insert(share.name.clone(), share);
                 }
-                if !runs(name, of) {
-                    group.producers.remove(of);
+                if !state.is_running(name, producer) {
+                    group.producers.remove(producer);
                 }
             }
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.groups.values().all(BTreeMap::is_empty)
+    /// Returns whether the shares of a producer have taken over, so that the cluster in effect must be rebuilt without it.
+    pub(super) fn has_finished_split(&self, state: &ClusterState) -> bool {
+        self.groups.iter().any(|(name, splits)| {
+            let Some(group) = state.group(name) else { return false };
+            splits.keys().any(|producer| group.producers.contains_key(producer) && !state.is_running(name, producer))
+        })
     }
 
-    /// The producers that have been cut, each with its group.
-    pub(super) fn wholes(&self) -> impl Iterator<Item = (&Name, &Name)> {
-        self.groups.iter().flat_map(|(group, cuts)| cuts.keys().map(move |producer| (group, producer)))
-    }
-
-    /// Forgets the cuts of groups and producers that the configuration no longer has. A renamed group keeps its cuts.
-    pub(super) fn keep(&mut self, configured: &Cluster, renamed: &dyn Fn(&Name) -> Option<Name>) {
-        let before = std::mem::take(&mut self.groups);
-        for (name, mut cuts) in before {
-            let Some(name) = renamed(&name) else { continue };
-            let Some(group) = configured.groups.get(&name).filter(|group| may_be_cut(group)) else { continue };
-            cuts.retain(|producer, _| group.producers.contains_key(producer));
-            self.groups.insert(name, cuts);
+    /// Forgets the splits of groups and producers that a new configuration does not have. A renamed group keeps its splits.
+    /// `state` still has the previous configuration.
+    pub(super) fn retain_configured(&mut self, state: &ClusterState, configured: &Cluster) {
+        for (previous_name, mut splits) in std::mem::take(&mut self.groups) {
+            if let Some(name) = successor(configured, state.members(&previous_name))
+                && let Some(group) = configured.groups.get(name)
+                && can_split(group)
+            {
+                splits.retain(|producer, _| group.producers.contains_key(producer));
+                self.groups.insert(name.clone(), splits);
+            }
         }
     }
 
-    /// Reads back what an earlier maestro has cut, from the updaters of the group's aggregators. `homes` also names the
-    /// shares of aggregators that are away. Says whether there is anything new.
-    pub(super) fn read_back(
-        &mut self,
-        name: &Name,
-        group: &AggregatorGroup,
-        daemons: &Daemons,
-        homes: &BTreeMap<Name, Name>,
-    ) -> bool {
-        let mut found: BTreeMap<Name, BTreeMap<usize, Sets>> = BTreeMap::new();
-        let updaters = group.aggregators.iter().filter_map(|aggregator| daemons.own.get(aggregator));
-        for updater in updaters.flat_map(|daemon| daemon.observed.updaters.values()) {
-            let mut producers = updater.producers.iter().filter_map(whole_of);
-            let (Some((of, number)), None) = (producers.next(), producers.next()) else { continue };
-            let sets = updater.matches.iter().flat_map(|(_, regex)| names_in(regex));
-            let share = found.entry(of).or_default().entry(number).or_default();
-            share.extend(sets.map(|set| (set, String::new())));
+    /// Has all groups searched for heavy samplers at their next plan.
+    pub(super) fn on_configured(&mut self, state: &ClusterState) {
+        self.reweighed = state.planners.keys().cloned().collect();
+    }
+
+    pub(super) fn on_weights_changed(&mut self, group: &Name) {
+        self.reweighed.insert(group.clone());
+    }
+
+    /// Updates the splits of a group that is about to be planned. Returns whether they have changed.
+    #[must_use]
+    pub(super) fn update(&mut self, context: PlanContext<'_>, planner: &GroupPlanner) -> bool {
+        if !context.is_weighed || !planner.is_ready(context) {
+            return false;
         }
-        for (of, number) in homes.keys().filter_map(whole_of) {
-            found.entry(of).or_default().entry(number).or_default();
+        let has_restored = !planner.is_placed() && self.restore(context);
+        let has_new_sets = self.assign_new_sets(context);
+        if has_restored || has_new_sets {
+            return true;
         }
-        let known = self.groups.entry(name.clone()).or_default();
-        found.retain(|of, _| may_be_cut(group) && group.producers.contains_key(of) && !known.contains_key(of));
-        let is_new = !found.is_empty();
+        planner.is_at_rest() && self.reweighed.remove(context.name) && self.split_heavy(context)
+    }
+
+    /// Reads back the splits of a previous run from the updaters of the group's aggregators. The checkpoint adds the shares
+    /// on aggregators that are down. Returns whether a split was found.
+    fn restore(&mut self, context: PlanContext<'_>) -> bool {
+        let group = context.group;
+        let mut found: BTreeMap<Name, Shares> = BTreeMap::new();
+        let observed = group.aggregators.iter().filter_map(|aggregator| context.views.observed(aggregator));
+        for updater in observed.flat_map(|observed| observed.updaters.values()) {
+            let mut shares = updater.producers.iter().filter_map(whole_of);
+            let Some((producer, number)) = shares.next() else { continue };
+            if shares.next().is_none() {
+                let sets = updater.matches.iter().flat_map(|(_, regex)| names_in(regex));
+                found
+                    .entry(producer)
+                    .or_default()
+                    .entry(number)
+                    .or_default()
+                    .extend(sets.map(|set| (set, String::new())));
+            }
+        }
+        for (producer, number) in context.checkpoint.homes(context.name).keys().filter_map(whole_of) {
+            found.entry(producer).or_default().entry(number).or_default();
+        }
+        let known = self.groups.entry(context.name.clone()).or_default();
+        found.retain(|producer, _| {
+            can_split(group) && group.producers.contains_key(producer) && !known.contains_key(producer)
+        });
+        let has_found = !found.is_empty();
         known.extend(found);
-        is_new
+        has_found
     }
 
-    /// Gives each new set of a cut producer to the producer's lightest share; a share without sets is the lightest.
-    /// Says whether there were any new sets.
-    pub(super) fn take_in(&mut self, name: &Name, group: &AggregatorGroup, daemons: &Daemons) -> bool {
-        let mut is_new = false;
-        for (of, shares) in self.groups.get_mut(name).into_iter().flatten() {
+    /// Adds each new set of a split producer to its lightest share. Returns whether there was a new set.
+    fn assign_new_sets(&mut self, context: PlanContext<'_>) -> bool {
+        let mut has_new_sets = false;
+        for (whole, shares) in self.groups.get_mut(context.name).into_iter().flatten() {
             // The shares stand for the same daemon as the whole producer.
-            let producer = group.producers.get(of).or_else(|| shares_of(group, of).next());
-            let Some(sets) = producer.and_then(|producer| sets_of(daemons, producer)) else { continue };
+            let producer = context.group.producers.get(whole).or_else(|| shares_of(context.group, whole).next());
+            let Some(sets) = producer.and_then(|producer| sets_of(context, producer)) else { continue };
             for (set, (schema, _)) in &sets.each {
                 if shares.values().any(|share| share.contains_key(set)) {
                     continue;
                 }
                 let weights: Vec<Weight> = shares.values().map(|share| sets.load_of(share).weight).collect();
-                let lightest = lightest_share(&weights).and_then(|index| shares.values_mut().nth(index));
-                if let Some(share) = lightest {
+                if let Some(share) = lightest_share(&weights).and_then(|index| shares.values_mut().nth(index)) {
                     share.insert(set.clone(), schema.clone());
-                    is_new = true;
+                    has_new_sets = true;
                 }
             }
         }
-        is_new
+        has_new_sets
     }
 
-    /// Cuts producers of a group that are too heavy for one aggregator. Says whether there are any.
-    pub(super) fn decide(&mut self, name: &Name, cluster: &Cluster, daemons: &Daemons, band: Band) -> bool {
-        let Some(group) = cluster.groups.get(name).filter(|group| may_be_cut(group)) else { return false };
-        let is_cut = |producer: &Name| self.groups.get(name).is_some_and(|cuts| cuts.contains_key(producer));
-        let all: Vec<&Producer> = group.producers.values().filter(|producer| !is_cut(&producer.name)).collect();
-        let single = |producer: &&Producer| -> Option<Vec<Weight>> {
-            let may_be_cut = producer.share.is_none() && producer.kind == ProducerKind::Active;
-            let sets = sets_of(daemons, producer).filter(|sets| may_be_cut && sets.each.len() > 1)?;
-            Some(sets.each.values().map(|(_, weight)| *weight).collect())
-        };
-        let whole: Vec<Weight> =
-            all.iter().map(|producer| daemons.load_of(producer).unwrap_or_default().weight).collect();
-        let sets: Vec<Option<Vec<Weight>>> = all.iter().map(single).collect();
-        let capacity = |aggregator| cluster.workload_of(aggregator).weight.percent();
-        let aggregators = group.aggregators.iter().map(|aggregator| Aggregator::of(capacity(aggregator), true));
-        let cuts = cut(&sets, &whole, &aggregators.collect::<Vec<_>>(), band);
-        for (index, numbers) in &cuts {
-            let Some(sets) = sets_of(daemons, all[*index]) else { continue };
-            let mut shares: BTreeMap<usize, Sets> = BTreeMap::new();
-            for ((set, (schema, _)), number) in sets.each.iter().zip(numbers) {
+    /// Splits the producers of a group that are too heavy for one aggregator. Returns whether there was one.
+    fn split_heavy(&mut self, context: PlanContext<'_>) -> bool {
+        let group = context.group;
+        if !can_split(group) {
+            return false;
+        }
+        let is_split =
+            |producer: &Name| self.groups.get(context.name).is_some_and(|splits| splits.contains_key(producer));
+        let producers: Vec<&Producer> = group.producers.values().filter(|producer| !is_split(&producer.name)).collect();
+        let totals: Vec<Weight> =
+            producers.iter().map(|producer| context.views.load_of(producer).unwrap_or_default().weight).collect();
+        let set_weights: Vec<Option<Vec<Weight>>> =
+            producers.iter().map(|producer| splittable_weights(context, producer)).collect();
+        let aggregators: Vec<Aggregator> = group
+            .aggregators
+            .iter()
+            .map(|aggregator| Aggregator::of(context.site.cluster.workload_of(aggregator).weight.percent(), true))
+            .collect();
+
+        let splits = cut(&set_weights, &totals, &aggregators, context.settings.band);
+        for (index, share_of_each_set) in &splits {
+            let producer = producers[*index];
+            let Some(sets) = sets_of(context, producer) else { continue };
+            let mut shares = Shares::new();
+            for ((set, (schema, _)), number) in sets.each.iter().zip(share_of_each_set) {
                 shares.entry(usize::from(*number) + 1).or_default().insert(set.clone(), schema.clone());
             }
-            self.groups.entry(name.clone()).or_default().insert(all[*index].name.clone(), shares);
+            self.groups.entry(context.name.clone()).or_default().insert(producer.name.clone(), shares);
         }
-        !cuts.is_empty()
+        !splits.is_empty()
     }
 }
 
-/// Whether the producers of a group may be cut. With subscriptions they may not: each message would arrive once for
-/// each share.
-fn may_be_cut(group: &AggregatorGroup) -> bool {
+/// A group with subscriptions cannot split producers, because each message would arrive once for each share.
+fn can_split(group: &AggregatorGroup) -> bool {
     group.aggregators.len() > 1 && group.subscriptions.is_empty()
 }
 
-/// The shares that a producer has been cut into. They follow it in counting order.
-pub(super) fn shares_of<'g>(group: &'g AggregatorGroup, of: &Name) -> impl Iterator<Item = &'g Producer> + use<'g> {
-    let (of, others) = (of.clone(), group.producers.range(share_name(of, 1)..));
-    let others = others.map(|(_, producer)| producer);
-    others.take_while(move |found| found.share.as_ref().is_some_and(|share| share.of == of))
+/// Returns the weight of each set of a producer, or `None` if the producer cannot be split.
+fn splittable_weights(context: PlanContext<'_>, producer: &Producer) -> Option<Vec<Weight>> {
+    let sets = sets_of(context, producer)?;
+    if producer.share.is_some() || producer.kind != ProducerKind::Active || sets.each.len() < 2 {
+        return None;
+    }
+    Some(sets.each.values().map(|(_, weight)| *weight).collect())
 }
 
-fn sets_of<'d>(daemons: &'d Daemons, producer: &Producer) -> Option<&'d SetsView> {
-    daemons.of(&producer.daemon)?.source.sets.as_ref()
+fn sets_of<'a>(context: PlanContext<'a>, producer: &Producer) -> Option<&'a SetsView> {
+    context.views.of(&producer.daemon)?.source.sets.as_ref()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{collecting, name, with_context};
+    use crate::controller::{Rebalance, SourceView};
+    use crate::placement::Load;
+
+    /// Returns the producers after a search for heavy samplers, if `s-1` has this many sets and the others have one.
+    fn producers_with(sets_of_first: usize) -> Vec<Name> {
+        let mut state = collecting();
+        state.settings.rebalance = Rebalance::Sets;
+        for (sampler, count) in [("s-1", sets_of_first), ("s-2", 1), ("s-3", 1), ("s-4", 1)] {
+            let weight = Weight::of(1_000, 1_000_000);
+            let each: BTreeMap<_, _> = (0..count).map(|set| (format!("set-{set}"), (String::new(), weight))).collect();
+            let load = Load { weight: each.values().map(|(_, weight)| *weight).sum(), sets: count };
+            state.daemons.release(&name(sampler), &state.site);
+            state.daemons.set_remote(
+                &name(sampler),
+                SourceView { sets: Some(SetsView { load, each }), ..SourceView::default() },
+            );
+        }
+        let group = name("a-[1-2]");
+        let mut splits = ProducerSplits::default();
+        splits.on_configured(&state);
+        let has_changed = with_context(&state, &group, 10, |context| splits.update(context, &state.planners[&group]));
+
+        let mut cluster = Arc::clone(&state.site.cluster);
+        splits.apply(&state, &mut cluster);
+        assert_eq!(has_changed, cluster != state.site.cluster);
+        cluster.groups[&group].producers.keys().cloned().collect()
+    }
+
+    #[test]
+    fn only_a_sampler_that_outweighs_an_aggregator_is_split() {
+        assert_eq!(producers_with(1).len(), 4);
+        let producers = producers_with(40);
+        assert!(producers.contains(&name("s-1-ep~1")) && producers.contains(&name("s-1-ep~2")), "{producers:?}");
+        assert!(producers.contains(&name("s-1-ep")), "the whole producer runs until its shares have taken over");
+    }
 }

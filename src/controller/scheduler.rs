@@ -1,95 +1,161 @@
-//! Deadlines: what to look at again, and when.
+//! Queues the groups that need planning and the daemons that need reconciling.
+
+mod delay_queue;
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::time::Duration;
 
+use tracing::debug;
+
+pub(super) use self::delay_queue::{DelayQueue, Reason};
+use super::group::GroupPlanner;
+use super::state::ClusterState;
 use crate::notation::Name;
-use crate::notation::time::MonoTime;
+use crate::notation::time::{MonoTime, earlier, times};
 
-/// The reason for looking at something: who gave it, and what was noticed there.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Why(Option<Name>, &'static str);
+/// The minimum time between two plans of a group, because each of thousands of responses may change a little. Only the
+/// failure or the return of an aggregator is planned immediately.
+const MIN_PLAN_INTERVAL: Duration = Duration::from_millis(50);
+/// Planning time grows with the number of producers, so a large group that is already placed is planned less often.
+const PLAN_INTERVAL_PER_PRODUCER: Duration = Duration::from_micros(50);
+/// The minimum delay when a reconciler asks to run again, so that no step repeats itself at the same instant.
+const MIN_RECONCILE_DELAY: Duration = Duration::from_millis(1);
 
-impl From<&'static str> for Why {
-    fn from(what: &'static str) -> Why {
-        Why(None, what)
-    }
-}
-
-impl From<(&Name, &'static str)> for Why {
-    fn from((who, what): (&Name, &'static str)) -> Why {
-        Why(Some(who.clone()), what)
-    }
-}
-
-/// `agg-2 is lost`
-impl fmt::Display for Why {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|who| write!(f, "{who} "))?;
-        f.write_str(self.1)
-    }
-}
-
-/// Deadlines, one for each key, each with its reason. Whoever looks at a key sets its next deadline, which replaces the
-/// one before. Until then, other callers can only make the deadline earlier.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
-    due: BTreeMap<Name, MonoTime>,
-    order: BTreeMap<(MonoTime, Name), Why>,
+pub(super) struct Scheduler {
+    groups: DelayQueue,
+    daemons: DelayQueue,
+    last_planned: BTreeMap<Name, MonoTime>,
 }
 
-impl Queue {
-    /// Has a key looked at by this time, or earlier if that has been asked for.
-    pub(super) fn by(&mut self, key: &Name, at: MonoTime, why: impl Into<Why>) {
-        if self.due.get(key).is_none_or(|before| at < *before) {
-            self.set(key, Some(at), why);
-        }
-    }
-
-    /// Has a key looked at when `at` says, and not before.
-    pub(super) fn set(&mut self, key: &Name, at: Option<MonoTime>, why: impl Into<Why>) {
-        if let Some(before) = self.due.remove(key) {
-            self.order.remove(&(before, key.clone()));
-        }
-        if let Some(at) = at {
-            self.due.insert(key.clone(), at);
-            self.order.insert((at, key.clone()), why.into());
-        }
-    }
-
-    /// Takes out a key that is due, the earliest first, with the reason.
-    pub(super) fn pop_due(&mut self, now: MonoTime) -> Option<(Name, Why)> {
-        let first = self.order.first_entry().filter(|first| first.key().0 <= now)?;
-        let ((_, key), why) = first.remove_entry();
-        self.due.remove(&key);
-        Some((key, why))
-    }
-
+impl Scheduler {
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.order.keys().next().map(|(at, _)| *at)
+        earlier(self.groups.next_deadline(), self.daemons.next_deadline())
+    }
+
+    /// Queues a group without delay. Groups of other instances are ignored.
+    pub(super) fn plan_now(&mut self, state: &ClusterState, group: &Name, reason: impl Into<Reason>, now: MonoTime) {
+        if state.planners.contains_key(group) {
+            self.groups.schedule(group, now, reason);
+        }
+    }
+
+    /// Queues the group of an aggregator without delay. A failover must not wait, and an aggregator that returns must not
+    /// lose the producers that it still collects.
+    pub(super) fn plan_group_of(&mut self, state: &ClusterState, aggregator: &Name, what: &'static str, now: MonoTime) {
+        if let Some(group) = state.site.relations.group_of(aggregator) {
+            self.plan_now(state, group, (aggregator, what), now);
+        }
+    }
+
+    /// Queues the groups that collect from a daemon, without delay.
+    pub(super) fn plan_downstream_of(
+        &mut self,
+        state: &ClusterState,
+        daemon: &Name,
+        what: &'static str,
+        now: MonoTime,
+    ) {
+        for group in state.site.relations.groups_above(daemon) {
+            self.plan_now(state, group, (daemon, what), now);
+        }
+    }
+
+    /// Queues a group for the earliest time that its rate limit allows. Groups of other instances are ignored.
+    pub(super) fn plan_soon(&mut self, state: &ClusterState, group: &Name, reason: impl Into<Reason>, now: MonoTime) {
+        let Some(planner) = state.planners.get(group) else { return };
+        let allowed_at = self.last_planned.get(group).map_or(now, |last| *last + plan_interval(state, group, planner));
+        self.groups.schedule(group, allowed_at.max(now), reason);
+    }
+
+    /// Removes and returns all groups that are due.
+    pub(super) fn take_due_groups(&mut self, now: MonoTime) -> Vec<Name> {
+        let mut due = Vec::new();
+        while let Some((group, reason)) = self.groups.pop_due(now) {
+            debug!("planning {group}: {reason}");
+            due.push(group);
+        }
+        due
+    }
+
+    /// Records that a group has been planned. The planner's own deadline replaces any other.
+    pub(super) fn on_planned(&mut self, group: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
+        self.last_planned.insert(group.clone(), now);
+        self.groups.remove(group);
+        if let Some(deadline) = requeue_at {
+            self.groups.schedule(group, deadline.max(now + MIN_PLAN_INTERVAL), "its deadline has passed");
+        }
+    }
+
+    /// Forgets the rate limits of the groups that this instance no longer manages.
+    pub(super) fn retain_groups(&mut self, state: &ClusterState) {
+        self.last_planned.retain(|group, _| state.planners.contains_key(group));
+    }
+
+    /// Queues a daemon for `deadline`, unless it is already queued for an earlier time.
+    pub(super) fn reconcile_by(&mut self, daemon: &Name, deadline: MonoTime, reason: impl Into<Reason>) {
+        self.daemons.schedule(daemon, deadline, reason);
+    }
+
+    /// Queues a daemon ahead of all routine work, because data is lost until it gets its commands.
+    pub(super) fn reconcile_first(&mut self, daemon: &Name, reason: impl Into<Reason>) {
+        self.daemons.schedule(daemon, MonoTime::ORIGIN, reason);
+    }
+
+    /// Removes and returns the daemon that has been due for the longest time.
+    pub(super) fn pop_due_daemon(&mut self, now: MonoTime) -> Option<(Name, Reason)> {
+        self.daemons.pop_due(now)
+    }
+
+    /// Records that a daemon has been reconciled. The reconciler's own deadline replaces any other.
+    pub(super) fn on_reconciled(&mut self, daemon: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
+        self.daemons.remove(daemon);
+        if let Some(deadline) = requeue_at {
+            self.daemons.schedule(daemon, deadline.max(now + MIN_RECONCILE_DELAY), "its deadline has passed");
+        }
+    }
+
+    pub(super) fn forget_daemon(&mut self, daemon: &Name) {
+        self.daemons.remove(daemon);
+    }
+}
+
+fn plan_interval(state: &ClusterState, group: &Name, planner: &GroupPlanner) -> Duration {
+    match state.group(group) {
+        Some(group) if planner.is_placed() => {
+            MIN_PLAN_INTERVAL.max(times(PLAN_INTERVAL_PER_PRODUCER, group.producers.len()))
+        }
+        _ => MIN_PLAN_INTERVAL,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::controller::fakes::{at, name, two_levels};
 
     #[test]
-    fn a_key_has_one_deadline_the_earliest_until_it_is_set_anew() {
-        let at = MonoTime::from_micros;
-        let (mut queue, [a, b]) = (Queue::default(), ["a", "b"].map(Name::from));
-        queue.by(&a, at(30), "late");
-        queue.by(&a, at(10), (&Name::from("agg-2"), "is lost"));
-        queue.by(&a, at(20), "late, too");
-        queue.by(&b, at(15), "");
-        assert_eq!((queue.next_deadline(), queue.pop_due(at(9))), (Some(at(10)), None));
-        let (first, why) = queue.pop_due(at(20)).unwrap();
-        assert_eq!((&first, why.to_string().as_str()), (&a, "agg-2 is lost"));
-        assert_eq!((queue.pop_due(at(20)), queue.pop_due(at(20))), (Some((b, Why::default())), None));
-        queue.by(&a, at(10), "");
-        queue.set(&a, Some(at(40)), "");
-        assert_eq!(queue.pop_due(at(39)), None);
-        queue.set(&a, None, "");
-        assert_eq!(queue.next_deadline(), None);
+    fn routine_planning_is_rate_limited_but_a_failure_is_planned_immediately() {
+        let state = two_levels();
+        let group = name("a-[1-2]");
+        let now = at(10).mono;
+        let mut scheduler = Scheduler::default();
+        scheduler.on_planned(&group, None, now);
+
+        scheduler.plan_soon(&state, &group, "a response", now);
+        assert_eq!(scheduler.next_deadline(), Some(now + Duration::from_millis(50)));
+        assert!(scheduler.take_due_groups(now).is_empty());
+
+        scheduler.plan_group_of(&state, &name("a-1"), "is down", now);
+        assert_eq!(scheduler.take_due_groups(now), [group]);
+        assert_eq!(scheduler.next_deadline(), None);
+    }
+
+    #[test]
+    fn urgent_daemon_overtakes_daemons_that_were_due_earlier() {
+        let mut scheduler = Scheduler::default();
+        scheduler.reconcile_by(&name("s-1"), at(1).mono, "routine");
+        scheduler.reconcile_first(&name("z-1"), "failover");
+        assert_eq!(scheduler.pop_due_daemon(at(2).mono).unwrap().0, name("z-1"));
     }
 }

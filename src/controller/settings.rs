@@ -1,4 +1,4 @@
-//! The settings of an operator, and the limits that keep each step of the controller short.
+//! The operator's settings, and the limits that keep each step of the controller short.
 
 use std::time::Duration;
 
@@ -19,18 +19,18 @@ pub enum Rebalance {
 pub struct Settings {
     /// The name of the cluster in etcd, or the path of its file.
     pub cluster: String,
-    /// How long the first placement waits for aggregators that neither answer nor refuse.
+    /// How long the first placement waits for aggregators that neither respond nor refuse the connection.
     pub settle_timeout: Duration,
-    /// How long a returned aggregator must stay up before it gets work back.
+    /// How long a recovered aggregator must stay up before it gets its producers back.
     pub return_delay: Duration,
     /// Whether each producer is kept connected on the aggregator that would take it over.
     pub standby: bool,
     pub rebalance: Rebalance,
-    /// How uneven the load may be before metric sets move for the balance alone.
+    /// The imbalance that is tolerated before metric sets move only to even out the load.
     pub band: Band,
-    /// How many producers of a group are handed over at the same time, at most.
+    /// The maximum number of simultaneous handovers in one group.
     pub max_handovers: usize,
-    /// How many daemons are looked at in one step, before their actions are handed out. It takes some milliseconds.
+    /// The maximum number of daemons that one call of `handle` reconciles. The default takes a few milliseconds.
     pub max_daemons_per_step: usize,
 }
 

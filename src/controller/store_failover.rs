@@ -1,71 +1,118 @@
-//! Takes the work from aggregators that cannot store while another one of their group can: they refuse to, or their disks
-//! are full. It comes back by itself.
+//! Finds aggregators that cannot store while another aggregator of their group can.
+//!
+//! An aggregator cannot store if its disk is full, or if it refuses a storage policy or the policy's plugin. Such an
+//! aggregator is drained ([`super::drains`]), and gets its producers back automatically.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::Controller;
+use super::state::ClusterState;
 use super::view::DaemonViews;
-use crate::notation::time::{Now, WallTime};
-use crate::notation::{Name, NameSet};
+use crate::cluster::AggregatorGroup;
+use crate::notation::{MonoTime, Name, NameSet, Now, WallTime};
 
-/// How long an aggregator must have refused a storage policy.
-const REFUSED_FOR: Duration = Duration::from_secs(60);
-const EVERY: Duration = Duration::from_secs(5);
+/// How long an aggregator must have refused a storage policy before the policy counts as failed.
+const REFUSAL_GRACE: Duration = Duration::from_secs(60);
+/// The minimum time between two checks.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-impl Controller {
-    pub(super) fn review_stores(&mut self, now: Now) {
-        if now.mono < self.stores_checked_at + EVERY {
-            return;
-        }
-        self.stores_checked_at = now.mono;
-        let mut refusing = BTreeSet::new();
-        let stored = self.groups.keys().filter_map(|name| self.site.cluster.groups.get(name));
-        for group in stored.filter(|group| !group.stores.is_empty() && group.aggregators.len() > 1) {
-            let up: BTreeMap<&Name, NameSet> = group
-                .aggregators
-                .iter()
-                .filter(|name| self.daemons.is_up(name))
-                .map(|name| match self.storing_nothing.contains(name) {
-                    true => (name, group.stores.keys().cloned().collect()),
-                    false => (name, self.refused_stores(name, now.wall)),
-                })
-                .collect();
-            refusing.extend(outdone(&up).cloned());
-        }
-        for aggregator in self.drains.spare(refusing, now.wall) {
-            self.plan_at_once(&aggregator, "cannot store, or can again", now);
-        }
+#[derive(Debug, Default)]
+pub(super) struct StoreFailover {
+    last_check: MonoTime,
+    full_disks: NameSet,
+}
+
+impl StoreFailover {
+    /// Replaces the set of aggregators whose disks are full.
+    pub(super) fn on_full_disks(&mut self, aggregators: NameSet) {
+        self.full_disks = aggregators;
     }
 
-    /// The storage policies for which an aggregator has stored nothing for long, because it refuses them or their plugin.
-    fn refused_stores(&self, aggregator: &Name, now: WallTime) -> NameSet {
-        let long =
-            self.refusals_of(aggregator).filter(|refusal| now >= WallTime::from_millis(refusal.since_ms) + REFUSED_FOR);
-        long.flat_map(|refusal| refusal.policies.iter().cloned().collect::<Vec<_>>()).collect()
+    /// Returns all aggregators that should be drained, or `None` if no check is due.
+    #[must_use]
+    pub(super) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<BTreeSet<Name>> {
+        if now.mono < self.last_check + CHECK_INTERVAL {
+            return None;
+        }
+        self.last_check = now.mono;
+
+        let mut to_drain = BTreeSet::new();
+        for group in state.planners.keys().filter_map(|name| state.group(name)) {
+            if group.stores.is_empty() || group.aggregators.len() < 2 {
+                continue;
+            }
+            let failures = group
+                .aggregators
+                .iter()
+                .filter(|aggregator| state.daemons.is_up(aggregator))
+                .map(|aggregator| (aggregator, self.failed_policies(state, group, aggregator, now.wall)))
+                .collect();
+            to_drain.extend(strictly_worse(&failures).cloned());
+        }
+        Some(to_drain)
+    }
+
+    /// Returns the storage policies for which an aggregator stores nothing.
+    fn failed_policies(
+        &self,
+        state: &ClusterState,
+        group: &AggregatorGroup,
+        aggregator: &Name,
+        now: WallTime,
+    ) -> NameSet {
+        if self.full_disks.contains(aggregator) {
+            return group.stores.keys().cloned().collect();
+        }
+        let mut failed = NameSet::default();
+        for refusal in state.refusals_of(aggregator) {
+            if now >= WallTime::from_millis(refusal.since_ms) + REFUSAL_GRACE {
+                failed.extend(refusal.policies.iter().cloned());
+            }
+        }
+        failed
     }
 }
 
-/// The aggregators that do not store what another one does not store, and more. So there is always one that keeps its work.
-fn outdone<'n>(refused: &BTreeMap<&'n Name, NameSet>) -> impl Iterator<Item = &'n Name> {
-    let is_outdone = |own: &NameSet| refused.values().any(|other| other.len() < own.len() && other.is_subset(own));
-    refused.iter().filter(move |(_, own)| is_outdone(own)).map(|(name, _)| *name)
+/// Returns the aggregators whose failed policies are a strict superset of those of another aggregator.
+///
+/// At least one aggregator is never returned, so a group is never drained completely.
+fn strictly_worse<'n>(failures: &BTreeMap<&'n Name, NameSet>) -> impl Iterator<Item = &'n Name> {
+    let is_worse = |own: &NameSet| failures.values().any(|other| other.len() < own.len() && other.is_subset(own));
+    failures.iter().filter(move |(_, own)| is_worse(own)).map(|(name, _)| *name)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
+    use crate::cluster::StoragePolicy;
+    use crate::controller::fakes::{at, collecting, name};
 
     #[test]
-    fn one_of_a_group_always_keeps_its_work() {
-        let outdone_of = |refused: [&[&str]; 2]| -> Vec<String> {
+    fn aggregator_with_a_full_disk_is_drained_unless_all_disks_are_full() {
+        let mut state = collecting();
+        let group = Arc::make_mut(&mut state.site.cluster).groups.get_mut(&name("a-[1-2]")).unwrap();
+        group.stores.insert(name("meminfo"), StoragePolicy::default());
+        let mut failover = StoreFailover::default();
+
+        failover.on_full_disks([name("a-1")].into_iter().collect());
+        assert_eq!(failover.poll(&state, at(10)), Some([name("a-1")].into()));
+        failover.on_full_disks([name("a-1"), name("a-2")].into_iter().collect());
+        assert_eq!(failover.poll(&state, at(14)), None, "no check is due");
+        assert_eq!(failover.poll(&state, at(15)), Some(BTreeSet::new()));
+    }
+
+    #[test]
+    fn one_aggregator_of_a_group_always_keeps_its_producers() {
+        let drained = |failures: [&[&str]; 2]| -> Vec<String> {
             let names = ["t1", "t2"].map(Name::from);
-            let sets = refused.map(|policies| policies.iter().map(|policy| Name::from(*policy)).collect());
-            outdone(&names.iter().zip(sets).collect()).map(ToString::to_string).collect()
+            let policies = failures.map(|policies| policies.iter().map(|policy| name(policy)).collect());
+            strictly_worse(&names.iter().zip(policies).collect()).map(ToString::to_string).collect()
         };
-        assert_eq!(outdone_of([&[], &["a"]]), ["t2"]);
-        assert_eq!(outdone_of([&["a", "b"], &["a"]]), ["t1"]);
-        assert_eq!(outdone_of([&["a"], &["b"]]), [""; 0], "each stores what the other one refuses");
-        assert_eq!(outdone_of([&["a"], &["a"]]), [""; 0]);
+        assert_eq!(drained([&[], &["a"]]), ["t2"]);
+        assert_eq!(drained([&["a", "b"], &["a"]]), ["t1"]);
+        assert_eq!(drained([&["a"], &["b"]]), [""; 0], "each stores what the other one refuses");
+        assert_eq!(drained([&["a"], &["a"]]), [""; 0]);
     }
 }

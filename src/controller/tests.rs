@@ -1,19 +1,15 @@
-//! Tests of the controller with events that no simulated world has.
+//! Tests of the whole controller, with events that no simulated world produces.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::fakes::producer;
+use super::fakes::{at, producer};
 use super::*;
-use crate::agent::{Observed, Outcome};
+use crate::agent::{Message, Observed, Outcome, Report};
 use crate::desired::Change;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState};
 use crate::ldmsd::{Attribute, Numbering, Verb};
 use crate::spec;
-
-fn at(second: u64) -> Now {
-    Now::from_micros(second * 1_000_000, second * 1_000_000)
-}
 
 /// The cluster of a reference case.
 fn reference_cluster(case: &str) -> Cluster {
@@ -45,13 +41,13 @@ fn changes(action: &Action) -> &[Change] {
     }
 }
 
-fn count_of_told(actions: &[Action], words: &str) -> usize {
+fn count_events(actions: &[Action], words: &str) -> usize {
     let has_words = |action: &&Action| matches!(action, Action::Happened(fact) if fact.line().contains(words));
     actions.iter().filter(has_words).count()
 }
 
 #[test]
-fn what_a_former_connection_said_is_ignored() {
+fn report_from_a_previous_connection_is_ignored() {
     let daemon = Name::from("sampler-1");
     let mut controller = Controller::new(Settings::default());
     let now = at(1);
@@ -64,7 +60,7 @@ fn what_a_former_connection_said_is_ignored() {
 }
 
 #[test]
-fn a_line_that_dies_of_push_updaters_pulls_instead() {
+fn push_updater_pulls_on_the_development_branch() {
     let path = format!("{}/tests/fixtures/reference/basic-current/input.yaml", env!("CARGO_MANIFEST_DIR"));
     let yaml = std::fs::read_to_string(&path).unwrap().replace("mode     : pull", "mode     : push");
     let cluster = Arc::new(spec::read_cluster(&path, &yaml).0.unwrap());
@@ -80,13 +76,12 @@ fn a_line_that_dies_of_push_updaters_pulls_instead() {
         let added = added.flat_map(|change| &change.steps).filter(|step| step.command.verb == Verb::UpdtrAdd);
         let push: Vec<bool> = added.map(|step| step.command.get(Attribute::Push).is_some()).collect();
         assert_eq!(push, [pushes]);
-        assert_eq!(count_of_told(&actions, "where the configuration says push"), told);
+        assert_eq!(count_events(&actions, "where the configuration says push"), told);
     }
 }
 
-/// How often the operator is told that somebody else has changed a sampler, when the sampler has counted a foreign
-/// command: among those that maestro sends, or later.
-fn told_of_a_foreign_command(case: &str, is_among_those_of_maestro: bool) -> usize {
+/// Counts the events about another writer after a sampler has counted a foreign command, among maestro's or later.
+fn foreign_command_events(case: &str, is_among_those_of_maestro: bool) -> usize {
     let cluster = reference_cluster(case);
     let mut controller = Controller::new(Settings::default());
     let now = at(1);
@@ -104,25 +99,28 @@ fn told_of_a_foreign_command(case: &str, is_among_those_of_maestro: bool) -> usi
         let event = Report::Observed { session, observed: observed(counted + 1) };
         actions.extend(controller.handle(Event::Daemon { daemon, event }, now));
     }
-    count_of_told(&actions, "somebody else has changed")
+    count_events(&actions, "somebody else has changed")
 }
 
 #[test]
-fn a_foreign_command_is_told_but_not_where_subscriptions_are_counted() {
+fn foreign_command_is_reported_unless_subscriptions_could_explain_it() {
     for is_among_those_of_maestro in [false, true] {
-        assert_eq!(told_of_a_foreign_command("basic-current", is_among_those_of_maestro), 1);
-        assert_eq!(told_of_a_foreign_command("streams-current", is_among_those_of_maestro), 0);
+        assert_eq!(foreign_command_events("basic-current", is_among_those_of_maestro), 1);
+        assert_eq!(foreign_command_events("streams-current", is_among_those_of_maestro), 0);
     }
 }
 
-/// As if another daemon had its name: its aggregator always refuses it, and says that it has no connection to it.
+/// The aggregator always rejects the sampler, as if another daemon had its name, and reports it as disconnected.
 #[test]
-fn an_advertiser_that_is_refused_for_good_is_started_anew_less_and_less_often() {
+fn permanently_rejected_advertiser_is_restarted_with_backoff() {
     let (sampler, aggregator) = (Name::from("sampler-1"), Name::from("l1-agg-1"));
     let mut controller = Controller::new(Settings::default());
-    let unheard = [sampler.clone()].into_iter().collect();
+    let disconnected_advertisers = [sampler.clone()].into_iter().collect();
     let mut events = vec![
-        Event::Reported { daemon: aggregator, source: SourceView { unheard, ..SourceView::default() } },
+        Event::Reported {
+            daemon: aggregator,
+            source: SourceView { disconnected_advertisers, ..SourceView::default() },
+        },
         up(sampler.clone(), 1, Observed::default()),
         Event::Configured(Arc::new(reference_cluster("advertise-current"))),
         Event::Sharded(Shard { daemons: Some([sampler.clone()].into()), is_suspended: false }),

@@ -1,29 +1,30 @@
-//! Says when updaters tick. From that follows when sets may be deleted, and when an updater has made the tick that its
-//! successor misses.
+//! Computes when updaters tick. That determines when metric sets can be deleted safely, and when an updater can be replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::{Relations, Ticks, Updater, UpdaterMode};
+use crate::cluster::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
 use crate::desired::Site;
-use crate::notation::time::{WallTime, fraction};
-use crate::notation::{Interval, Name};
+use crate::notation::time::fraction;
+use crate::notation::{Interval, Name, WallTime};
 
-/// Sets are deleted at least so far from the ticks of updaters, or a quarter of the interval if that is less. A fetch
-/// may be outstanding for some 45 ms.
+/// The minimum distance between a deletion and a tick, unless a quarter of the interval is less. A fetch can be outstanding
+/// for about 45 ms.
 pub(super) const TICK_MARGIN: Duration = Duration::from_millis(250);
-/// A hand-over waits for the middle between two ticks, but not for longer than this: a large aggregator takes a while to
-/// fetch tens of thousands of sets.
-const FAR_ENOUGH: Duration = Duration::from_secs(5);
-/// If it can, a hand-over leaves so much time before the next tick. A daemon does not update a set during the first second
-/// after it has looked the set up, and it has to look up the sets of the new owner.
-const TO_LOOK_UP: Duration = Duration::from_millis(1_250);
-/// The search for a moment that is far from all ticks ends after so many steps.
-const MOST_STEPS_TO_CALM: usize = 100;
-/// So long after the time of a tick, the updater is taken to have made it: clocks differ by some milliseconds.
-const AFTER_A_TICK: Duration = Duration::from_millis(100);
+/// How much of [`TICK_MARGIN`] is spare: a deletion is still safe if it is sent this much later than planned.
+pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
+/// A handover waits for the midpoint between two ticks, because a large aggregator takes a while to fetch tens of thousands
+/// of sets. It waits at most this long after a tick.
+const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
+/// The time that a handover tries to leave before the next tick. The downstream aggregator has to look up the new owner's
+/// sets, and does not update a set during the first second after that.
+const LOOKUP_TIME: Duration = Duration::from_millis(1_250);
+/// The search for a time that is clear of all ticks gives up after this number of steps.
+const MAX_SEARCH_STEPS: usize = 100;
+/// A tick counts as done this long after its time, because clocks differ by a few milliseconds.
+const TICK_DURATION: Duration = Duration::from_millis(100);
 
-/// For each group of aggregators, the ticks of all updaters that fetch its sets, on its own level and on all above.
+/// For each group, the ticks of all updaters that fetch its sets: its own, and those of every downstream level.
 #[derive(Debug, Default)]
 pub(super) struct UpdateSchedule {
     groups: BTreeMap<Name, BTreeSet<Ticks>>,
@@ -31,59 +32,35 @@ pub(super) struct UpdateSchedule {
 
 impl UpdateSchedule {
     pub(super) fn of(site: &Site) -> UpdateSchedule {
-        let Site { cluster, relations, .. } = site;
-        let groups = cluster.groups.keys().map(|name| {
-            let mut above: BTreeSet<&Name> = [name].into();
-            let mut level = vec![name];
-            while let Some(group) = level.pop().and_then(|name| cluster.groups.get(name)) {
-                let collecting = group.aggregators.iter().flat_map(|aggregator| relations.collected_by(aggregator));
-                level.extend(collecting.map(|(group, _)| group).filter(|group| above.insert(group)));
-            }
-            let groups = above.into_iter().filter_map(|name| cluster.groups.get(name));
-            (name.clone(), groups.flat_map(|group| &group.updaters).filter_map(ticks).collect())
-        });
+        let groups = site.cluster.groups.keys().map(|name| (name.clone(), ticks_from(site, name)));
         UpdateSchedule { groups: groups.collect() }
     }
 
-    /// The ticks of the updaters that fetch sets of a daemon, on its level and on all above. The sets may be deleted only
-    /// far from these: a storing daemon of the development line dies if a set is deleted while it fetches the set
-    /// ([`crate::ldmsd::operations::deadly`]).
+    /// Returns the ticks of all updaters that fetch a daemon's sets, on any level.
+    ///
+    /// The sets may be deleted only between these ticks. On the development branch, a storing daemon crashes if a set is
+    /// deleted while it is fetching that set ([`crate::ldmsd::operations::deadly`]).
     pub(super) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
         let own = relations.group_of(daemon).into_iter();
         let groups = own.chain(relations.collected_by(daemon).iter().map(|(group, _)| group));
         groups.filter_map(|group| self.groups.get(group)).flatten().copied().collect()
     }
-
-    /// How long sets may be deleted from a moment on that is far enough from all ticks: so much of the distance is spare.
-    pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
 }
 
-pub(super) fn slowest_interval<'a>(updaters: impl IntoIterator<Item = &'a Updater>) -> Duration {
-    updaters.into_iter().filter_map(interval_of).max().unwrap_or_default()
-}
-
-/// How long until the next tick of any of these updaters.
-pub(super) fn until_next_tick(updaters: &[Updater], wall: WallTime) -> Duration {
-    updaters.iter().filter_map(ticks).map(|ticks| ticks.until_next(wall)).min().unwrap_or_default()
-}
-
-/// How long until an updater has made its tick in the present interval, which began at the last full multiple.
-///
-/// A daemon counts the first tick of an updater from the next full multiple of its interval. An updater that is started
-/// between a multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development line. The
-/// updater that it replaces has to make the tick.
-pub(super) fn until_current_tick_done(updater: &Updater, wall: WallTime) -> Duration {
-    let Some(interval) = interval_of(updater) else { return Duration::ZERO };
-    let offset = match updater.mode {
-        // The updater uses the offsets of its sets, and a daemon accepts these up to half of the interval.
-        UpdaterMode::Auto => fraction(interval, 2),
-        _ => updater.offset.as_ref().and_then(Interval::duration).unwrap_or_default(),
-    };
-    if offset.is_zero() || offset >= interval {
-        return Duration::ZERO;
+/// Returns the ticks of a group and of all groups downstream of it.
+fn ticks_from(site: &Site, first: &Name) -> BTreeSet<Ticks> {
+    let mut ticks = BTreeSet::new();
+    let mut visited = BTreeSet::from([first]);
+    let mut to_visit = vec![first];
+    while let Some(group) = to_visit.pop().and_then(|name| site.cluster.groups.get(name)) {
+        ticks.extend(group.updaters.iter().filter_map(ticks_of));
+        for (downstream, _) in group.aggregators.iter().flat_map(|aggregator| site.relations.collected_by(aggregator)) {
+            if visited.insert(downstream) {
+                to_visit.push(downstream);
+            }
+        }
     }
-    let ticked = offset + AFTER_A_TICK.min(fraction(interval - offset, 2));
-    ticked.saturating_sub(wall.phase(interval))
+    ticks
 }
 
 /// Returns the interval of an updater, or `None` if it is not positive or only the daemon knows it.
@@ -91,44 +68,86 @@ pub(super) fn interval_of(updater: &Updater) -> Option<Duration> {
     updater.interval.duration().filter(|interval| !interval.is_zero())
 }
 
-/// The ticks of an updater by the wall clock; `None` if only the daemon knows them.
-pub(super) fn ticks(updater: &Updater) -> Option<Ticks> {
+/// Returns the longest known interval of some updaters, or zero if none is known.
+pub(super) fn slowest_interval<'a>(updaters: impl IntoIterator<Item = &'a Updater>) -> Duration {
+    updaters.into_iter().filter_map(interval_of).max().unwrap_or_default()
+}
+
+/// Returns the longest time between two fetches in a group, or `None` if sets are pushed only when a value changes.
+pub(super) fn fetch_interval(group: &AggregatorGroup) -> Option<Duration> {
+    let is_periodic = group.updaters.iter().all(|updater| updater.mode != UpdaterMode::OnChange);
+    is_periodic.then(|| slowest_interval(&group.updaters))
+}
+
+/// Returns the schedule of a group's slowest updater.
+pub(super) fn slowest_ticks(group: &AggregatorGroup) -> Option<Ticks> {
+    group.updaters.iter().filter_map(ticks_of).max_by_key(|ticks| ticks.interval())
+}
+
+/// Returns the schedule of an updater, or `None` if only the daemon knows it.
+fn ticks_of(updater: &Updater) -> Option<Ticks> {
     Ticks::of(Some(&updater.interval), updater.offset.as_ref())
 }
 
-/// How long to wait if a moment is too near a tick; `None` if it is far enough.
-fn until_clear_of(ticks: Ticks, wall: WallTime) -> Option<Duration> {
+/// Returns the time until the next tick of any of these updaters.
+pub(super) fn until_next_tick(updaters: &[Updater], now: WallTime) -> Duration {
+    updaters.iter().filter_map(ticks_of).map(|ticks| ticks.until_next(now)).min().unwrap_or_default()
+}
+
+/// Returns the time until an updater has ticked in the current interval, which began at the last multiple of the interval.
+///
+/// A daemon counts an updater's first tick from the next multiple of its interval. An updater that is started between a
+/// multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development branch. The updater that it
+/// replaces must still be running then.
+pub(super) fn until_current_tick_done(updater: &Updater, now: WallTime) -> Duration {
+    let Some(interval) = interval_of(updater) else { return Duration::ZERO };
+    let offset = match updater.mode {
+        // The updater uses the offsets of its sets, which a daemon accepts up to half of the interval.
+        UpdaterMode::Auto => fraction(interval, 2),
+        _ => updater.offset.as_ref().and_then(Interval::duration).unwrap_or_default(),
+    };
+    if offset.is_zero() || offset >= interval {
+        return Duration::ZERO;
+    }
+    let done = offset + TICK_DURATION.min(fraction(interval - offset, 2));
+    done.saturating_sub(now.phase(interval))
+}
+
+/// Returns the wait until `time` is clear of one schedule's ticks, or `None` if it already is.
+fn until_clear_of(ticks: Ticks, time: WallTime) -> Option<Duration> {
     let margin = TICK_MARGIN.min(fraction(ticks.interval(), 4));
-    if ticks.since_last(wall) < margin {
-        Some(margin - ticks.since_last(wall))
-    } else if ticks.until_next(wall) < margin {
-        Some(ticks.until_next(wall) + margin)
+    if ticks.since_last(time) < margin {
+        Some(margin - ticks.since_last(time))
+    } else if ticks.until_next(time) < margin {
+        Some(ticks.until_next(time) + margin)
     } else {
         None
     }
 }
 
-/// The time until a moment that is far from all ticks. If there is none soon, only the fastest updater counts.
-pub(super) fn until_deletion_is_safe(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
+/// Returns the wait until a time that is clear of all ticks. If there is none soon, only the fastest updater counts.
+pub(super) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
     let mut wait = Duration::ZERO;
-    for _ in 0..MOST_STEPS_TO_CALM {
-        match ticks.iter().filter_map(|ticks| until_clear_of(*ticks, wall + wait)).max() {
+    for _ in 0..MAX_SEARCH_STEPS {
+        match ticks.iter().filter_map(|ticks| until_clear_of(*ticks, from + wait)).max() {
             Some(longer) => wait += longer,
             None => return wait,
         }
     }
     let fastest = ticks.iter().min_by_key(|ticks| ticks.interval());
-    fastest.and_then(|fastest| until_clear_of(*fastest, wall)).unwrap_or_default()
+    fastest.and_then(|fastest| until_clear_of(*fastest, from)).unwrap_or_default()
 }
 
-/// The time until the middle between the last tick and the next one, or until an earlier moment that is good enough.
-pub(super) fn until_best_handover(wall: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
-    let calm = until_deletion_is_safe(wall, ticks);
-    let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(wall + calm)).min() else { return calm };
-    let until_next = ticks.iter().map(|ticks| ticks.until_next(wall + calm)).min().unwrap_or_default();
-    let between = since_last + until_next;
-    let best = fraction(between, 2).min(between.saturating_sub(TO_LOOK_UP)).min(FAR_ENOUGH);
-    calm + best.saturating_sub(since_last)
+/// Returns the wait until the best time to stop a producer in a handover: the midpoint between two ticks, or earlier if
+/// [`LOOKUP_TIME`] or [`MAX_WAIT_AFTER_TICK`] requires it.
+pub(super) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
+    let until_safe = until_deletion_is_safe(from, ticks);
+    let safe_at = from + until_safe;
+    let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(safe_at)).min() else { return until_safe };
+    let until_next = ticks.iter().map(|ticks| ticks.until_next(safe_at)).min().unwrap_or_default();
+    let gap = since_last + until_next;
+    let best = fraction(gap, 2).min(gap.saturating_sub(LOOKUP_TIME)).min(MAX_WAIT_AFTER_TICK);
+    until_safe + best.saturating_sub(since_last)
 }
 
 #[cfg(test)]
@@ -137,7 +156,7 @@ mod tests {
     use crate::notation::time::micros;
     use proptest::prelude::*;
 
-    fn calm_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
+    fn safe_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
         micros(until_deletion_is_safe(WallTime::from_micros(wall_us), ticks))
     }
 
@@ -161,17 +180,17 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_waits_for_the_slow_updater_above_too() {
+    fn deletion_also_avoids_the_ticks_of_a_slow_downstream_updater() {
         let fast = Ticks { interval_us: 1_000_000, offset_us: 100_000 };
         let slow = Ticks { interval_us: 5_000_000, offset_us: 600_000 };
-        assert_eq!(calm_in_us(500_000, &[fast].into()), 0);
-        let wait_us = calm_in_us(500_000, &[fast, slow].into());
+        assert_eq!(safe_in_us(500_000, &[fast].into()), 0);
+        let wait_us = safe_in_us(500_000, &[fast, slow].into());
         assert!(distance_us(fast, 500_000 + wait_us) >= 250_000, "{wait_us}");
         assert!(distance_us(slow, 500_000 + wait_us) >= 250_000, "{wait_us}");
     }
 
     #[test]
-    fn a_hand_over_waits_for_the_middle_between_two_ticks_if_the_sets_can_be_looked_up_in_time() {
+    fn handover_waits_for_the_midpoint_between_ticks_if_the_lookup_still_fits() {
         let waits_us = |interval_us: u64, since_us: u64| {
             let below = Ticks { interval_us, offset_us: 100_000 };
             let above = Ticks { interval_us, offset_us: 300_000 };
@@ -185,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn an_updater_may_go_when_it_has_made_the_tick_that_its_successor_misses() {
+    fn updater_is_removed_after_the_tick_that_its_successor_misses() {
         let updater = |mode, offset_us| Updater {
             name: "updtr_0".into(),
             mode,
@@ -206,19 +225,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn stops_fall_far_from_ticks(wall_us in 0u64..10_000_000_000, ticks in any_ticks()) {
-            let wait_us = calm_in_us(wall_us, &[ticks].into());
+        fn deletion_keeps_its_margin_from_the_ticks(wall_us in 0u64..10_000_000_000, ticks in any_ticks()) {
+            let wait_us = safe_in_us(wall_us, &[ticks].into());
             prop_assert!(wait_us < ticks.interval_us);
             let distance_us = distance_us(ticks, wall_us + wait_us);
             prop_assert!(distance_us >= 250_000.min(ticks.interval_us / 4), "{}", distance_us);
         }
 
         #[test]
-        fn with_many_updaters_the_fastest_is_never_hit(
+        fn deletion_always_avoids_the_fastest_of_many_updaters(
             wall_us in 0u64..10_000_000_000,
             ticks in proptest::collection::btree_set(any_ticks(), 1..6),
         ) {
-            let wait_us = calm_in_us(wall_us, &ticks);
+            let wait_us = safe_in_us(wall_us, &ticks);
             let fastest = *ticks.iter().min_by_key(|ticks| ticks.interval_us).unwrap();
             prop_assert!(distance_us(fastest, wall_us + wait_us) >= 250_000.min(fastest.interval_us / 4));
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Assumed;
 use crate::cluster::whole_of;
 use crate::cluster::{AggregatorGroup, Cluster};
-use crate::controller::formers;
+use crate::controller::match_renamed_groups;
 use crate::notation::Name;
 use crate::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
 
@@ -15,7 +15,8 @@ pub fn configured(now: &BTreeMap<Name, Situation>, cluster: &Cluster) -> BTreeMa
     let aggregators = |situation: &Situation| situation.candidates.iter().map(|each| each.name.clone()).collect();
     let before: BTreeMap<&Name, Vec<Name>> =
         now.iter().map(|(name, situation)| (name, aggregators(situation))).collect();
-    let formers = formers(cluster, before.iter().map(|(name, aggregators)| (*name, aggregators.as_slice())));
+    let formers =
+        match_renamed_groups(cluster, before.iter().map(|(name, aggregators)| (*name, aggregators.as_slice())));
     let known: BTreeMap<&Name, &Candidate> =
         now.values().flat_map(|situation| &situation.candidates).map(|each| (&each.name, each)).collect();
     let is_elsewhere = |name: &Name| cluster.groups.values().any(|group| group.aggregators.contains(name));

@@ -140,6 +140,11 @@ pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// Multiplies a duration by a count, saturating.
+pub fn times(duration: Duration, count: usize) -> Duration {
+    duration.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
+}
+
 /// Divides a duration and rounds down to whole microseconds, the resolution of both clocks.
 pub fn fraction(duration: Duration, divisor: u64) -> Duration {
     Duration::from_micros(micros(duration) / divisor)

@@ -58,8 +58,8 @@ impl Reconciler {
             }
         }
         ObserveOutcome {
-            is_known,
-            has_changed,
+            is_unchanged: is_known,
+            needs_replan: has_changed,
             set_count_changed,
             sets_deleted,
             connected,

@@ -24,7 +24,7 @@ const MAX_RETRIES: u32 = 8;
 
 /// The producers of one aggregator that have not connected since their hosts moved.
 #[derive(Debug, Default)]
-pub(in crate::controller) struct MovedHosts {
+pub(super) struct MovedHosts {
     moves: BTreeMap<Name, Move>,
     /// The producers among them whose daemons are down.
     down: BTreeSet<Name>,
@@ -44,16 +44,16 @@ struct Move {
 
 impl MovedHosts {
     /// Records a move that was detected `age` ago. A previous leader has probably handled an old move already.
-    pub(in crate::controller) fn insert(&mut self, producer: Name, age: Duration, now: MonoTime) {
+    pub(super) fn insert(&mut self, producer: Name, age: Duration, now: MonoTime) {
         let is_stale = age < RECENT;
         self.moves.insert(producer, Move { is_stale, recent_until: Some(now + RECENT), ..Move::default() });
     }
 
-    pub(in crate::controller) fn producers(&self) -> impl Iterator<Item = &Name> {
+    pub(super) fn producers(&self) -> impl Iterator<Item = &Name> {
         self.moves.keys()
     }
 
-    pub(in crate::controller) fn set_down(&mut self, down: BTreeSet<Name>) {
+    pub(super) fn set_down(&mut self, down: BTreeSet<Name>) {
         self.down = down;
     }
 

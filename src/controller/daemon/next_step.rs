@@ -9,13 +9,13 @@ use tracing::debug;
 
 use super::meddling::stops_something;
 use super::questions::scope_of;
-use super::{PluginFault, ReconcileOutcome, Reconciler};
+use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::agent::{Order, Scope};
 use crate::arrival::PluginStats;
 use crate::notation::time::{MonoTime, Now, earlier, micros};
 
 use crate::controller::update_schedule::{
-    TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe, until_next_tick,
+    DELETION_WINDOW, TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe, until_next_tick,
 };
 use crate::controller::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, ProducerView};
 
@@ -57,14 +57,10 @@ struct Due {
 impl Reconciler {
     /// Says what to send to the daemon so that it becomes as it should be. If nothing has to be sent, says what to ask
     /// it.
-    pub(in crate::controller) fn reconcile(
-        &mut self,
-        site: &Site,
-        schedule: &UpdateSchedule,
-        plugin_stats: &PluginStats,
-        (is_weighed, is_paused): (bool, bool),
-        now: Now,
-    ) -> ReconcileOutcome {
+    pub(in crate::controller) fn reconcile(&mut self, context: ReconcileContext<'_>) -> ReconcileOutcome {
+        let ReconcileContext { site, schedule, plugin_stats, is_weighed, is_paused, now, .. } = context;
+        self.note_deaf(context.disconnected_aggregators, now);
+        self.moved.set_down(context.moved_and_down);
         let mut orders = ReconcileOutcome::default();
         let Some(assignment) = self.assignment.clone() else { return orders };
         // The changes in flight will be answered, or the daemon will be lost. In both cases it is looked at again.
@@ -80,7 +76,7 @@ impl Reconciler {
             self.order(due, &config, &mut orders);
         } else if due.is_untimely {
             // Nothing is asked meanwhile, and the checkpoint notes the daemon as not at rest.
-            orders.is_noteworthy = Some(false);
+            orders.checkpoint = Some(Activity::Busy);
         } else {
             let is_postponed = due.is_postponed || is_paused || self.withheld.is_undecided;
             self.settle(site, is_postponed, is_weighed, &mut orders);
@@ -106,8 +102,8 @@ impl Reconciler {
         let mut wanted = changes(config, &self.observed, &self.last_applied, self.numbering);
         self.withhold_from_hung_plugins(&mut wanted, now);
         let start_is_safe = self.observed.start_is_safe();
-        for PluginFault { plugin, amiss, .. } in
-            self.faults(plugin_stats).into_iter().filter(|one| one.amiss.is_interruption())
+        for PluginFault { plugin, fault: amiss, .. } in
+            self.faults(plugin_stats).into_iter().filter(|one| one.fault.is_interruption())
         {
             let is_anew = self.sampling.cure(&plugin, amiss, start_is_safe, now.mono);
             if wanted.iter().all(|change| change.subject != Subject::Plugin(plugin.clone())) {
@@ -163,7 +159,7 @@ impl Reconciler {
         self.tell_of_removals(&changes, orders);
         (self.view.in_sync, self.is_undoing) = (false, is_undoing);
         let scope = scope_of(&changes, config, &self.observed);
-        let within_us = changes.iter().any(deletes_sets).then_some(micros(UpdateSchedule::DELETION_WINDOW));
+        let within_us = changes.iter().any(deletes_sets).then_some(micros(DELETION_WINDOW));
         orders.order = Some(Order { session: self.session, changes: changes.into(), scope, within_us });
     }
 
@@ -235,7 +231,7 @@ impl Reconciler {
         }
         self.contest.has_foreign_change &= is_postponed;
         if !is_postponed && !std::mem::replace(&mut self.view.in_sync, true) {
-            orders.has_changed = true;
+            orders.needs_replan = true;
             debug!("{} is as configured", self.name());
         }
     }
@@ -248,7 +244,7 @@ impl Reconciler {
         let is_urgent = !awaited.is_empty();
         awaited.extend(assignment.awaited.iter().cloned());
         let is_calm = awaited.is_empty();
-        orders.is_noteworthy = Some(is_calm);
+        orders.checkpoint = Some(if is_calm { Activity::AtRest } else { Activity::Busy });
         let is_unready = |found: &ProducerView| {
             matches!(found.state(), CollectionState::Connecting | CollectionState::NoSets | CollectionState::NotReady)
         };
@@ -298,7 +294,7 @@ impl ReconcileOutcome {
         order.changes = order.changes.iter().filter(|change| !deletes_sets(change)).cloned().collect();
         if order.changes.is_empty() {
             self.order = None;
-            self.is_noteworthy = Some(false);
+            self.checkpoint = Some(Activity::Busy);
         }
     }
 }

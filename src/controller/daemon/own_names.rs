@@ -48,7 +48,7 @@ impl Reconciler {
     }
 
     /// Writes the names into an order.
-    pub(in crate::controller) fn write_names(&self, order: &mut Order) {
+    pub(super) fn write_names(&self, order: &mut Order) {
         let Some(own) = self.beginning.as_deref() else { return };
         let mut changes: Vec<Change> = order.changes.to_vec();
         changes.iter_mut().flat_map(|change| &mut change.steps).for_each(|step| write(&mut step.command, own));

@@ -108,9 +108,9 @@ impl Reconciler {
         let policies = config.policies.keys().cloned().collect();
         let schema = |policy: &Name| config.policies.get(policy)?.policy.schema.as_deref();
         let has_lists = |policy: &Name| schema(policy).is_some_and(|schema| plugin_stats.has_lists(schema));
-        let (withheld, again_at) = self.suspects.withheld(&policies, has_lists, now.mono);
+        let (withheld, requeue_at) = self.suspects.withheld(&policies, has_lists, now.mono);
         config.policies.retain(|policy, _| !withheld.contains(policy));
-        orders.requeue_by(again_at);
+        orders.requeue_by(requeue_at);
     }
 
     /// The advertisers of the daemon, each with the aggregator that it advertises the daemon to.

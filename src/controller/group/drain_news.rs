@@ -19,7 +19,7 @@ pub(super) struct Told(BTreeMap<Name, bool>);
 impl Told {
     pub(super) fn tell(&mut self, c: PlanContext<'_>, state: &mut GroupState, changes: &mut PlanOutcome) {
         let is_leaving =
-            |aggregator: &Name| c.drains.of(aggregator).is_some_and(|drain| drain.by == DrainCause::Removal);
+            |aggregator: &Name| c.drains.of(aggregator).is_some_and(|drain| drain.cause == DrainCause::Removal);
         // The drain of an aggregator that leaves the configuration does not end: nothing comes back to it.
         self.0.retain(|name, _| c.group.aggregators.contains(name) && !is_leaving(name));
         for aggregator in c.group.aggregators.iter().filter(|aggregator| !is_leaving(aggregator)) {
@@ -46,11 +46,11 @@ impl Told {
 
 /// An aggregator is drained from now on, or was before this maestro started, and has so many producers left.
 fn begun(drain: Drain, left: usize, is_alone: bool) -> String {
-    let since = drain.since_ms.map_or_else(String::new, |since_ms| {
-        let since = SystemTime::UNIX_EPOCH + Duration::from_millis(since_ms);
+    let since = drain.since.map_or_else(String::new, |since| {
+        let since = SystemTime::UNIX_EPOCH + Duration::from_millis(since.as_millis());
         format!(" since {}", humantime::format_rfc3339_seconds(since))
     });
-    let by = match drain.by {
+    let by = match drain.cause {
         DrainCause::Command => "maestro_ctrl drain",
         DrainCause::StoreFailure => "it cannot store, and another one of its group can",
         DrainCause::Configuration | DrainCause::Removal => "as configured",
@@ -66,5 +66,5 @@ fn begun(drain: Drain, left: usize, is_alone: bool) -> String {
 
 /// Whether no aggregator of the group is up that could take over from drained ones.
 fn is_alone(c: PlanContext<'_>) -> bool {
-    c.up().all(|(other, _)| c.drains.has(other))
+    c.up().all(|(other, _)| c.drains.is_drained(other))
 }

@@ -172,7 +172,7 @@ fn moving_fact(what: String, moving: &Moving) -> Fact {
 
 /// Why producers are handed over, in one word.
 fn cause_of_move(state: &GroupState, c: PlanContext<'_>, from: &Name, to: &Name) -> &'static str {
-    if c.drains.of(from).is_some_and(|drain| drain.by != DrainCause::Removal) {
+    if c.drains.of(from).is_some_and(|drain| drain.cause != DrainCause::Removal) {
         "drain"
     } else if state.returned.contains(to) {
         "return"

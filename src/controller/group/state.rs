@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::AggregatorGroup;
-use crate::controller::producer_splits::shares_of;
+use crate::cluster::{AggregatorGroup, Producer, share_name};
 use crate::facts::Moving;
 use crate::notation::time::{MonoTime, Now};
 use crate::notation::{Name, NameSet};
@@ -99,6 +98,16 @@ impl GroupState {
             None => shares_of(group, producer).filter_map(|share| self.owners.get_key_value(&share.name)).collect(),
         }
     }
+}
+
+/// Returns the shares into which a producer has been split. They follow it in the order of names.
+pub(in crate::controller) fn shares_of<'g>(
+    group: &'g AggregatorGroup,
+    whole: &Name,
+) -> impl Iterator<Item = &'g Producer> + use<'g> {
+    let following = group.producers.range(share_name(whole, 1)..).map(|(_, producer)| producer);
+    let whole = whole.clone();
+    following.take_while(move |producer| producer.share.as_ref().is_some_and(|share| share.of == whole))
 }
 
 /// Whether a producer has been cut into shares.

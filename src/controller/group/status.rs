@@ -7,10 +7,10 @@ use super::state::{GroupState, Moves};
 use super::uncollected::uncollected;
 use super::{GroupPlanner, balancer};
 use crate::cluster::Exemption;
-use crate::controller::arrival_monitor::reports_rows_by_set;
 use crate::controller::drains::{Drain, DrainCause};
 use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
+use crate::controller::view::reports_rows_by_set;
 use crate::controller::view::{CollectionState, DaemonView, Health};
 use crate::facts::Moving;
 use crate::notation::time::{micros, millis};
@@ -49,10 +49,10 @@ impl GroupPlanner {
     fn aggregators(&self, c: PlanContext<'_>, failure_detector: &FailureDetector) -> Vec<Aggregator> {
         let aggregator = |name: &Name| {
             let view = c.views.of(name);
-            let drained = |Drain { by, since_ms }| Drained {
+            let drained = |Drain { cause: by, since }| Drained {
                 terms: match c.drains.commanded_drain(name).filter(|_| by == DrainCause::Command) {
                     Some(terms) => terms.clone(),
-                    None => Exemption { since_ms, ..Exemption::default() },
+                    None => Exemption { since_ms: since.map(|since| since.as_millis()), ..Exemption::default() },
                 },
                 is_configured: matches!(by, DrainCause::Configuration | DrainCause::Removal),
                 is_unable: by == DrainCause::StoreFailure,

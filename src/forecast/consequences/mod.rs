@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 pub use self::losses::Loss;
 use crate::cluster::Cluster;
-use crate::controller::formers;
+use crate::controller::match_renamed_groups;
 use crate::desired::Site;
 use crate::notation::{Name, NameSet};
 use crate::placement::Situation;
@@ -39,7 +39,7 @@ pub fn consequences(
     let mut load = Load {
         before,
         after,
-        formers: formers(&after.cluster, groups),
+        formers: match_renamed_groups(&after.cluster, groups),
         renamed: NameSet::default(),
         said: BTreeMap::new(),
     };

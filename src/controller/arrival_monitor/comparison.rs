@@ -1,0 +1,114 @@
+//! Applies the rules of [`crate::arrival`] to the results of a survey.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::arrival::{
+    Arrived, Cause, Level, Missing, MissingSets, SetCopies, find_missing_sets, group_by_cause, memory_warning,
+    schemas_of,
+};
+use crate::controller::daemon::PluginFault;
+use crate::controller::state::{ClusterState, Connection};
+use crate::controller::update_schedule::fetch_interval;
+use crate::notation::Name;
+
+/// The metric sets that have reached a group, by set name.
+pub(super) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
+
+/// Returns the metric sets that a group lacks, and those that have reached it. `arrived` has the upstream groups' sets.
+pub(super) fn compare_with_upstream(
+    state: &ClusterState,
+    name: &Name,
+    arrived: &BTreeMap<&Name, ArrivedSets>,
+) -> (Vec<Missing>, ArrivedSets) {
+    let Some(planner) = state.planners.get(name) else { return Default::default() };
+    let Some(group) = state.group(name) else { return Default::default() };
+    let upstream_groups: BTreeSet<&Name> = state.upstream_groups(name).collect();
+    let upstream_sets = upstream_groups
+        .into_iter()
+        .filter_map(|group| arrived.get(group))
+        .flatten()
+        .map(|(set, arrived)| (Arc::clone(set), arrived.clone()))
+        .collect();
+    find_missing_sets(&Level {
+        group,
+        aggregators: surveyed_copies(state, name),
+        collects: &|aggregator, producer| planner.owners().get(producer).is_none_or(|owner| owner == aggregator),
+        upstream_aggregators: state.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
+        upstream_sets: &upstream_sets,
+        fetch_interval: fetch_interval(group),
+        sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
+        wanted_by: &|schema| starved_policy(state, name, schema),
+        has_lists: &|schema| state.plugin_stats.has_lists(schema),
+        metrics_of: &|sampler, set| state.daemons.get(sampler)?.observed().published.get(set)?.metrics,
+    })
+}
+
+/// Returns the metric sets of each aggregator of a group that has responded to a survey.
+pub(super) fn surveyed_copies<'a>(state: &'a ClusterState, group: &Name) -> Vec<(&'a Name, &'a SetCopies)> {
+    state
+        .members(group)
+        .iter()
+        .filter_map(|name| Some((name, state.daemons.get(name)?.copies())))
+        .filter(|(_, copies)| copies.polled_at.is_some())
+        .collect()
+}
+
+/// Groups missing sets by cause. If none are missing, warns instead if the memory would not suffice for a failover.
+pub(super) fn group_problems(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &SetCopies)]) -> Vec<MissingSets> {
+    if !missing.is_empty() {
+        return group_by_cause(group, missing, copies);
+    }
+    let Some(fact) = memory_warning(group, copies) else { return Vec::new() };
+    let resolved_message = format!("the others of {group} have room for all metric sets");
+    vec![MissingSets { fact, resolved_message, sets: Vec::new() }]
+}
+
+/// Returns the connection on which the fetch of a missing set hangs, if that is why the set is missing.
+pub(super) fn stuck_connection(state: &ClusterState, missing: &Missing) -> Option<Connection> {
+    let Cause::NotFresh { aggregator } = &missing.cause else { return None };
+    let producer = state.daemons.get(aggregator)?.copies().stuck_on(&missing.set)?;
+    Some(Connection::new(aggregator, producer))
+}
+
+/// Returns the sets of plugins that should sample but do not. A plugin without sets is listed under its own name.
+pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
+    let mut missing = Vec::new();
+    for (sampler, daemon) in state.daemons.iter() {
+        for PluginFault { plugin, fault, mut sets, sampled, since } in daemon.faults(&state.plugin_stats) {
+            if sets.is_empty() {
+                sets.push(plugin.to_string());
+            }
+            let cause = Cause::Plugin { plugin, fault };
+            missing.extend(sets.into_iter().map(|set| Missing {
+                cause: cause.clone(),
+                schema: daemon.observed().published.get(&set).map_or("", |published| &published.schema).into(),
+                set: set.into(),
+                sampler: sampler.clone(),
+                policy: None,
+                sampled,
+                since,
+            }));
+        }
+    }
+    missing
+}
+
+/// Names a storage policy, in `group` or on a later level, that matches `schema` but receives no set of that schema.
+fn starved_policy(state: &ClusterState, group: &Name, schema: &str) -> Option<String> {
+    let relations = &state.site.relations;
+    let level = relations.level_of(group);
+    for (name, candidate) in &state.site.cluster.groups {
+        if name != group && relations.level_of(name) <= level {
+            continue;
+        }
+        // A policy that is restricted to certain producers may legitimately receive nothing.
+        let mut unrestricted = candidate.stores.values().filter(|policy| policy.producers.is_empty());
+        let Some(policy) = unrestricted.find(|policy| schemas_of(policy)(schema)) else { continue };
+        let mut sets = surveyed_copies(state, name).into_iter().flat_map(|(_, copies)| copies.all());
+        if !sets.any(|(_, copy)| copy.is_ready && *copy.schema == *schema) {
+            return Some(format!("policy {} of {name}", policy.name));
+        }
+    }
+    None
+}

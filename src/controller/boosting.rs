@@ -1,0 +1,158 @@
+//! Decides which aggregators need a boost after producers have moved.
+//!
+//! A boost is a temporary fast updater, which shortens the gap in the data. It is needed on every aggregator that the
+//! metric sets now reach by a new path: the new owner, and each level downstream of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::plan::MovePhase;
+use super::state::ClusterState;
+use super::view::{ASSUMED_SETS_PER_PRODUCER, DaemonViews};
+use crate::cluster::AggregatorGroup;
+use crate::facts::Moving;
+use crate::notation::Name;
+
+/// The schemas of some metric sets, by set name.
+type Sets = BTreeMap<String, String>;
+
+#[derive(Debug)]
+pub(super) struct BoostRequest {
+    pub(super) aggregator: Name,
+    pub(super) producers: BTreeSet<Name>,
+    /// The sets to fetch; empty for all sets of the producers.
+    pub(super) sets: Arc<Sets>,
+    /// How many sets the producers offer; `None` for new producers, which no aggregator has collected yet.
+    pub(super) offered: Option<usize>,
+}
+
+/// Returns the boosts for one move, in the direction of the data flow.
+pub(super) fn for_move(state: &ClusterState, phase: MovePhase, moving: &Moving) -> Vec<BoostRequest> {
+    let Some(group) = state.site.group_of(&moving.to) else { return Vec::new() };
+    let mut requests = Vec::new();
+    // A share that stays on the aggregator of its whole producer can be fetched only once the whole producer has stopped.
+    if phase != MovePhase::TakenOver || moving.from == moving.to {
+        requests.extend(for_new_owner(state, group, phase, moving));
+    }
+    if phase != MovePhase::Starting {
+        requests.extend(for_downstream(state, &moving.to, &Arc::new(moved_sets(state, group, moving))));
+    }
+    requests
+}
+
+/// Returns the boosts for the aggregators that reconnect to a daemon after a deliberate disconnection.
+pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostRequest> {
+    let mut requests = Vec::new();
+    for (group, producer) in state.site.relations.collected_by(daemon) {
+        if let Some(owner) = owner_of(state, group, producer) {
+            let producers = [producer.clone()].into_iter().collect();
+            requests.extend(for_move(
+                state,
+                MovePhase::Lost,
+                &Moving { from: owner.clone(), to: owner.clone(), producers },
+            ));
+        }
+    }
+    requests
+}
+
+fn for_new_owner(
+    state: &ClusterState,
+    group: &AggregatorGroup,
+    phase: MovePhase,
+    moving: &Moving,
+) -> Vec<BoostRequest> {
+    let Moving { from, to, producers } = moving;
+    let mut whole = BTreeSet::new();
+    let mut requests = Vec::new();
+    for producer in producers {
+        // Each share has its own boost, because only the sets of the share may be fetched.
+        if let Some(sets) = share_sets(group, producer) {
+            let producers = [producer.clone()].into();
+            requests.push(BoostRequest {
+                aggregator: to.clone(),
+                producers,
+                sets: Arc::clone(sets),
+                offered: Some(sets.len()),
+            });
+        } else {
+            whole.insert(producer.clone());
+        }
+    }
+    if !whole.is_empty() {
+        let offered = match sets_on(state, from, producers.iter()).len() {
+            0 if phase == MovePhase::Starting && from == to => None,
+            0 => Some(producers.len() * ASSUMED_SETS_PER_PRODUCER),
+            known => Some(known),
+        };
+        requests.insert(0, BoostRequest { aggregator: to.clone(), producers: whole, sets: Arc::default(), offered });
+    }
+    requests
+}
+
+/// Returns a boost of `sets` for each aggregator on the way from `aggregator` to the stores.
+fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<Sets>) -> Vec<BoostRequest> {
+    let mut requests = Vec::new();
+    let mut to_visit = vec![aggregator];
+    let mut visited = BTreeSet::new();
+    while let Some(daemon) = to_visit.pop()
+        && visited.insert(daemon)
+    {
+        for (group, producer) in state.site.relations.collected_by(daemon) {
+            let Some(owner) = owner_of(state, group, producer) else { continue };
+            if let Some(observed) = state.daemons.observed(owner) {
+                requests.push(BoostRequest {
+                    aggregator: owner.clone(),
+                    producers: [producer.clone()].into(),
+                    sets: Arc::clone(sets),
+                    offered: Some(observed.producers.get(producer).map_or(0, |producer| producer.sets.len())),
+                });
+            }
+            to_visit.push(owner);
+        }
+    }
+    requests
+}
+
+/// Returns the metric sets that move: those that the previous owner has reported, and those of the shares.
+fn moved_sets(state: &ClusterState, group: &AggregatorGroup, moving: &Moving) -> Sets {
+    let whole = moving.producers.iter().filter(|producer| share_sets(group, producer).is_none());
+    let mut sets = sets_on(state, &moving.from, whole);
+    for share in moving.producers.iter().filter_map(|producer| share_sets(group, producer)) {
+        sets.extend(Sets::clone(share));
+    }
+    sets
+}
+
+fn sets_on<'a>(state: &ClusterState, aggregator: &Name, producers: impl Iterator<Item = &'a Name>) -> Sets {
+    let Some(observed) = state.daemons.observed(aggregator) else { return Sets::new() };
+    let sets = producers.filter_map(|producer| observed.producers.get(producer)).flat_map(|producer| &producer.sets);
+    sets.map(|set| (set.instance.clone(), set.schema.to_string())).collect()
+}
+
+/// Returns the sets of a producer that is a share of a split sampler; `None` for a whole producer.
+fn share_sets<'a>(group: &'a AggregatorGroup, producer: &Name) -> Option<&'a Arc<Sets>> {
+    Some(&group.producers.get(producer)?.share.as_ref()?.sets)
+}
+
+fn owner_of<'a>(state: &'a ClusterState, group: &Name, producer: &Name) -> Option<&'a Name> {
+    state.planners.get(group)?.owners().get(producer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{collecting, name};
+
+    #[test]
+    fn boosts_follow_the_phase_of_a_move() {
+        let state = collecting();
+        let moving = Moving { from: name("a-1"), to: name("a-2"), producers: [name("s-1-ep")].into_iter().collect() };
+        let boosted = |phase| -> Vec<Name> {
+            for_move(&state, phase, &moving).into_iter().map(|boost| boost.aggregator).collect()
+        };
+        assert_eq!(boosted(MovePhase::Starting), [name("a-2")]);
+        assert_eq!(boosted(MovePhase::TakenOver), [name("top")]);
+        assert_eq!(boosted(MovePhase::Lost), [name("a-2"), name("top")]);
+    }
+}

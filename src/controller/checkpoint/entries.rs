@@ -1,0 +1,73 @@
+//! The entries of the checkpoint, as they are read from and written to etcd or the state directory.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::desired::DaemonRecord;
+use crate::notation::{Name, NameSet};
+
+/// The whole checkpoint, or a part of it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CheckpointEntries {
+    pub daemons: BTreeMap<Name, DaemonRecord>,
+    /// The producers of each group, by group name and part number.
+    pub producers: BTreeMap<(Name, u16), HomeAssignment>,
+    /// The notifications that have been sent, in the form of [`crate::facts::Facts::told`].
+    pub told: Option<String>,
+}
+
+/// Producers that have the same preferred aggregator.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredAssignment")]
+pub struct HomeAssignment {
+    /// The preferred aggregator; `None` for producers that have been removed from the configuration.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<Name>,
+    pub names: NameSet,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum StoredAssignment {
+    Current {
+        home: Option<Name>,
+        names: NameSet,
+    },
+    /// Earlier releases wrote only the names.
+    Legacy(NameSet),
+}
+
+impl From<StoredAssignment> for HomeAssignment {
+    fn from(stored: StoredAssignment) -> HomeAssignment {
+        match stored {
+            StoredAssignment::Current { home, names } => HomeAssignment { home, names },
+            StoredAssignment::Legacy(names) => HomeAssignment { home: None, names },
+        }
+    }
+}
+
+/// A change to one entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CheckpointWrite {
+    /// Replaces the record of a daemon. `None` deletes it.
+    Daemon { daemon: Name, record: Option<Box<DaemonRecord>> },
+    /// Replaces one part of a group's list of producers. `None` deletes it.
+    Producers { group: Name, part: u16, producers: Option<HomeAssignment> },
+    /// Deletes the `--until-up` drain of a sampler that has started.
+    EndDrain(Name),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn list_from_an_earlier_release_is_read_without_a_home() {
+        let legacy: HomeAssignment = serde_json::from_str(r#"["node-1", ["node-", "7", "9", ""]]"#).unwrap();
+        assert_eq!(legacy.home, None);
+        assert_eq!(legacy.names.len(), 4);
+        let current = HomeAssignment { home: Some("a-1".into()), names: ["node-1".into()].into_iter().collect() };
+        assert_eq!(serde_json::from_str::<HomeAssignment>(&serde_json::to_string(&current).unwrap()).unwrap(), current);
+    }
+}

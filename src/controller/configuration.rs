@@ -1,0 +1,125 @@
+//! Holds the cluster as the operator configured it, and decides how much work a new configuration requires.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::state::ClusterState;
+use crate::cluster::Cluster;
+use crate::facts::Fact;
+use crate::notation::words::many;
+use crate::notation::{MonoTime, Name, excerpt, hostlist};
+
+#[derive(Debug, Default)]
+pub(super) struct Configuration {
+    cluster: Arc<Cluster>,
+    received_at: MonoTime,
+}
+
+/// The extent of a new configuration. `event` reports to operators that the configuration has been applied.
+#[derive(Debug)]
+pub(super) enum ConfigChange {
+    /// Only the intervals or options of plugins have changed. Only these daemons need reconciling, so that thousands of
+    /// them get the change within a second.
+    Plugins { daemons: Vec<Name>, event: Fact },
+    /// All groups and daemons need checking.
+    Full { warnings: Vec<Fact>, event: Fact },
+}
+
+impl Configuration {
+    pub(super) fn cluster(&self) -> &Arc<Cluster> {
+        &self.cluster
+    }
+
+    pub(super) fn received_at(&self) -> MonoTime {
+        self.received_at
+    }
+
+    /// Replaces the configuration by `cluster`, with its defaults filled in.
+    #[must_use]
+    pub(super) fn replace(&mut self, state: &ClusterState, cluster: Arc<Cluster>, now: MonoTime) -> ConfigChange {
+        self.received_at = now;
+        let previous = std::mem::replace(&mut self.cluster, cluster.in_full());
+        // While removed aggregators or split producers are in effect, the cluster in effect has to be rebuilt.
+        if Arc::ptr_eq(&state.site.cluster, &previous)
+            && let Some(affected) = self.cluster.rescheduled_since(&previous)
+        {
+            let daemons: Vec<Name> = affected.into_iter().filter(|name| state.daemons.manages(name)).cloned().collect();
+            let summary = match daemons.len() {
+                0 => "nothing is to be changed".to_owned(),
+                count => format!("other plugin options or intervals on {}", many(count, "daemon")),
+            };
+            return ConfigChange::Plugins { daemons, event: applied(&summary) };
+        }
+        let warnings = if state.settings.standby { standby_warnings(&previous, &self.cluster) } else { Vec::new() };
+        ConfigChange::Full { warnings, event: applied(&summary_of(&self.cluster)) }
+    }
+}
+
+fn applied(summary: &str) -> Fact {
+    Fact::news(format!("configuration taken: {summary}"))
+}
+
+fn summary_of(cluster: &Cluster) -> String {
+    let managed = cluster.daemons.values().filter(|daemon| daemon.control_endpoint().is_some()).count();
+    let producers: usize = cluster.groups.values().map(|group| group.producers.len()).sum();
+    format!(
+        "{} ({managed} managed), {}, {}",
+        many(cluster.daemons.len(), "daemon"),
+        many(cluster.groups.len(), "aggregator group"),
+        many(producers, "producer")
+    )
+}
+
+/// Warns of each group that can no longer have standby producers, because it now has subscriptions.
+fn standby_warnings(previous: &Cluster, current: &Cluster) -> Vec<Fact> {
+    let excludes_standbys = |cluster: &Cluster, name: &Name| {
+        cluster.groups.get(name).is_some_and(|group| group.aggregators.len() > 1 && !group.subscriptions.is_empty())
+    };
+    current
+        .groups
+        .keys()
+        .filter(|group| excludes_standbys(current, group) && !excludes_standbys(previous, group))
+        .map(|group| {
+            Fact::warning(format!("{group} keeps no producers standing by"))
+                .because("what it subscribes to would arrive twice")
+        })
+        .collect()
+}
+
+/// Returns the event for daemons that have been removed from the configuration. `labels` are their names or addresses.
+pub(super) fn removal_event(daemons: &BTreeSet<Name>, labels: &BTreeSet<Name>) -> Option<Fact> {
+    let (has, is) = match daemons.len() {
+        0 => return None,
+        1 => ("has", "it is"),
+        _ => ("have", "they are"),
+    };
+    let names = excerpt(&hostlist::fold(labels));
+    Some(
+        Fact::news(format!("{names} {has} left the configuration; {is} left as {is}, running until stopped"))
+            .of(daemons),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, name, two_level_cluster, two_levels};
+    use crate::desired::Site;
+
+    #[test]
+    fn changed_plugin_interval_affects_only_its_samplers() {
+        let mut state = two_levels();
+        let mut configuration = Configuration::default();
+        let first = configuration.replace(&state, two_level_cluster("a-[1-2]", "1s"), at(1).mono);
+        assert!(matches!(first, ConfigChange::Full { .. }));
+        state.site = Site::of(Arc::clone(configuration.cluster()));
+
+        match configuration.replace(&state, two_level_cluster("a-[1-2]", "2s"), at(2).mono) {
+            ConfigChange::Plugins { daemons, .. } => assert_eq!(daemons, ["s-1", "s-2", "s-3", "s-4"].map(name)),
+            full => panic!("{full:?}"),
+        }
+        state.site = Site::of(Arc::clone(configuration.cluster()));
+        let grown = configuration.replace(&state, two_level_cluster("a-[1-3]", "2s"), at(3).mono);
+        assert!(matches!(grown, ConfigChange::Full { .. }));
+    }
+}

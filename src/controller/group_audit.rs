@@ -1,0 +1,147 @@
+//! Checks a group once its metric sets have been arriving for a while: whether its storage policies and updaters match any
+//! of them, and whether its updaters lose samples by ticking at the wrong moment.
+//!
+//! `spec::warnings` reports such errors in a file by its own rules. It has to guess which metric sets will exist, and is
+//! silent where it cannot. Here the sets are known, each with its producer.
+
+mod unmatched;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::finding::{Finding, FindingKind, Loss};
+use super::group::GroupPlanner;
+use super::scheduler::DelayQueue;
+use super::state::ClusterState;
+use super::view::DaemonViews;
+use crate::cluster::Collision;
+use crate::ldmsd::Observation;
+use crate::ldmsd::observation::ObservedPlugin;
+use crate::notation::{MonoTime, Name};
+
+/// The time from the arrival of a group's metric sets until its audit. Plugins that have just been loaded may create more.
+const AUDIT_DELAY: Duration = Duration::from_secs(10);
+/// The time between audits of a group that has findings, or in which many producers deliver nothing.
+const RETRY_INTERVAL: Duration = Duration::from_secs(20);
+/// The name prefixes of plugins that create no metric sets.
+const PLUGINS_WITHOUT_SETS: [&str; 4] = ["store_", "blob_", "stream_", "hello_"];
+/// Policies and updaters are checked only if at most this share of the producers delivers no metric sets.
+const MAX_MISSING_PERCENT: usize = 10;
+
+#[derive(Debug, Default)]
+pub(super) struct GroupAudit {
+    queue: DelayQueue,
+    /// The updaters whose configured offsets are too close to the upstream level.
+    collisions: Vec<Collision>,
+}
+
+#[derive(Debug)]
+pub(super) struct AuditResult {
+    pub(super) group: Name,
+    pub(super) findings: Vec<Finding>,
+    /// If `false`, only some checks were possible, and earlier findings of the group still stand.
+    pub(super) is_complete: bool,
+    /// The findings were already true during [`AUDIT_DELAY`], so that time counts towards their age.
+    pub(super) since: MonoTime,
+}
+
+impl GroupAudit {
+    /// Schedules an audit of every group for a new configuration.
+    pub(super) fn on_configured(&mut self, state: &ClusterState, collisions: Vec<Collision>, now: MonoTime) {
+        self.collisions = collisions;
+        for group in state.planners.keys() {
+            self.queue.schedule(group, now + AUDIT_DELAY, "the configuration has changed");
+        }
+    }
+
+    pub(super) fn on_sets_arrived(&mut self, group: &Name, now: MonoTime) {
+        self.queue.schedule(group, now + AUDIT_DELAY, "its metric sets have arrived");
+    }
+
+    /// Audits the groups that are due.
+    #[must_use]
+    pub(super) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> Vec<AuditResult> {
+        let mut results = Vec::new();
+        while let Some((group, _)) = self.queue.pop_due(now) {
+            results.extend(self.audit(state, group, now));
+        }
+        results
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        self.queue.next_deadline()
+    }
+
+    fn audit(&mut self, state: &ClusterState, name: Name, now: MonoTime) -> Option<AuditResult> {
+        let planner = state.planners.get(&name)?;
+        let group = state.group(&name)?;
+        // `on_sets_arrived` schedules the group again.
+        if !planner.is_announced() {
+            return None;
+        }
+        let mut findings = Vec::new();
+        if self.collisions.iter().any(|collision| collision.group == name && collision.after_us == 0) {
+            let finding = Finding::new(FindingKind::SimultaneousTicks, Collision::CURE);
+            findings.push(Finding { loss: Loss::Samples, ..finding });
+        }
+
+        let is_complete = most_producers_deliver(state, planner);
+        let mut needs_retry = !is_complete;
+        if is_complete {
+            let up = group.aggregators.iter().filter(|aggregator| state.daemons.is_up(aggregator));
+            let observed: Vec<&Observation> = up.filter_map(|aggregator| state.daemons.observed(aggregator)).collect();
+            let unmatched = unmatched::find(group, &observed, all_schemas(state));
+            needs_retry = !unmatched.is_empty();
+            findings.extend(unmatched);
+        }
+        if needs_retry {
+            self.queue.schedule(&name, now + RETRY_INTERVAL, "the last audit was not clean");
+        }
+        Some(AuditResult { group: name, findings, is_complete, since: now - AUDIT_DELAY })
+    }
+}
+
+fn most_producers_deliver(state: &ClusterState, planner: &GroupPlanner) -> bool {
+    let delivers = |producer, owner| state.daemons.running(owner, producer).is_some_and(|view| view.state().has_sets());
+    let missing = planner.owners().iter().filter(|(producer, owner)| !delivers(producer, owner)).count();
+    100 * missing <= MAX_MISSING_PERCENT * planner.owners().len()
+}
+
+/// Returns every schema seen so far, or `None` if a plugin has not created a set anywhere and so may create any schema.
+fn all_schemas(state: &ClusterState) -> Option<BTreeSet<&str>> {
+    let may_create_sets = |plugin: &ObservedPlugin| {
+        let library = plugin.plugin.as_deref().unwrap_or_default();
+        plugin.sets.is_empty()
+            && !PLUGINS_WITHOUT_SETS.iter().any(|prefix| library.starts_with(prefix))
+            && !state.plugin_stats.has_sampled(&plugin.name)
+    };
+    if state.daemons.iter().any(|(_, daemon)| daemon.observed().plugins.values().any(may_create_sets)) {
+        return None;
+    }
+    Some(state.plugin_stats.schemas().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::cluster::StoragePolicy;
+    use crate::controller::fakes::{at, balanced, name};
+
+    #[test]
+    fn policy_for_a_missing_schema_is_found_after_the_delay_and_checked_again() {
+        let mut state = balanced();
+        let group = name("a-[1-2]");
+        let policy = StoragePolicy { name: name("load"), schema: Some("loadavg".into()), ..StoragePolicy::default() };
+        Arc::make_mut(&mut state.site.cluster).groups.get_mut(&group).unwrap().stores.insert(name("load"), policy);
+        let mut audit = GroupAudit::default();
+        audit.on_sets_arrived(&group, at(100).mono);
+        assert!(audit.poll(&state, at(109).mono).is_empty());
+
+        let [result] = audit.poll(&state, at(110).mono).try_into().unwrap();
+        let kinds: Vec<FindingKind> = result.findings.into_iter().map(|finding| finding.kind).collect();
+        assert_eq!(kinds, [FindingKind::UnmatchedPolicy(name("load"))]);
+        assert_eq!(audit.next_deadline(), Some(at(130).mono));
+    }
+}

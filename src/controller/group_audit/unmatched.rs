@@ -1,0 +1,219 @@
+//! Finds the storage policies and updaters that match no metric set, and suggests the name that was probably intended.
+
+use std::collections::BTreeSet;
+
+use regex::Regex;
+
+use crate::arrival::schemas_of;
+use crate::cluster::{AggregatorGroup, MatchField, StoragePolicy, Updater};
+use crate::controller::finding::{Finding, FindingKind, Loss};
+use crate::desired::Coverage;
+use crate::ldmsd::Observation;
+use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet};
+use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::notation::{Name, NameSet};
+use crate::spec::diagnostic::nearest;
+
+/// The maximum number of names that are searched for a similar one.
+const MAX_CANDIDATES: usize = 1_000;
+
+/// Why a name or pattern matches nothing.
+struct Mismatch<'a> {
+    advice: String,
+    /// The existing name that was probably intended.
+    suggestion: Option<&'a str>,
+}
+
+/// Returns a finding for each storage policy and updater of a group that matches nothing.
+///
+/// `observed` is the state of the group's aggregators that are up. `known_schemas` are all schemas seen in the cluster, or
+/// `None` if there may be more. Nothing is found while the schema of a collected set is unknown.
+pub(super) fn find(
+    group: &AggregatorGroup,
+    observed: &[&Observation],
+    known_schemas: Option<BTreeSet<&str>>,
+) -> Vec<Finding> {
+    let producers: Vec<(&Name, &ObservedProducer)> = observed
+        .iter()
+        .flat_map(|observed| &observed.producers)
+        .filter(|(_, producer)| !producer.sets.is_empty())
+        .collect();
+    let sets = || producers.iter().flat_map(|(_, producer)| &producer.sets);
+    let schemas: BTreeSet<&str> = sets().map(|set| &*set.schema).collect();
+    if schemas.is_empty() || schemas.contains("") {
+        return Vec::new();
+    }
+    let known_schemas: Option<BTreeSet<&str>> = known_schemas.map(|known| known.union(&schemas).copied().collect());
+
+    let mut findings = Vec::new();
+    for policy in group.stores.values() {
+        let mismatch = missing_producers(policy, group).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
+        let Some(Mismatch { advice, suggestion }) = mismatch else { continue };
+        let unstored = match suggestion {
+            Some(schema) if !group.stores.values().any(|other| schemas_of(other)(schema)) => {
+                sets().filter(|set| *set.schema == *schema).count()
+            }
+            _ => 0,
+        };
+        let loss =
+            if unstored > 0 { Loss::NotStored { policy: policy.name.clone(), sets: unstored } } else { Loss::Samples };
+        findings.push(Finding { loss, ..Finding::new(FindingKind::UnmatchedPolicy(policy.name.clone()), advice) });
+    }
+    for updater in &group.updaters {
+        if let Some(advice) = why_nothing_is_fetched(updater, group, &producers, &schemas) {
+            findings.push(Finding::new(FindingKind::UnmatchedUpdater(updater.name.clone()), advice));
+        }
+    }
+    findings
+}
+
+/// Returns a mismatch if a storage policy is restricted to producers that its group cannot have.
+fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<Mismatch<'static>> {
+    let first_pattern = policy.producers.first()?;
+    let may_match = |pattern: &String| {
+        has_variable(pattern)
+            || Regex::new(pattern).is_ok_and(|regex| group.producers.keys().any(|name| regex.is_match(name)))
+    };
+    if !group.listeners.is_empty() || policy.producers.iter().any(may_match) {
+        return None;
+    }
+    Some(Mismatch { advice: no_such_producer(first_pattern, group), suggestion: None })
+}
+
+/// Returns a mismatch if a storage policy matches none of the schemas.
+fn missing_schema<'a>(policy: &StoragePolicy, schemas: &BTreeSet<&'a str>) -> Option<Mismatch<'a>> {
+    let explain = |what: &str, wanted: &str| {
+        suggest(&format!("none of the metric sets there has {what} `{wanted}`"), wanted, schemas.iter().copied())
+    };
+    if let Some(schema) = policy.schema.as_deref().filter(|schema| !has_variable(schema)) {
+        return (!schemas.contains(schema)).then(|| explain("the schema", schema));
+    }
+    let pattern = policy.regex.as_deref().filter(|pattern| !has_variable(pattern))?;
+    let regex = Regex::new(pattern).ok()?;
+    (!schemas.iter().any(|schema| regex.is_match(schema))).then(|| explain("a schema that matches", pattern))
+}
+
+/// Only the daemon knows the value of a variable.
+fn has_variable(text: &str) -> bool {
+    text.contains("${")
+}
+
+/// Returns `None` if an updater matches a metric set, or may match one later.
+fn why_nothing_is_fetched(
+    updater: &Updater,
+    group: &AggregatorGroup,
+    producers: &[(&Name, &ObservedProducer)],
+    schemas: &BTreeSet<&str>,
+) -> Option<String> {
+    let coverage = Coverage::of(updater)?;
+    let mut candidates: Vec<&ObservedProducerSet> = Vec::new();
+    for (_, producer) in producers.iter().filter(|(name, _)| coverage.has(name)) {
+        if producer.sets.iter().any(|set| coverage.fetches(set)) {
+            return None;
+        }
+        candidates.extend(producer.sets.iter().take(MAX_CANDIDATES.saturating_sub(candidates.len())));
+    }
+    if candidates.is_empty() {
+        // The updater's producers may be down, or may not have advertised themselves yet.
+        if !group.listeners.is_empty() || group.producers.keys().any(|name| coverage.has(name)) {
+            return None;
+        }
+        return Some(no_such_producer(updater.producers.first()?, group));
+    }
+    let wanted = updater.sets.first()?;
+    let (what, names) = match wanted.field {
+        MatchField::Schema => ("has a schema", schemas.clone()),
+        MatchField::Instance => ("has a name", candidates.iter().map(|set| set.instance.as_str()).collect()),
+    };
+    let problem = format!("none of the metric sets of its producers {what} that matches `{}`", wanted.regex);
+    Some(suggest(&problem, &wanted.regex, names.into_iter()).advice)
+}
+
+fn no_such_producer(pattern: &str, group: &AggregatorGroup) -> String {
+    let names = group.producers.keys().map(Name::as_str);
+    suggest(&format!("the name of no producer there matches `{pattern}`"), pattern, names).advice
+}
+
+/// Appends to `problem` the name that was probably intended by `wanted`, or otherwise the existing names.
+fn suggest<'a>(problem: &str, wanted: &str, existing: impl Iterator<Item = &'a str>) -> Mismatch<'a> {
+    let existing: Vec<&str> = existing.take(MAX_CANDIDATES).collect();
+    let literal = wanted.trim_start_matches('^').trim_end_matches('$').replace(".*", "").replace('\\', "");
+    let completion = existing.iter().copied().find(|name| !literal.is_empty() && name.starts_with(&literal));
+    let suggestion = completion.or_else(|| nearest(&literal, existing.iter().copied()));
+    let advice = match suggestion {
+        Some(name) => format!("{problem}; did you mean `{name}`?"),
+        None => {
+            let names: NameSet = existing.into_iter().map(Name::from).collect();
+            format!("{problem}; there are {}", fitted(&names, Some(NAMES_WIDTH)))
+        }
+    };
+    Mismatch { advice, suggestion }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::cluster::SetMatch;
+    use crate::controller::fakes::{cluster, producer};
+    use crate::ldmsd::observation::SetState;
+
+    /// Changes a group whose aggregator collects meminfo and loadavg, and returns the advice of its findings.
+    fn advice_after(change: impl FnOnce(&mut AggregatorGroup)) -> Vec<String> {
+        let mut group = cluster(3, 1).groups.values().next().unwrap().clone();
+        change(&mut group);
+        let set = |schema: &str| ObservedProducerSet {
+            instance: format!("s/{schema}"),
+            schema: schema.into(),
+            state: SetState::Ready,
+        };
+        let collected = ObservedProducer { sets: vec![set("meminfo"), set("loadavg")], ..producer(true, 0, 0) };
+        let producers = BTreeMap::from([("s-1-ep".into(), collected)]);
+        let observed = Observation { producers, ..Observation::default() };
+        find(&group, &[&observed], Some(BTreeSet::new())).into_iter().map(|finding| finding.advice).collect()
+    }
+
+    fn storing(schema: Option<&str>, regex: Option<&str>) -> Vec<String> {
+        advice_after(|group| {
+            let policy = StoragePolicy {
+                name: "load".into(),
+                plugin: "csv".into(),
+                schema: schema.map(str::to_owned),
+                regex: regex.map(str::to_owned),
+                ..StoragePolicy::default()
+            };
+            group.stores.insert("load".into(), policy);
+        })
+    }
+
+    #[test]
+    fn policy_for_a_missing_schema_gets_a_suggestion() {
+        let none = "none of the metric sets there has";
+        let mistyped = format!("{none} the schema `laodavg`; did you mean `loadavg`?");
+        assert_eq!(storing(Some("laodavg"), None), [mistyped]);
+        let other = format!("{none} the schema `vmstat`; there are loadavg,meminfo");
+        assert_eq!(storing(Some("vmstat"), None), [other]);
+        let expression = format!("{none} a schema that matches `^memnfo.*`; did you mean `meminfo`?");
+        assert_eq!(storing(None, Some("^memnfo.*")), [expression]);
+        assert_eq!(
+            [storing(Some("loadavg"), None), storing(None, Some("avg$")), storing(Some("${S}"), None)].concat(),
+            [""; 0]
+        );
+    }
+
+    #[test]
+    fn updater_that_matches_nothing_gets_a_suggestion() {
+        let updating = |producers: &str, field, regex: &str| {
+            let (producers, sets) = (vec![producers.to_owned()], vec![SetMatch { regex: regex.into(), field }]);
+            advice_after(|group| (group.updaters[0].producers, group.updaters[0].sets) = (producers, sets))
+        };
+        assert_eq!(updating(".*", MatchField::Schema, "load"), [""; 0]);
+        let sets =
+            "none of the metric sets of its producers has a schema that matches `laodavg`; did you mean `loadavg`?";
+        assert_eq!(updating(".*", MatchField::Schema, "laodavg"), [sets]);
+        let producers = "the name of no producer there matches `^t-1-ep$`; did you mean `s-1-ep`?";
+        assert_eq!(updating("^t-1-ep$", MatchField::Instance, ".*"), [producers]);
+        assert_eq!(updating("^s-2-ep$", MatchField::Schema, "x"), [""; 0], "that producer may be down");
+    }
+}

@@ -1,0 +1,74 @@
+//! Tracks the unresponsive aggregators whose producers have been taken over.
+//!
+//! The downstream aggregator keeps its stale copies of such an aggregator's metric sets, and rejects the new owner's,
+//! until it disconnects ([`crate::ldmsd::operations::silence`]). It reconnects when the aggregator responds again and has
+//! stopped its leftover producers. The list follows from the state of the daemons, so it is the same after a restart.
+
+use std::collections::BTreeSet;
+
+use super::group::GroupPlanner;
+use super::state::ClusterState;
+use super::view::Health;
+use crate::agent::DownReason;
+use crate::notation::Name;
+
+#[derive(Debug, Default)]
+pub(super) struct ReplacedAggregators {
+    names: BTreeSet<Name>,
+}
+
+impl ReplacedAggregators {
+    pub(super) fn names(&self) -> &BTreeSet<Name> {
+        &self.names
+    }
+
+    /// Updates the list for a group that has just been planned. Returns the aggregators that were added or removed, whose
+    /// downstream groups need a new plan.
+    #[must_use]
+    pub(super) fn on_planned(&mut self, state: &ClusterState, group: &Name) -> Vec<Name> {
+        let Some(planner) = state.planners.get(group) else { return Vec::new() };
+        let mut changed = Vec::new();
+        for aggregator in state.members(group) {
+            let has_changed = if self.is_replaced(state, planner, aggregator) {
+                self.names.insert(aggregator.clone())
+            } else {
+                self.names.remove(aggregator)
+            };
+            if has_changed {
+                changed.push(aggregator.clone());
+            }
+        }
+        changed
+    }
+
+    fn is_replaced(&self, state: &ClusterState, planner: &GroupPlanner, aggregator: &Name) -> bool {
+        let Some(daemon) = state.daemons.get(aggregator) else { return false };
+        let view = daemon.view();
+        match view.health {
+            // After a hang, the aggregator collects its former producers until it is told to stop.
+            Health::Up => self.names.contains(aggregator) && planner.has_leftovers(aggregator),
+            // A crash closes the downstream connection too, so no stale copies remain.
+            Health::Down if !view.source.down.as_ref().is_some_and(DownReason::is_silence) => false,
+            Health::Down | Health::Unknown => !planner.has_work(aggregator),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{bring_down, collecting, name, plan};
+
+    fn replaced_after(reason: DownReason) -> Vec<Name> {
+        let mut state = collecting();
+        bring_down(&mut state, "a-1", reason, 10);
+        plan(&mut state, "a-[1-2]", 10);
+        ReplacedAggregators::default().on_planned(&state, &name("a-[1-2]"))
+    }
+
+    #[test]
+    fn hung_aggregator_is_replaced_but_a_crashed_one_is_not() {
+        assert_eq!(replaced_after(DownReason::Silent("timeout".into())), [name("a-1")]);
+        assert!(replaced_after(DownReason::ConnectionLost("closed".into())).is_empty());
+    }
+}

@@ -1,0 +1,228 @@
+//! Routes changes of what this instance has to do: a new configuration, a new shard, and drains or pauses.
+
+use std::sync::Arc;
+
+use crate::agent::{Message, Target};
+use crate::cluster::{Cluster, Exemptions};
+use crate::controller::conditions::Location;
+use crate::controller::configuration::{ConfigChange, removal_event};
+use crate::controller::daemon::Reconciler;
+use crate::controller::effective::{self, EffectiveCluster, match_renamed_groups};
+use crate::controller::group::GroupPlanner;
+use crate::controller::update_schedule::UpdateSchedule;
+use crate::controller::{Action, CheckpointEntries, Controller, Shard, exemptions, targets};
+use crate::desired::Site;
+use crate::notation::{Name, Now, Shared};
+
+const RECONFIGURED: &str = "the configuration or the shard has changed";
+
+impl Controller {
+    pub(in crate::controller) fn on_checkpoint_read(&mut self, mut entries: CheckpointEntries, now: Now) {
+        // For its own daemons and groups, this instance has newer information than the checkpoint.
+        entries.daemons.retain(|name, _| !self.state.daemons.manages(name));
+        entries.producers.retain(|(group, _), _| !self.state.planners.contains_key(group));
+        self.checkpoint.restore(entries);
+        if !self.state.site.cluster.daemons.is_empty() {
+            self.sync_daemons(now);
+        }
+    }
+
+    pub(in crate::controller) fn on_configured(&mut self, cluster: Arc<Cluster>, now: Now) {
+        self.crash_loops.on_configured();
+        // Only offsets that the operator has chosen can collide, so this comes before the defaults are filled in.
+        let collisions = cluster.collisions();
+        match self.configuration.replace(&self.state, cluster, now.mono) {
+            ConfigChange::Plugins { daemons, event } => {
+                self.state.site.reschedule(Arc::clone(self.configuration.cluster()));
+                for daemon in &daemons {
+                    if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
+                        reconciler.on_plugins_changed();
+                    }
+                    self.scheduler.reconcile_by(daemon, now.mono, "its plugins have changed");
+                }
+                self.emit([event]);
+            }
+            ConfigChange::Full { warnings, event } => {
+                self.emit(warnings);
+                self.splits.retain_configured(&self.state, self.configuration.cluster());
+                self.apply_config(now);
+                self.splits.on_configured(&self.state);
+                self.emit([event]);
+            }
+        }
+        self.conditions.on_configured();
+        self.group_audit.on_configured(&self.state, collisions, now.mono);
+    }
+
+    /// Rebuilds the cluster in effect, and queues all groups and daemons.
+    pub(super) fn apply_config(&mut self, now: Now) {
+        let has_work = |aggregator: &Name| self.state.has_work(aggregator);
+        let EffectiveCluster { mut cluster, removed } =
+            effective::effective_cluster(self.configuration.cluster(), &self.state.site, has_work);
+        self.splits.apply(&self.state, &mut cluster);
+
+        let state = &mut self.state;
+        let previous = std::mem::replace(&mut state.site, Site::of(cluster));
+        state.schedule = UpdateSchedule::of(&state.site);
+        // The age of the drains in the first configuration is unknown.
+        let drained_since = if previous.cluster.daemons.is_empty() { None } else { Some(now.wall) };
+        state.drains.set_configured(&state.site.cluster, &removed, drained_since);
+        state.daemons.reconfigure(&previous, &state.site);
+
+        self.sync_planners(&previous.cluster, now);
+        for (group, producers) in effective::removed_advertisers(&self.state, &previous) {
+            self.checkpoint.retire(&self.state.site, &self.state.daemons, &group, &producers);
+        }
+        self.forget_removed_daemons();
+        self.sync_daemons(now);
+        self.checkpoint.retire_removed_groups(&self.state.site, &self.state.daemons);
+    }
+
+    /// Forgets and reports the daemons that have left the configuration, including those that left while no maestro ran.
+    fn forget_removed_daemons(&mut self) {
+        let is_own = |daemon: &Name| self.state.daemons.manages(daemon) || self.state.shard.has(daemon);
+        let removed = self.checkpoint.forget_removed(&self.state.site.cluster, is_own);
+        self.emit(removal_event(&removed.names, &removed.labels));
+    }
+
+    /// Gives each group of this instance a planner, and queues the group. A renamed group keeps its planner.
+    fn sync_planners(&mut self, previous: &Cluster, now: Now) {
+        let cluster = Arc::clone(&self.state.site.cluster);
+        let mut unused = std::mem::take(&mut self.state.planners);
+        let planned = previous.groups.iter().filter(|(name, _)| unused.contains_key(*name));
+        let predecessors = match_renamed_groups(&cluster, planned.map(|(name, group)| (name, &group.aggregators[..])));
+        for (name, group) in &cluster.groups {
+            if !targets::is_planned_here(&self.state, group) {
+                continue;
+            }
+            let inherited = predecessors.get(name).and_then(|predecessor| unused.remove(*predecessor));
+            let mut planner = inherited.unwrap_or_else(|| GroupPlanner::new(now));
+            planner.configure(group, || self.checkpoint.homes(name));
+            self.state.planners.insert(name.clone(), planner);
+            self.scheduler.plan_now(&self.state, name, RECONFIGURED, now.mono);
+        }
+        for name in unused.into_keys().filter(|name| !self.state.planners.contains_key(name)) {
+            self.conditions.forget(&Location::Group(name));
+        }
+        self.scheduler.retain_groups(&self.state);
+    }
+
+    /// Connects to the daemons that this instance now manages and queues them, and releases the others.
+    fn sync_daemons(&mut self, now: Now) {
+        let targets = targets::all(&self.state, &self.checkpoint);
+        let released: Vec<Name> =
+            self.state.daemons.names().filter(|name| !targets.contains_key(*name)).cloned().collect();
+        for name in released {
+            self.release_daemon(name);
+        }
+        // Aggregators connect first: a group's first plan waits for all of them, so that they keep what they collect.
+        let (aggregators, others): (Vec<_>, Vec<_>) =
+            targets.into_iter().partition(|(_, target)| target.sections.aggregates);
+        for (name, target) in aggregators.into_iter().chain(others) {
+            self.set_target(&name, target);
+            let assignment = if self.state.is_aggregator(&name) {
+                self.state.planner_of(&name).and_then(|planner| planner.assignment_of(&name))
+            } else {
+                // A sampler has no plan to wait for.
+                Some(Arc::default())
+            };
+            if let Some(reconciler) = self.state.daemons.get_mut(&name) {
+                reconciler.restore_assignment(assignment);
+            }
+            self.scheduler.reconcile_by(&name, now.mono, RECONFIGURED);
+        }
+    }
+
+    fn release_daemon(&mut self, name: Name) {
+        self.state.daemons.release(&name, &self.state.site);
+        self.scheduler.forget_daemon(&name);
+        self.failure_detector.forget(&name);
+        self.crash_loops.forget(&name);
+        self.conditions.forget(&Location::Daemon(name.clone()));
+        self.actions.extend(self.source_publisher.withdraw(&name));
+        self.actions.push(Action::Forget(name));
+    }
+
+    fn set_target(&mut self, name: &Name, target: Shared<Target>) {
+        match self.state.daemons.get_mut(name) {
+            Some(reconciler) if *reconciler.target() == target => {}
+            // The connection is kept, so that an aggregator keeps its producers.
+            Some(reconciler) if reconciler.target().differs_in_less_sections(&target) => {
+                self.actions.push(Action::Tell { daemon: name.clone(), message: Message::Attend(target.sections) });
+                reconciler.set_target(target);
+            }
+            _ => self.connect(name, target),
+        }
+    }
+
+    /// Starts a new reconciler and agent for a daemon that is new, or whose address or authentication has changed.
+    fn connect(&mut self, name: &Name, target: Shared<Target>) {
+        self.failure_detector.forget(name);
+        let mut reconciler = Reconciler::new(target.clone());
+        if let Some(predecessor) = self.state.daemons.get(name) {
+            let is_same_daemon = reconciler.inherit_from(predecessor);
+            if !is_same_daemon
+                && let Some(group) = self.state.site.relations.group_of(name)
+                && let Some(planner) = self.state.planners.get_mut(group)
+            {
+                planner.forget(name);
+            }
+        } else {
+            self.checkpoint.restore_daemon(&self.state.site, name, &mut reconciler);
+        }
+        self.state.daemons.insert(name.clone(), reconciler);
+        self.actions.push(Action::Connect(target));
+    }
+
+    pub(in crate::controller) fn on_sharded(&mut self, shard: Shard, now: Now) {
+        self.assigned_shard = shard;
+        self.apply_shard(now);
+    }
+
+    fn apply_shard(&mut self, now: Now) {
+        let shard = exemptions::effective_shard(&self.state, &self.assigned_shard);
+        if shard == self.state.shard {
+            return;
+        }
+        let is_resuming = self.state.shard.is_suspended && !shard.is_suspended;
+        self.state.shard = shard;
+        for name in self.state.daemons.names().filter(|name| !targets::is_in_shard(&self.state, name)) {
+            self.checkpoint.forget_sent_commands(name);
+        }
+        self.sync_planners(&Arc::clone(&self.state.site.cluster), now);
+        if is_resuming {
+            // Another instance may have planned these groups meanwhile.
+            for planner in self.state.planners.values_mut() {
+                planner.reset(now);
+            }
+        }
+        self.sync_daemons(now);
+        if is_resuming {
+            self.source_publisher.reset();
+        }
+        if !self.state.shard.is_suspended {
+            let daemons: Vec<Name> = self.state.daemons.names().cloned().collect();
+            for daemon in &daemons {
+                self.on_source_changed(daemon, now);
+            }
+        }
+    }
+
+    pub(in crate::controller) fn on_exemptions(&mut self, exemptions: Exemptions, now: Now) {
+        let previous = self.state.drains.clone();
+        self.state.drains.set_commanded(exemptions);
+        for aggregator in self.state.drains.changed_since(&previous) {
+            self.scheduler.plan_group_of(&self.state, &aggregator, "was drained or undrained", now.mono);
+        }
+        // Conditions are hidden for drained samplers, and reworded for paused daemons.
+        self.conditions.invalidate();
+        self.emit(exemptions::events(&self.state, previous.commanded(), now.wall));
+        for daemon in self.state.daemons.names() {
+            if previous.is_paused(daemon) != self.state.drains.is_paused(daemon) {
+                self.scheduler.reconcile_by(daemon, now.mono, "it was paused or resumed");
+                self.scheduler.plan_group_of(&self.state, daemon, "was paused or resumed", now.mono);
+            }
+        }
+        self.apply_shard(now);
+    }
+}

@@ -1,0 +1,91 @@
+//! Routes the checks of whether data arrives, and publishes the resulting conditions.
+
+use crate::agent::{Collected, Message};
+use crate::controller::arrival_monitor::{Evaluation, Survey, SurveyRequest};
+use crate::controller::conditions::Location;
+use crate::controller::{Action, Controller, plan_context, sample_flow};
+use crate::notation::{Name, Now};
+
+impl Controller {
+    /// Handles an aggregator's response to a probe or a survey: updates the `Flow` of its producers, which the failure
+    /// detector and the connection repair read.
+    pub(super) fn on_sets_listed(&mut self, aggregator: &Name, session: u64, collected: Collected, now: Now) {
+        let Some(reconciler) = self.state.daemons.get_mut(aggregator) else { return };
+        if reconciler.session() != session {
+            return;
+        }
+        let is_survey = collected.of.is_none();
+        let progress = reconciler.record_collected(collected, now);
+        let flows = sample_flow::flows(&self.state, aggregator, progress, now);
+        if self.state.daemons.get_mut(aggregator).is_some_and(|reconciler| reconciler.update_flows(flows)) {
+            self.scheduler.plan_group_of(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);
+        }
+        self.schedule_routine_probe(aggregator);
+        if is_survey && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now) {
+            self.apply_evaluation(evaluation, now);
+        }
+    }
+
+    pub(in crate::controller) fn poll_arrival_monitor(&mut self, now: Now) {
+        match self.arrival_monitor.poll(&self.state, now) {
+            Some(Survey::Started(requests)) => {
+                for SurveyRequest { aggregator, session, include_stores } in requests {
+                    let message = Message::Look { session, stores: include_stores };
+                    self.actions.push(Action::Tell { daemon: aggregator, message });
+                }
+            }
+            Some(Survey::Finished(evaluation)) => self.apply_evaluation(evaluation, now),
+            None => {}
+        }
+    }
+
+    fn apply_evaluation(&mut self, evaluation: Evaluation, now: Now) {
+        self.refresh_planners(now);
+        if evaluation.alerts_changed {
+            self.conditions.invalidate();
+        }
+        self.emit(evaluation.resolved);
+        let repairs = self.connection_repair.on_stuck_sets(&self.state, evaluation.stuck, now.mono);
+        self.apply_repairs(repairs, now);
+        for group in &evaluation.groups_to_replan {
+            self.scheduler.plan_soon(&self.state, group, "the memory of an aggregator has changed", now.mono);
+        }
+    }
+
+    /// Lets each planner see which producers deliver, because samplers come and go without a plan.
+    fn refresh_planners(&mut self, now: Now) {
+        let groups: Vec<Name> = self.state.planners.keys().cloned().collect();
+        for group in groups {
+            let Some(mut planner) = self.state.planners.remove(&group) else { continue };
+            if let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), &group, now) {
+                planner.refresh_sources(context);
+            }
+            self.state.planners.insert(group, planner);
+        }
+    }
+
+    /// Discards the results of all surveys, which a suspended instance cannot keep up to date.
+    pub(in crate::controller) fn reset_data_health(&mut self) {
+        self.gap_tracker.reset();
+        if self.arrival_monitor.reset() {
+            self.conditions.invalidate();
+        }
+    }
+
+    pub(in crate::controller) fn poll_group_audit(&mut self, now: Now) {
+        for result in self.group_audit.poll(&self.state, now.mono) {
+            let location = Location::Group(result.group);
+            if result.is_complete {
+                self.conditions.replace(location, result.findings, result.since);
+            } else {
+                self.conditions.add(location, result.findings, result.since);
+            }
+        }
+    }
+
+    pub(in crate::controller) fn poll_conditions(&mut self, now: Now) {
+        if let Some(conditions) = self.conditions.poll(&self.state, self.arrival_monitor.alerts(), now) {
+            self.actions.push(Action::Lasting(conditions));
+        }
+    }
+}

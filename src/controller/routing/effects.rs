@@ -1,0 +1,166 @@
+//! Applies the effects that several components request.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::agent::Message;
+use crate::controller::boosting::{self, BoostRequest};
+use crate::controller::connection_repair::Repair;
+use crate::controller::daemons::collectors;
+use crate::controller::deletion_guard::Transition;
+use crate::controller::state::Connection;
+use crate::controller::{Action, Controller, advertisements, plan_context, sample_flow, subscriptions};
+use crate::notation::{Name, NameSet, Now};
+
+/// When an agent sends a probe for samples.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Urgency {
+    Immediately,
+    WithNextHeartbeat,
+}
+
+impl Controller {
+    /// Replaces the agent of a daemon, which then connects again.
+    pub(super) fn restart_agent(&mut self, daemon: &Name) {
+        if let Some(reconciler) = self.state.daemons.get(daemon) {
+            self.actions.push(Action::Connect(reconciler.target().clone()));
+        }
+    }
+
+    /// Queries an aggregator for the newest samples of some producers. The response arrives at [`Self::on_sets_listed`].
+    pub(super) fn probe_samples(&mut self, aggregator: &Name, producers: &[Name], urgency: Urgency) {
+        let Some(reconciler) = self.state.daemons.get(aggregator) else { return };
+        let sets: Vec<String> = producers.iter().flat_map(|producer| reconciler.watched_sets(producer)).collect();
+        if !sets.is_empty() {
+            let message =
+                Message::Sample { session: reconciler.session(), sets, is_urgent: urgency == Urgency::Immediately };
+            self.actions.push(Action::Tell { daemon: aggregator.clone(), message });
+        }
+    }
+
+    pub(super) fn schedule_routine_probe(&mut self, aggregator: &Name) {
+        let producers = sample_flow::producers_to_probe(&self.state, aggregator);
+        self.probe_samples(aggregator, &producers, Urgency::WithNextHeartbeat);
+    }
+
+    pub(super) fn apply_boosts(&mut self, requests: Vec<BoostRequest>, now: Now) {
+        for BoostRequest { aggregator, producers, sets, offered } in requests {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                reconciler.boost(&self.state.site, producers, &sets, offered, now);
+            }
+            self.scheduler.reconcile_first(&aggregator, "metric sets reach it by a new path");
+        }
+    }
+
+    pub(in crate::controller) fn poll_connection_repair(&mut self, now: Now) {
+        let repairs = self.connection_repair.poll(&self.state, now.mono);
+        self.apply_repairs(repairs, now);
+    }
+
+    /// Starts checking whether the connections of a daemon have survived its outage.
+    pub(super) fn probe_for_dead_connections(&mut self, daemon: &Name, now: Now) {
+        let repairs = self.connection_repair.on_daemon_back(&self.state, self.replaced.names(), daemon, now.mono);
+        self.apply_repairs(repairs, now);
+    }
+
+    pub(super) fn apply_repairs(&mut self, repairs: Vec<Repair>, now: Now) {
+        for repair in repairs {
+            match repair {
+                Repair::ResetFlow(Connection { aggregator, producer }) => {
+                    if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                        reconciler.reset_flow(&producer);
+                    }
+                }
+                Repair::Probe { aggregator, producers } => {
+                    self.probe_samples(&aggregator, &producers, Urgency::Immediately)
+                }
+                Repair::Reconnect { aggregator, producers, advertisers } => {
+                    let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };
+                    for producer in &producers {
+                        reconciler.reconnect(producer);
+                    }
+                    let offered = Some(producers.len());
+                    reconciler.boost(&self.state.site, producers, &BTreeMap::new(), offered, now);
+                    self.scheduler.reconcile_first(&aggregator, "some of its connections are dead");
+                    self.restart_advertisers(&advertisers, &aggregator, now);
+                }
+                Repair::Report(event) => self.emit([*event]),
+            }
+        }
+    }
+
+    fn restart_advertisers(&mut self, daemons: &[Name], aggregator: &Name, now: Now) {
+        for daemon in daemons {
+            if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
+                reconciler.on_disconnected_by(aggregator);
+                self.scheduler.reconcile_by(daemon, now.mono, (aggregator, "has disconnected from it"));
+            }
+        }
+    }
+
+    pub(in crate::controller) fn poll_deletion_guard(&mut self, now: Now) {
+        for transition in self.deletion_guard.poll(&self.state, now.mono) {
+            self.apply_disconnection(transition, now);
+        }
+    }
+
+    pub(super) fn apply_disconnection(&mut self, transition: Transition, now: Now) {
+        match transition {
+            Transition::Started(daemon) => {
+                self.scheduler.plan_downstream_of(&self.state, &daemon, "is about to delete sets", now.mono);
+            }
+            Transition::Disconnected { daemon, waiting } => {
+                for waiting in &waiting {
+                    self.scheduler.reconcile_by(waiting, now.mono, (&daemon, "is disconnected"));
+                }
+                self.scheduler.plan_group_of(&self.state, &daemon, "is disconnected", now.mono);
+            }
+            Transition::Ended(daemon) => {
+                self.scheduler.plan_downstream_of(&self.state, &daemon, "has deleted its sets", now.mono);
+                self.apply_boosts(boosting::for_reconnect(&self.state, &daemon), now);
+            }
+        }
+    }
+
+    /// Passes a change of a daemon's `SourceView` on to the planners and to the other instances.
+    pub(super) fn on_source_changed(&mut self, daemon: &Name, now: Now) {
+        self.plan_dependent_groups(daemon, now);
+        self.actions.extend(self.source_publisher.update(&self.state, daemon));
+    }
+
+    pub(super) fn plan_dependent_groups(&mut self, daemon: &Name, now: Now) {
+        for group in plan_context::groups_depending_on(&self.state, daemon) {
+            self.splits.on_weights_changed(group);
+            self.scheduler.plan_soon(&self.state, group, (daemon, "has different services or sets"), now.mono);
+        }
+    }
+
+    /// Queues the daemons whose advertisements an aggregator has lost since it reported the list `before`.
+    pub(super) fn check_new_disconnections(&mut self, aggregator: &Name, before: &NameSet, now: Now) {
+        for daemon in advertisements::newly_disconnected(&self.state, aggregator, before) {
+            self.scheduler.reconcile_by(daemon, now.mono, (aggregator, "has no connection to it"));
+        }
+    }
+
+    /// Informs the aggregators of a daemon that its host lost an address `age` ago. An ldmsd resolves a producer's host only
+    /// when the producer is added, so it could keep using the old address forever.
+    pub(super) fn on_host_moved(&mut self, daemon: &Name, age: Duration, now: Now) {
+        for (aggregator, producer) in collectors(&self.state.site, daemon) {
+            if let Some(reconciler) = self.state.daemons.get_mut(aggregator) {
+                reconciler.on_producer_host_moved(producer, age, now);
+                self.scheduler.reconcile_by(aggregator, now.mono, (daemon, "has a new address"));
+            }
+        }
+    }
+
+    /// Has the connections checked that may be older than the services of `source`, which had already `started` these
+    /// producers itself.
+    pub(super) fn on_services_enabled(&mut self, source: &Name, started: &[Name], now: Now) {
+        for Connection { aggregator, producer } in subscriptions::connections_to_recheck(&self.state, source, started) {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                reconciler.recheck_subscription(&producer, now);
+                self.scheduler.reconcile_by(&aggregator, now.mono, (source, "has enabled its services"));
+            }
+        }
+    }
+}

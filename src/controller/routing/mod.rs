@@ -1,0 +1,52 @@
+//! The methods of [`Controller`] that pass events to the components and apply their decisions.
+//!
+//! Routing holds no rules. Each file calls only the files listed before it:
+//!
+//! | File | Routes |
+//! |---|---|
+//! | [`effects`] | The effects that several components request: probes, boosts, repairs, publications |
+//! | [`outcomes`] | The effects of one daemon's report on the rest of the cluster |
+//! | [`failover`] | The verdicts of the failure detectors |
+//! | [`data_health`] | Surveys, audits and conditions |
+//! | [`configuration`] | New configurations, shards, drains and pauses |
+//! | [`planning`] | The plans of the groups |
+//! | [`reconciling`] | The commands for the daemons |
+//! | [`reports`] | The reports of agents and of other instances |
+
+mod configuration;
+mod data_health;
+mod effects;
+pub(super) mod failover;
+mod outcomes;
+mod planning;
+mod reconciling;
+mod reports;
+
+use super::Controller;
+use super::event::Action;
+use super::plan_context::PlanInputs;
+use crate::facts::Fact;
+
+/// Borrows the [`PlanInputs`] from their components. Unlike a method, this leaves the other fields free to be changed.
+macro_rules! plan_inputs {
+    ($controller:expr) => {
+        $crate::controller::plan_context::PlanInputs {
+            replaced: $controller.replaced.names(),
+            checkpoint: &$controller.checkpoint,
+            disconnections: $controller.deletion_guard.disconnections(),
+            producer_limits: $controller.arrival_monitor.producer_limits(),
+        }
+    };
+}
+use plan_inputs;
+
+impl Controller {
+    /// Reports events to operators.
+    fn emit(&mut self, events: impl IntoIterator<Item = Fact>) {
+        self.actions.extend(events.into_iter().map(Action::Happened));
+    }
+
+    pub(super) fn plan_inputs(&self) -> PlanInputs<'_> {
+        plan_inputs!(self)
+    }
+}

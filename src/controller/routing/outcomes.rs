@@ -1,0 +1,76 @@
+//! Passes what one daemon's report has changed on to everything that depends on that daemon.
+
+use crate::controller::daemon::{Activity, ObserveOutcome};
+use crate::controller::{Controller, health_events, set_weights, subscriptions};
+use crate::notation::{Name, Now};
+
+impl Controller {
+    pub(super) fn apply_observation(&mut self, daemon: &Name, outcome: ObserveOutcome, now: Now) {
+        self.deletion_guard.on_observed(&self.state, daemon, &outcome, now.mono);
+        if let Some(samples) = &outcome.samples {
+            self.record_samples(daemon, samples, now);
+        }
+        if !outcome.is_unchanged {
+            self.scheduler.reconcile_by(daemon, now.mono, "its state has changed");
+        }
+        self.emit(health_events::to_report(&self.state, daemon, outcome.health_event, outcome.facts));
+        self.expect_subscriptions(daemon, &outcome.connected, now);
+        if let Some(started) = &outcome.started_before_services {
+            self.on_services_enabled(daemon, started, now);
+        }
+        if outcome.order_interrupted {
+            self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);
+        }
+        if outcome.needs_replan {
+            self.replan_group_of(daemon, "has changed", now);
+        }
+        if outcome.needs_replan || outcome.set_count_changed {
+            self.reweigh_samplers_of(daemon, now);
+        }
+        if outcome.source_changed {
+            self.on_source_changed(daemon, now);
+        }
+        self.schedule_routine_probe(daemon);
+    }
+
+    /// Queues the group of an aggregator for a routine plan.
+    pub(super) fn replan_group_of(&mut self, daemon: &Name, what: &'static str, now: Now) {
+        if let Some(group) = self.state.site.relations.group_of(daemon) {
+            self.scheduler.plan_soon(&self.state, group, (daemon, what), now.mono);
+        }
+    }
+
+    fn record_samples(&mut self, daemon: &Name, samples: &[(Name, bool)], now: Now) {
+        let Some(reconciler) = self.state.daemons.get(daemon) else { return };
+        let stats = &mut self.state.plugin_stats;
+        for (plugin, is_on_time) in samples {
+            stats.record_sample(plugin.clone(), *is_on_time);
+        }
+        for set in reconciler.observed().published.values() {
+            stats.record_schema(&set.schema, set.has_lists);
+        }
+        if reconciler.faults(stats).iter().any(|plugin| plugin.fault.is_interruption()) {
+            self.scheduler.reconcile_by(daemon, now.mono, "a plugin has stopped sampling");
+        }
+    }
+
+    /// Has the command counters read of the daemons to which an aggregator has just connected.
+    fn expect_subscriptions(&mut self, aggregator: &Name, connected: &[Name], now: Now) {
+        let subscribed_at = now.mono + subscriptions::SUBSCRIBE_DELAY;
+        for source in subscriptions::subscribed_sources(&self.state, aggregator, connected) {
+            if let Some(reconciler) = self.state.daemons.get_mut(&source) {
+                reconciler.request_counter_read(subscribed_at);
+                self.scheduler.reconcile_by(&source, subscribed_at, (aggregator, "may have subscribed"));
+            }
+        }
+    }
+
+    fn reweigh_samplers_of(&mut self, aggregator: &Name, now: Now) {
+        for sampler in set_weights::outdated_samplers(&self.state, aggregator) {
+            if let Some(reconciler) = self.state.daemons.get_mut(&sampler) {
+                reconciler.request_set_poll(now);
+                self.scheduler.reconcile_by(&sampler, now.mono, (aggregator, "sees different sets"));
+            }
+        }
+    }
+}

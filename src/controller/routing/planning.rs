@@ -1,0 +1,113 @@
+//! Runs the planners of the groups that are due, and distributes the results.
+
+use std::collections::BTreeSet;
+
+use super::plan_inputs;
+use crate::controller::plan::PlanOutcome;
+use crate::controller::{Controller, advertisements, boosting, effective, plan_context};
+use crate::notation::{Name, Now};
+
+impl Controller {
+    /// Plans each group that is due, once.
+    pub(in crate::controller) fn plan_due_groups(&mut self, now: Now) {
+        let due = self.scheduler.take_due_groups(now.mono);
+        if due.is_empty() {
+            return;
+        }
+        for group in &due {
+            if self.update_splits(group, now) {
+                // This queues the group again.
+                self.apply_config(now);
+            } else {
+                self.plan_group(group, now);
+            }
+        }
+        if effective::has_finished_removal(&self.state) || self.splits.has_finished_split(&self.state) {
+            self.apply_config(now);
+        }
+    }
+
+    /// Returns whether the split producers of a group have changed.
+    fn update_splits(&mut self, group: &Name, now: Now) -> bool {
+        let Some(planner) = self.state.planners.get(group) else { return false };
+        let Some(context) = plan_context::for_group(&self.state, plan_inputs!(self), group, now) else { return false };
+        self.splits.update(context, planner)
+    }
+
+    /// Runs the planner of one group. The resulting commands are sent when the affected aggregators are reconciled.
+    fn plan_group(&mut self, group: &Name, now: Now) {
+        // The planner is taken out of the shared state, so that it can change while it reads the rest.
+        let Some(mut planner) = self.state.planners.remove(group) else { return };
+        let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
+        let was_announced = planner.is_announced();
+        let was_at_rest = planner.is_at_rest();
+        let outcome = planner.plan(context);
+        let has_finished_handovers = !was_at_rest && planner.is_at_rest();
+
+        self.scheduler.on_planned(group, outcome.requeue_at, now.mono);
+        if outcome.homes_changed {
+            self.checkpoint.record_homes(
+                &self.state.site,
+                &self.state.daemons,
+                group,
+                planner.homes(),
+                &BTreeSet::new(),
+            );
+        }
+        if planner.is_announced() && !was_announced {
+            self.group_audit.on_sets_arrived(group, now.mono);
+            for downstream in self.state.downstream_groups(group) {
+                self.scheduler.plan_soon(&self.state, downstream, (group, "has its metric sets"), now.mono);
+            }
+        }
+        self.state.planners.insert(group.clone(), planner);
+
+        // The downstream level must disconnect from a replaced aggregator before it accepts the new owner's sets.
+        for aggregator in self.replaced.on_planned(&self.state, group) {
+            self.scheduler.plan_downstream_of(&self.state, &aggregator, "has been replaced, or is back", now.mono);
+        }
+        self.update_members(group, outcome.awaits_sets, now);
+        self.apply_plan(group, outcome, now);
+        if has_finished_handovers {
+            for neighbor in plan_context::neighbors(&self.state, group) {
+                self.scheduler.plan_soon(&self.state, &neighbor, (group, "has finished its handovers"), now.mono);
+            }
+        }
+    }
+
+    /// Tells the aggregators of a group whether the plan waits for metric sets, and which advertisers they have lost.
+    fn update_members(&mut self, group: &Name, awaits_sets: bool, now: Now) {
+        for aggregator in self.state.members(group).to_vec() {
+            let disconnected = advertisements::disconnected_from(&self.state, &aggregator);
+            let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };
+            if reconciler.set_awaits_sets(awaits_sets) {
+                self.scheduler.reconcile_by(&aggregator, now.mono, (group, "is waiting for metric sets"));
+            }
+            if let Some(previous) = reconciler.replace_disconnected_advertisers(disconnected) {
+                self.check_new_disconnections(&aggregator, &previous, now);
+                self.on_source_changed(&aggregator, now);
+            }
+        }
+    }
+
+    fn apply_plan(&mut self, group: &Name, outcome: PlanOutcome, now: Now) {
+        self.emit(outcome.facts);
+        for takeover in outcome.taken_over {
+            let gap = self.gap_tracker.on_takeover(&self.state, group, &takeover, now);
+            self.emit([takeover.fact.with(gap)]);
+        }
+        for (aggregator, assignment) in outcome.assignments {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                reconciler.assign(assignment);
+                self.scheduler.reconcile_first(&aggregator, (group, "has a new plan"));
+            }
+        }
+        for (phase, moving) in &outcome.moved {
+            self.apply_boosts(boosting::for_move(&self.state, *phase, moving), now);
+        }
+        for aggregator in &outcome.to_disconnect {
+            let transition = self.deletion_guard.disconnect(aggregator, Some(aggregator), now.mono);
+            self.apply_disconnection(transition, now);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Runs the reconcilers of the daemons that are due, and passes their commands to the agents.
+
+use tracing::debug;
+
+use crate::agent::Message;
+use crate::controller::conditions::Location;
+use crate::controller::daemon::{ReconcileContext, ReconcileOutcome};
+use crate::controller::scheduler::Reason;
+use crate::controller::{Action, Controller, advertisements, set_weights};
+use crate::notation::{Name, Now};
+
+impl Controller {
+    /// Reconciles a limited number of due daemons. With thousands due, the commands for the first ones are on their way
+    /// while the next call handles more.
+    pub(in crate::controller) fn reconcile_due_daemons(&mut self, now: Now) {
+        for _ in 0..self.state.settings.max_daemons_per_step {
+            let Some((daemon, reason)) = self.scheduler.pop_due_daemon(now.mono) else { return };
+            self.reconcile_daemon(&daemon, &reason, now);
+        }
+    }
+
+    /// Compares a daemon with its desired state, and sends the commands that are safe now.
+    fn reconcile_daemon(&mut self, daemon: &Name, reason: &Reason, now: Now) {
+        let context = ReconcileContext {
+            site: &self.state.site,
+            schedule: &self.state.schedule,
+            plugin_stats: &self.state.plugin_stats,
+            is_weighed: set_weights::is_weighed(&self.state, daemon),
+            is_paused: self.state.drains.is_paused(daemon),
+            disconnected_aggregators: advertisements::aggregators_not_connected_to(&self.state, daemon),
+            moved_and_down: self.state.daemons.moved_and_down(&self.state.site, daemon),
+            now,
+        };
+        let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
+        let mut outcome = reconciler.reconcile(context);
+        for transition in self.deletion_guard.filter(&self.state, daemon, &mut outcome, now) {
+            self.apply_disconnection(transition, now);
+        }
+        if outcome.order.as_ref().is_some_and(|order| !order.changes.is_empty()) {
+            debug!("changing {daemon}: {reason}");
+        }
+        self.apply_reconciliation(daemon, outcome, now);
+    }
+
+    fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {
+        self.emit(outcome.facts.into_iter().map(|fact| fact.of([daemon])));
+        if let Some(order) = outcome.order
+            && let Some(reconciler) = self.state.daemons.get_mut(daemon)
+        {
+            self.crash_loops.on_changes_sent(daemon, &order.changes, now.mono);
+            let message = Message::Order(reconciler.dispatch(order));
+            self.actions.push(Action::Tell { daemon: daemon.clone(), message });
+        }
+        self.scheduler.on_reconciled(daemon, outcome.requeue_at, now.mono);
+        if let Some(findings) = outcome.findings {
+            self.conditions.replace(Location::Daemon(daemon.clone()), findings, now.mono);
+        }
+        if let Some(activity) = outcome.checkpoint {
+            self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, activity);
+        }
+        if outcome.needs_replan {
+            self.replan_group_of(daemon, "is in sync", now);
+        }
+        if outcome.source_changed {
+            self.on_source_changed(daemon, now);
+        }
+    }
+}

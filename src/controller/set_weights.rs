@@ -1,0 +1,43 @@
+//! Rules for balancing by the weight of metric sets (`--rebalance sets`).
+
+use std::collections::BTreeSet;
+
+use super::settings::Rebalance;
+use super::state::ClusterState;
+use super::view::DaemonViews;
+use crate::cluster::AggregatorGroup;
+use crate::notation::Name;
+
+/// Returns whether a group is balanced by metric sets. That is possible only if all its producers are samplers.
+pub(super) fn is_balanced_by_sets(state: &ClusterState, group: &AggregatorGroup) -> bool {
+    state.settings.rebalance == Rebalance::Sets
+        && group.producers.values().all(|producer| !state.is_aggregator(&producer.daemon))
+}
+
+/// Returns whether the weights of a daemon's sets are needed: it is a sampler from which an aggregator collects.
+pub(super) fn is_weighed(state: &ClusterState, daemon: &Name) -> bool {
+    state.settings.rebalance == Rebalance::Sets
+        && !state.site.relations.collected_by(daemon).is_empty()
+        && !state.is_aggregator(daemon)
+}
+
+/// Returns the samplers whose number of sets differs from what an aggregator sees, and which must be queried again.
+///
+/// Sets appear and disappear while a sampler runs, and its command counter does not show that.
+pub(super) fn outdated_samplers(state: &ClusterState, aggregator: &Name) -> BTreeSet<Name> {
+    let mut samplers = BTreeSet::new();
+    if let Some(group) = state.site.group_of(aggregator)
+        && is_balanced_by_sets(state, group)
+        && let Some(view) = state.daemons.of(aggregator)
+    {
+        for (name, seen) in view.producers.iter().filter(|(_, producer)| producer.state().has_sets()) {
+            if let Some(producer) = group.producers.get(name)
+                && let Some(sampler) = state.daemons.of(&producer.daemon)
+                && sampler.source.sets.as_ref().is_some_and(|sets| sets.load.sets != seen.offered)
+            {
+                samplers.insert(producer.daemon.clone());
+            }
+        }
+    }
+    samplers
+}

@@ -1,0 +1,92 @@
+//! Shares the state of this instance's daemons with the other instances, as far as their decisions depend on it.
+
+use std::collections::BTreeMap;
+
+use super::event::Action;
+use super::set_weights::is_weighed;
+use super::state::ClusterState;
+use super::view::SourceView;
+use crate::agent::DownReason;
+use crate::notation::Name;
+
+#[derive(Debug, Default)]
+pub(super) struct SourcePublisher {
+    published: BTreeMap<Name, SourceView>,
+}
+
+impl SourcePublisher {
+    /// Returns an [`Action::Publish`] if the other instances have an outdated view of a daemon.
+    #[must_use]
+    pub(super) fn update(&mut self, state: &ClusterState, daemon: &Name) -> Option<Action> {
+        // A single instance has no readers.
+        state.shard.daemons.as_ref()?;
+        let source = self.view_to_publish(state, daemon);
+        let previous = match source.clone() {
+            Some(source) => self.published.insert(daemon.clone(), source),
+            None => self.published.remove(daemon),
+        };
+        (previous != source).then(|| Action::Publish { daemon: daemon.clone(), source })
+    }
+
+    /// Returns an action that withdraws the publication of a daemon, if there is one.
+    #[must_use]
+    pub(super) fn withdraw(&mut self, daemon: &Name) -> Option<Action> {
+        self.published.remove(daemon)?;
+        Some(Action::Publish { daemon: daemon.clone(), source: None })
+    }
+
+    /// Forgets what has been published, because it may have expired together with this instance's lease.
+    pub(super) fn reset(&mut self) {
+        self.published.clear();
+    }
+
+    /// Returns `None` if no decision of another instance depends on the daemon.
+    fn view_to_publish(&self, state: &ClusterState, daemon: &Name) -> Option<SourceView> {
+        let source = &state.daemons.get(daemon)?.view().source;
+        let mut collecting_groups =
+            state.site.relations.collected_by(daemon).iter().filter_map(|(group, _)| state.group(group));
+        let has_subscribers = collecting_groups.any(|group| !group.subscriptions.is_empty());
+        let is_weighed = is_weighed(state, daemon);
+        // When an unresponsive sampler returns, its aggregators may have to reconnect.
+        let is_unresponsive = source.down.as_ref().is_some_and(DownReason::is_silence);
+        let may_need_reconnect =
+            !state.is_aggregator(daemon) && (is_unresponsive || self.published.contains_key(daemon));
+        // A listening aggregator publishes its disconnected advertisers, even if there are none.
+        let is_listening = state.site.group_of(daemon).is_some_and(|group| !group.listeners.is_empty());
+        if !(has_subscribers || is_weighed || may_need_reconnect || is_listening || source.moved_at.is_some()) {
+            return None;
+        }
+        Some(SourceView {
+            down: source.down.clone(),
+            is_configured: has_subscribers && source.is_configured,
+            services_since: if has_subscribers { source.services_since } else { None },
+            moved_at: source.moved_at,
+            sets: if is_weighed { source.sets.clone() } else { None },
+            disconnected_advertisers: source.disconnected_advertisers.clone(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{bring_down, bring_up, collecting, name};
+
+    #[test]
+    fn unresponsive_sampler_is_published_once_and_so_is_its_return() {
+        let mut state = collecting();
+        state.shard.daemons = Some([name("s-1")].into());
+        let mut publisher = SourcePublisher::default();
+        let mut published_as_down = |state: &ClusterState| match publisher.update(state, &name("s-1"))? {
+            Action::Publish { source, .. } => Some(source.unwrap().down.is_some()),
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(published_as_down(&state), None, "no other instance needs a healthy sampler");
+
+        bring_down(&mut state, "s-1", DownReason::Silent("timeout".into()), 10);
+        assert_eq!(published_as_down(&state), Some(true));
+        assert_eq!(published_as_down(&state), None);
+        bring_up(&mut state, "s-1", &[], 20);
+        assert_eq!(published_as_down(&state), Some(false));
+    }
+}

@@ -1,0 +1,162 @@
+//! The state that all components of the controller read. Only [`super::routing`] changes it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::daemon::Reconciler;
+use super::daemons::{Daemons, Shard, collectors};
+use super::drains::Drains;
+use super::group::GroupPlanner;
+use super::settings::Settings;
+use super::update_schedule::UpdateSchedule;
+use super::view::{CollectionState, DaemonViews};
+use crate::arrival::PluginStats;
+use crate::cluster::{AggregatorGroup, StoragePolicy};
+use crate::desired::{Site, Subject};
+use crate::notation::Name;
+use crate::status::Refusal;
+
+/// The configuration in effect, the state of the daemons, and the plans of the groups.
+#[derive(Debug, Default)]
+pub(super) struct ClusterState {
+    pub(super) settings: Settings,
+    /// The cluster in effect ([`super::effective`]), with its lookup tables.
+    pub(super) site: Site,
+    pub(super) schedule: UpdateSchedule,
+    pub(super) shard: Shard,
+    pub(super) drains: Drains,
+    pub(super) daemons: Daemons,
+    /// The planners of the groups that this instance manages, by group name.
+    pub(super) planners: BTreeMap<Name, GroupPlanner>,
+    pub(super) plugin_stats: PluginStats,
+}
+
+/// The connection from an aggregator to one of its producers.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Connection {
+    pub(super) aggregator: Name,
+    pub(super) producer: Name,
+}
+
+impl Connection {
+    pub(super) fn new(aggregator: &Name, producer: &Name) -> Connection {
+        Connection { aggregator: aggregator.clone(), producer: producer.clone() }
+    }
+}
+
+impl ClusterState {
+    pub(super) fn group(&self, name: &Name) -> Option<&AggregatorGroup> {
+        self.site.cluster.groups.get(name)
+    }
+
+    /// Returns the aggregators of a group; none if the group does not exist.
+    pub(super) fn members(&self, group: &Name) -> &[Name] {
+        self.group(group).map_or(&[], |group| &group.aggregators)
+    }
+
+    pub(super) fn is_aggregator(&self, daemon: &Name) -> bool {
+        self.site.relations.group_of(daemon).is_some()
+    }
+
+    /// Returns the state of a daemon, if it is an aggregator and this instance manages it.
+    pub(super) fn aggregator(&self, name: &Name) -> Option<&Reconciler> {
+        if self.is_aggregator(name) { self.daemons.get(name) } else { None }
+    }
+
+    /// Returns the planner of an aggregator's group, if this instance manages the group.
+    pub(super) fn planner_of(&self, aggregator: &Name) -> Option<&GroupPlanner> {
+        self.planners.get(self.site.relations.group_of(aggregator)?)
+    }
+
+    /// Returns whether an aggregator is up and has producers to collect or to hand over.
+    pub(super) fn has_work(&self, aggregator: &Name) -> bool {
+        self.daemons.is_up(aggregator) && self.planner_of(aggregator).is_some_and(|plan| plan.has_work(aggregator))
+    }
+
+    /// Returns whether a daemon is an aggregator, and no other member of its group is up.
+    pub(super) fn is_last_of_group(&self, daemon: &Name) -> bool {
+        let Some(group) = self.site.group_of(daemon) else { return false };
+        !group.aggregators.iter().any(|other| other != daemon && self.daemons.is_up(other))
+    }
+
+    /// Returns whether a producer is started on any aggregator of a group that is up.
+    pub(super) fn is_running(&self, group: &Name, producer: &Name) -> bool {
+        self.members(group).iter().any(|aggregator| self.daemons.running(aggregator, producer).is_some())
+    }
+
+    /// Returns whether a daemon is a sampler that the operator has drained.
+    pub(super) fn is_drained_sampler(&self, daemon: &Name) -> bool {
+        self.drains.commanded_drain(daemon).is_some() && !self.is_aggregator(daemon)
+    }
+
+    /// Returns the groups whose aggregators are producers of `group`. A group may occur more than once.
+    pub(super) fn upstream_groups<'a>(&'a self, group: &Name) -> impl Iterator<Item = &'a Name> + use<'a> {
+        let config = self.group(group);
+        let producers = self.site.aggregators_below(group).into_iter().flatten();
+        producers.filter_map(move |producer| self.site.relations.group_of(&config?.producers.get(producer)?.daemon))
+    }
+
+    /// Returns the groups that collect from the aggregators of `group`. A group may occur more than once.
+    pub(super) fn downstream_groups<'a>(&'a self, group: &Name) -> impl Iterator<Item = &'a Name> + use<'a> {
+        self.members(group).iter().flat_map(|aggregator| self.site.relations.groups_above(aggregator))
+    }
+
+    /// Returns the established connections from aggregators to `daemon`.
+    pub(super) fn connections_to(&self, daemon: &Name) -> Vec<Connection> {
+        let listening_groups = self.site.relations.advertises_to(daemon);
+        let advertised = listening_groups.filter_map(|group| self.planners.get(group)?.collector_of(daemon));
+        collectors(&self.site, daemon)
+            .chain(advertised)
+            .filter(|(aggregator, producer)| self.is_connected(aggregator, producer))
+            .map(|(aggregator, producer)| Connection::new(aggregator, producer))
+            .collect()
+    }
+
+    fn is_connected(&self, aggregator: &Name, producer: &Name) -> bool {
+        let Some(producer) = self.daemons.running(aggregator, producer) else { return false };
+        producer.state().has_sets() || producer.state() == CollectionState::NoSets
+    }
+
+    /// Returns the changes that a daemon refuses, each with the storage policies that the refusal disables.
+    pub(super) fn refusals_of(&self, daemon: &Name) -> impl Iterator<Item = Refusal> {
+        let refusals = self.daemons.get(daemon).into_iter().flat_map(|daemon| daemon.refusals(&self.plugin_stats));
+        refusals.map(move |(subject, refusal)| {
+            let policies = self.site.group_of(daemon).into_iter().flat_map(|group| &group.stores);
+            let disabled = policies.filter(|(name, policy)| self.policy_needs(name, policy, subject));
+            Refusal { policies: disabled.map(|(name, _)| name.clone()).collect(), ..refusal.clone() }
+        })
+    }
+
+    fn policy_needs(&self, name: &Name, policy: &StoragePolicy, subject: &Subject) -> bool {
+        match subject {
+            Subject::StoragePolicy(subject) => subject == name,
+            Subject::Plugin(subject) => {
+                self.site.cluster.plugins.get(&policy.plugin).is_some_and(|plugin| plugin.instance == *subject)
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the sampling interval of a metric set, or `None` if it is unknown or the plugin is event-driven.
+    ///
+    /// For a sampler of another instance, only the configuration is known. The interval is then that of the plugin that
+    /// is named like the schema, or otherwise that of the slowest plugin.
+    pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
+        if let Some(daemon) = self.daemons.get(sampler) {
+            let (plugin, interval) = daemon.plugin_of_set(set)?;
+            return if self.plugin_stats.is_event_driven(plugin) { None } else { Some(interval) };
+        }
+        let cluster = &self.site.cluster;
+        let groups = self.site.relations.sampler_groups_of(sampler);
+        let (_, interval) = groups
+            .iter()
+            .filter_map(|group| cluster.samplers.get(group))
+            .flat_map(|group| &group.plugins)
+            .filter_map(|key| {
+                let plugin = cluster.plugins.get(key)?;
+                Some((plugin.plugin == schema, plugin.interval.as_ref()?.duration()?))
+            })
+            .max()?;
+        Some(interval)
+    }
+}

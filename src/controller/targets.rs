@@ -1,0 +1,59 @@
+//! Decides which daemons this instance connects to, and which parts of each daemon its agent observes.
+
+use std::collections::BTreeMap;
+
+use super::checkpoint::Checkpoint;
+use super::set_weights::is_weighed;
+use super::state::ClusterState;
+use crate::agent::{Sections, Target};
+use crate::cluster::AggregatorGroup;
+use crate::notation::{Name, Shared};
+
+/// The daemon options that take effect only at startup, and that a running daemon reports.
+const STARTUP_OPTIONS: [&str; 4] = ["memory", "set_memory", "storage_threads", "worker_threads"];
+
+/// Returns whether a daemon belongs to this instance. A removed aggregator does until it has handed over its producers.
+pub(super) fn is_in_shard(state: &ClusterState, daemon: &Name) -> bool {
+    state.shard.has(daemon) || state.drains.removed().any(|removed| removed == daemon)
+}
+
+/// Returns whether this instance plans a group, which it does if it configures one of the group's aggregators.
+pub(super) fn is_planned_here(state: &ClusterState, group: &AggregatorGroup) -> bool {
+    group.aggregators.iter().any(|aggregator| state.shard.has(aggregator) && state.site.cluster.is_managed(aggregator))
+}
+
+/// Returns the target of every daemon that this instance has to connect to.
+pub(super) fn all(state: &ClusterState, checkpoint: &Checkpoint) -> BTreeMap<Name, Shared<Target>> {
+    let names = state.site.cluster.daemons.keys().filter(|name| is_in_shard(state, name));
+    names.filter_map(|name| Some((name.clone(), target_of(state, checkpoint, name)?.into()))).collect()
+}
+
+/// Returns `None` for a daemon without a control endpoint.
+fn target_of(state: &ClusterState, checkpoint: &Checkpoint, name: &Name) -> Option<Target> {
+    let site = &state.site;
+    let daemon = site.cluster.daemons.get(name)?;
+    let endpoint = daemon.control_endpoint()?;
+    let group = site.group_of(name);
+    // A section stays observed until the objects that the configuration no longer has are deleted.
+    let to_prune = match state.daemons.get(name) {
+        Some(reconciler) => reconciler.to_prune().clone(),
+        None => checkpoint.leftovers(site, name),
+    };
+    let sections = Sections {
+        aggregates: group.is_some() || !to_prune.producers.is_empty() || !to_prune.policies.is_empty(),
+        samples: !to_prune.plugins.is_empty()
+            || is_weighed(state, name)
+            || !site.relations.sampler_groups_of(name).is_empty()
+            || group.is_some_and(|group| !group.plugins.is_empty()),
+        advertises: site.advertisers.contains_key(name) || !to_prune.advertisers.is_empty(),
+        listens: group.is_some_and(|group| !group.listeners.is_empty()) || !to_prune.listeners.is_empty(),
+        starts_with: STARTUP_OPTIONS.iter().any(|option| daemon.options.contains_key(*option)),
+    };
+    Some(Target {
+        daemon: name.clone(),
+        host: daemon.host_of(endpoint).to_owned(),
+        port: endpoint.port,
+        auth: endpoint.auth.clone(),
+        sections,
+    })
+}
