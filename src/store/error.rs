@@ -2,29 +2,30 @@
 
 use std::path::PathBuf;
 
+use super::etcd::Cause;
+
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
     #[error("no etcd member is given: name at least one host and port")]
     NoMember,
 
-    #[error("cannot use {}: {reason}", path.display())]
-    TlsFile { path: PathBuf, reason: String },
+    #[error("cannot use {}: {cause}", path.display())]
+    TlsFile { path: PathBuf, cause: Cause },
 
-    #[error("etcd at {members} does not answer: {reason}")]
+    #[error("etcd at {members} does not answer: {cause}")]
     Unreachable {
         /// All members, separated by commas.
         members: String,
-        /// The cause; one for each member if they differ.
-        reason: String,
+        cause: Cause,
     },
 
-    #[error("etcd at {member} refuses access: {reason}")]
-    Denied { member: String, reason: String },
+    #[error("etcd at {member} refuses access: {cause}")]
+    Denied { member: String, cause: Cause },
 
     /// etcd cannot do what it was asked, and the other members could not either.
-    #[error("etcd at {member} reports an error: {reason}")]
-    Failed { member: String, reason: String },
+    #[error("etcd at {member} reports an error: {cause}")]
+    Failed { member: String, cause: Cause },
 
     #[error("etcd at {member} has no space left: compact and defragment it, then `etcdctl alarm disarm`")]
     NoSpace { member: String },

@@ -22,8 +22,8 @@ use std::sync::Arc;
 pub use edition::{Draft, Edition, Origin};
 pub use error::StoreError;
 pub use etcd::{
-    Absence, EtcdOptions, EtcdStore, FencingToken, Instance, LiveKey, LiveMember, Login, Lost, Membership, Moment,
-    Objection, Presence, Progress, Publication, SaveReport, SaveTerms, Space, State, StateChanges, StateStore,
+    Absence, Cause, EtcdOptions, EtcdStore, FencingToken, Instance, LiveKey, LiveMember, Login, Lost, Membership,
+    Moment, Objection, Presence, Progress, Publication, SaveReport, SaveTerms, Space, State, StateChanges, StateStore,
     TlsFiles, Topic, WatchEvent, machine_id, process_id,
 };
 pub use exemption_file::{ExemptionFile, ExemptionLock, UnreadableFile};

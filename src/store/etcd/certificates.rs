@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use x509_cert::der::Decode;
 
 use super::TlsFiles;
-use super::errors::root_cause;
+use super::errors::Cause;
 use crate::notation::input::{self, SizeLimit};
 use crate::store::StoreError;
 
@@ -111,9 +111,9 @@ impl Certificates {
         let is_new = contents != self.state().good;
         if is_new {
             let authorities = Contents { ca: contents.ca.clone(), identity: None };
-            authorities.check().await.map_err(|reason| unusable(&self.files.ca, reason))?;
+            authorities.check().await.map_err(|cause| unusable(&self.files.ca, cause))?;
             if let Some((certificate, _)) = &self.files.identity {
-                contents.check().await.map_err(|reason| unusable(certificate, reason))?;
+                contents.check().await.map_err(|cause| unusable(certificate, cause))?;
             }
         }
         Ok(contents)
@@ -143,34 +143,33 @@ impl Contents {
     }
 
     /// Whether the library takes them: it does so before it connects, and it connects only with the first request.
-    async fn check(&self) -> Result<(), String> {
+    async fn check(&self) -> Result<(), Cause> {
         let options = ConnectOptions::new().with_tls(self.options());
         match Client::connect(["https://localhost"], Some(options)).await {
             Ok(_) => Ok(()),
-            Err(etcd_client::Error::TransportError(error)) => Err(root_cause(&error)),
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(Cause::Tls(Box::new(error))),
         }
     }
 }
 
 /// Reads a file in PEM format, which has to hold a `certificate` or a `private key`.
 fn read_pem(path: &Path, wanted: &str) -> Result<Vec<u8>, StoreError> {
-    let pem = input::read_file(path, SizeLimit::SETTINGS).map_err(|error| unusable(path, error.to_string()))?;
+    let pem = input::read_file(path, SizeLimit::SETTINGS).map_err(|error| unusable(path, Cause::Io(error)))?;
     let text = String::from_utf8_lossy(&pem);
     let mut headers = text.lines().filter(|line| line.starts_with("-----BEGIN ")).peekable();
     if headers.peek().is_none() {
-        return Err(unusable(path, "it is not in PEM format".to_owned()));
+        return Err(unusable(path, Cause::Message("it is not in PEM format".to_owned())));
     }
     // Keys have different headers: `PRIVATE KEY`, `EC PRIVATE KEY`, …
     let label = format!("{}-----", wanted.to_uppercase());
     if !headers.any(|header| header.trim_end().ends_with(&label)) {
-        return Err(unusable(path, format!("it holds no {wanted}")));
+        return Err(unusable(path, Cause::Message(format!("it holds no {wanted}"))));
     }
     Ok(pem)
 }
 
-fn unusable(path: &Path, reason: String) -> StoreError {
-    StoreError::TlsFile { path: path.to_owned(), reason }
+fn unusable(path: &Path, cause: Cause) -> StoreError {
+    StoreError::TlsFile { path: path.to_owned(), cause }
 }
 
 /// How long before the end of a certificate its owner is warned.

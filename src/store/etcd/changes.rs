@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use etcd_client::{Client, Error, WatchOptions, WatchResponse, WatchStream};
 
-use super::errors::reason;
+use super::errors::Cause;
 use super::members::Members;
 use super::session::{ANSWER_SIZE_LIMIT_BYTES, Session};
 use crate::store::StoreError;
@@ -43,17 +43,19 @@ impl Changes {
     /// The watch has ended. It ends, too, when another member has answered a request in place of this one, which may hang.
     pub(super) async fn next(&mut self) -> Result<WatchResponse, StoreError> {
         let mut preferred = self.members.preferred.subscribe();
-        let reason = tokio::select! {
+        let cause = tokio::select! {
             change = self.stream.message() => match change {
                 Ok(Some(change)) if !change.canceled() => return Ok(change),
                 Ok(_) => {
                     self.is_cancelled = true;
-                    "the watch was cancelled".to_owned()
+                    Cause::Message("the watch was cancelled".to_owned())
                 }
-                Err(error) => reason(&error),
+                Err(error) => Cause::Etcd(Box::new(error)),
             },
-            _ = preferred.wait_for(|member| *member != self.member) => "another member answers sooner".to_owned(),
+            _ = preferred.wait_for(|member| *member != self.member) => {
+                Cause::Message("another member answers sooner".to_owned())
+            }
         };
-        Err(StoreError::Failed { member: self.members.endpoints[self.member].clone(), reason })
+        Err(StoreError::Failed { member: self.members.endpoints[self.member].clone(), cause })
     }
 }

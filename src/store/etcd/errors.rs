@@ -2,8 +2,59 @@
 //! that does not explain itself.
 
 use std::time::{Duration, UNIX_EPOCH};
+use std::{fmt, io};
 
 use etcd_client::Error;
+
+/// The underlying cause of a [`StoreError`](crate::store::StoreError).
+///
+/// The cause is printed as a part of the error's own message. It is not also the error's `source`, because a printed
+/// error chain would then repeat it.
+#[derive(Debug)]
+pub enum Cause {
+    /// An error from etcd or from its client library.
+    Etcd(Box<Error>),
+    /// The client library rejected the TLS files.
+    Tls(Box<Error>),
+    /// A connection error, with a diagnosis that is printed instead of the library's message.
+    Diagnosed {
+        error: Box<Error>,
+        diagnosis: String,
+    },
+    /// A member did not respond within this time.
+    Timeout(Duration),
+    Io(io::Error),
+    /// The endpoint and the cause for each member that failed. If all causes read the same, only one is printed.
+    PerMember(Vec<(String, Cause)>),
+    /// A problem that maestro detected itself, without an underlying error.
+    Message(String),
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Cause::Etcd(error) => f.write_str(&reason(error)),
+            Cause::Tls(error) => match &**error {
+                Error::TransportError(error) => f.write_str(&root_cause(error)),
+                error => write!(f, "{error}"),
+            },
+            Cause::Diagnosed { diagnosis: text, .. } | Cause::Message(text) => f.write_str(text),
+            Cause::Timeout(timeout) => write!(f, "no answer within {} s", timeout.as_secs_f32()),
+            Cause::Io(error) => write!(f, "{error}"),
+            Cause::PerMember(failures) => f.write_str(&summarize(failures)),
+        }
+    }
+}
+
+fn summarize(failures: &[(String, Cause)]) -> String {
+    if let [(_, first), rest @ ..] = failures {
+        let first = first.to_string();
+        if rest.iter().all(|(_, cause)| cause.to_string() == first) {
+            return first;
+        }
+    }
+    failures.iter().map(|(endpoint, cause)| format!("{endpoint}: {cause}")).collect::<Vec<_>>().join("; ")
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Meaning {
@@ -128,7 +179,7 @@ pub(super) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
     while let Some(deeper) = cause.source() {
         cause = deeper;
     }
-    match cause.downcast_ref::<std::io::Error>() {
+    match cause.downcast_ref::<io::Error>() {
         Some(io) if io.raw_os_error().is_some() => io.kind().to_string(),
         _ => cause.to_string(),
     }
@@ -219,6 +270,16 @@ mod tests {
                       not valid after 1798052325 (3751 seconds ago)";
         assert_eq!(ended(reason).as_deref(), Some("its certificate has ended at 2026-12-23T18:58:45Z: renew it"));
         assert_eq!(ended("connection refused"), None);
+    }
+
+    #[test]
+    fn causes_of_several_members_are_listed_only_if_they_differ() {
+        let timeout = |endpoint: &str, seconds| (endpoint.to_owned(), Cause::Timeout(Duration::from_secs(seconds)));
+        assert_eq!(Cause::PerMember(vec![timeout("a:1", 2), timeout("b:1", 2)]).to_string(), "no answer within 2 s");
+        assert_eq!(
+            Cause::PerMember(vec![timeout("a:1", 2), timeout("b:1", 5)]).to_string(),
+            "a:1: no answer within 2 s; b:1: no answer within 5 s"
+        );
     }
 
     #[test]

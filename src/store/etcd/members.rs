@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use super::certificates::Certificates;
 use super::connection::Connection;
-use super::errors::{Meaning, Tls, advice_on, ended, meaning, reason, root_cause};
+use super::errors::{Cause, Meaning, Tls, advice_on, ended, meaning, reason, root_cause};
 use super::{EtcdOptions, Login};
 use crate::store::StoreError;
 
@@ -45,9 +45,9 @@ pub(super) struct Members {
 /// Why a request got no result.
 pub(super) enum Fault {
     /// The member does not answer: another one may.
-    Silent(String),
+    Silent(Cause),
     /// The member lives and cannot at the moment: it may soon, and another one may at once.
-    Busy(String),
+    Busy(Cause),
     /// An answer that would be the same from every member.
     Refused(StoreError),
 }
@@ -100,53 +100,49 @@ impl Members {
     }
 
     /// No member answers, each for a reason of its own.
-    pub(super) fn unreachable(&self, silent: &[(usize, String)]) -> StoreError {
-        let reason = match silent {
-            [(_, first), rest @ ..] if rest.iter().all(|(_, reason)| reason == first) => first.clone(),
-            _ => {
-                let told = |(member, reason): &(usize, String)| format!("{}: {reason}", self.endpoints[*member]);
-                silent.iter().map(told).collect::<Vec<_>>().join("; ")
-            }
-        };
-        StoreError::Unreachable { members: self.endpoints.join(", "), reason }
+    pub(super) fn unreachable(&self, failures: Vec<(usize, Cause)>) -> StoreError {
+        let failures = failures.into_iter().map(|(member, cause)| (self.endpoints[member].clone(), cause)).collect();
+        StoreError::Unreachable { members: self.endpoints.join(", "), cause: Cause::PerMember(failures) }
     }
 
     /// The meaning of an error that a member has answered with.
-    pub(super) fn fault(&self, member: usize, error: &Error) -> Fault {
-        let (member, reason) = (self.endpoints[member].clone(), reason(error));
-        let certificates = self.certificates.as_ref();
-        let identity = certificates.map(|certificates| &certificates.files.identity);
-        Fault::Refused(match meaning(error) {
+    pub(super) fn fault(&self, member: usize, error: Error) -> Fault {
+        let member = self.endpoints[member].clone();
+        let error = Box::new(error);
+        let identity = self.certificates.as_ref().and_then(|certificates| certificates.files.identity.as_ref());
+        Fault::Refused(match meaning(&error) {
             // A new login did not last either: users are being changed.
-            Meaning::LogInAgain if self.login.is_some() => return Fault::Busy(reason),
-            Meaning::AskLater => return Fault::Busy(reason),
-            Meaning::AskAnother => {
-                let reason = match error {
-                    Error::GRpcStatus(status) => status.source().map_or(reason, root_cause),
-                    _ => reason,
-                };
-                let tls = match identity {
-                    None => Tls::Off,
-                    Some(None) => Tls::Anonymous,
-                    Some(_) => Tls::WithIdentity,
-                };
-                return Fault::Silent(match advice_on(tls, &reason) {
-                    Some(advice) => {
-                        certificates.and_then(Certificates::ended).unwrap_or(format!("{reason} ({advice})"))
-                    }
-                    None => ended(&reason).unwrap_or(reason),
-                });
-            }
-            Meaning::LogInAgain | Meaning::Denied => StoreError::Denied { member, reason },
+            Meaning::LogInAgain if self.login.is_some() => return Fault::Busy(Cause::Etcd(error)),
+            Meaning::AskLater => return Fault::Busy(Cause::Etcd(error)),
+            Meaning::AskAnother => return Fault::Silent(Cause::Diagnosed { diagnosis: self.diagnose(&error), error }),
+            Meaning::LogInAgain | Meaning::Denied => StoreError::Denied { member, cause: Cause::Etcd(error) },
             Meaning::NoSpace => StoreError::NoSpace { member },
             Meaning::Corrupt => StoreError::Corrupt { member },
-            Meaning::LoginNeedless | Meaning::Compacted | Meaning::Impossible => match (error, identity) {
+            Meaning::LoginNeedless | Meaning::Compacted | Meaning::Impossible => match (&*error, identity) {
                 // For example if a certificate and a key do not belong together.
-                (Error::TransportError(error), Some(Some((path, _)))) => {
-                    StoreError::TlsFile { path: path.clone(), reason: root_cause(error) }
+                (Error::TransportError(_), Some((path, _))) => {
+                    StoreError::TlsFile { path: path.clone(), cause: Cause::Tls(error) }
                 }
-                _ => StoreError::Failed { member, reason },
+                _ => StoreError::Failed { member, cause: Cause::Etcd(error) },
             },
         })
+    }
+
+    /// Explains why a member does not respond, with advice if the TLS settings may be the cause.
+    fn diagnose(&self, error: &Error) -> String {
+        let reason = match error {
+            Error::GRpcStatus(status) => status.source().map_or_else(|| reason(error), root_cause),
+            _ => reason(error),
+        };
+        let certificates = self.certificates.as_ref();
+        let tls = match certificates {
+            None => Tls::Off,
+            Some(certificates) if certificates.files.identity.is_none() => Tls::Anonymous,
+            Some(_) => Tls::WithIdentity,
+        };
+        match advice_on(tls, &reason) {
+            Some(advice) => certificates.and_then(Certificates::ended).unwrap_or(format!("{reason} ({advice})")),
+            None => ended(&reason).unwrap_or(reason),
+        }
     }
 }

@@ -41,6 +41,7 @@ pub use watch::WatchEvent;
 
 use super::etcd_keys::ClusterKeys;
 use super::{Edition, Snapshot, StoreError};
+pub use errors::Cause;
 use errors::{Meaning, meaning};
 use members::{Etcd, Members};
 use session::{Patience, Session};

@@ -2,7 +2,7 @@
 
 use etcd_client::{Client, GetOptions, GetResponse, KeyValue, TxnOpResponse, TxnResponse};
 
-use super::errors::{Meaning, meaning};
+use super::errors::{Cause, Meaning, meaning};
 use super::session::{ANSWER_SIZE_LIMIT_BYTES, Session};
 use crate::store::StoreError;
 use crate::store::etcd_keys::behind;
@@ -76,8 +76,8 @@ pub(super) async fn read_all(session: &Session, root: &str) -> Result<(Vec<KeyVa
             }
         }
     }
-    let reason = format!("it compacts faster than {root} can be read");
-    Err(StoreError::Failed { member: session.endpoints(), reason })
+    let cause = Cause::Message(format!("it compacts faster than {root} can be read"));
+    Err(StoreError::Failed { member: session.endpoints(), cause })
 }
 
 /// Reads a range of keys; `None` if etcd no longer keeps the revision.

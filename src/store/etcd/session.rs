@@ -14,6 +14,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, Request};
+use super::errors::Cause;
 use super::members::{CONNECT_DEADLINE, Etcd, Fault, Members};
 use crate::store::StoreError;
 
@@ -115,7 +116,7 @@ impl Session {
                         }
                         return Ok((value, Arc::clone(members), member));
                     }
-                    Some((member, Err(Fault::Silent(reason) | Fault::Busy(reason)))) => silent.push((member, reason)),
+                    Some((member, Err(Fault::Silent(cause) | Fault::Busy(cause)))) => silent.push((member, cause)),
                     Some((_, Err(Fault::Refused(error)))) => {
                         if let StoreError::NoSpace { .. } = error {
                             self.etcd.out_of_space.notify_one();
@@ -125,7 +126,7 @@ impl Session {
                 }
             }
             if !self.has_answered.load(Ordering::Relaxed) || Instant::now() >= give_up {
-                return Err(members.unreachable(&silent));
+                return Err(members.unreachable(silent));
             }
             sleep(PAUSE).await;
         }
@@ -174,7 +175,7 @@ async fn within<T>(
     answer: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Fault> {
     match timeout(deadline, answer).await {
-        Ok(answer) => answer.map_err(|error| members.fault(member, &error)),
-        Err(_) => Err(Fault::Silent(format!("no answer within {} s", deadline.as_secs_f32()))),
+        Ok(answer) => answer.map_err(|error| members.fault(member, error)),
+        Err(_) => Err(Fault::Silent(Cause::Timeout(deadline))),
     }
 }
