@@ -16,31 +16,51 @@ const NAMES_IN_HEADLINE: usize = 60;
 /// The status as text for a terminal of this width; `None` for all names. The first line begins with the
 /// `verdict`.
 pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> String {
-    let mut lines = vec![headline(status, verdict)];
+    let mut lists = NameLists::default();
+    let mut lines = vec![headline(status, verdict, &mut lists)];
     if !status.assessment.matters.is_empty() {
         lines.push(String::new());
-        lines.extend(status.assessment.matters.iter().flat_map(|matter| told(matter, status, width)));
+        for matter in &status.assessment.matters {
+            lines.extend(told(matter, status, width, &mut lists));
+        }
     }
     if !status.groups.is_empty() {
         lines.push(String::new());
-        lines.push(aggregators(status, width));
+        lines.push(aggregators(status, width, &mut lists));
     }
     lines.push(String::new());
     lines.push(format!("samplers: {}", samplers(status)));
     lines.extend(service(status));
     let text = lines.join("\n") + "\n";
-    let is_cut = width.is_some() && text.contains(" more\n");
+    let is_cut = width.is_some() && lists.is_any_truncated;
     let hint = "Lists are cut to the width of the terminal: `maestro_ctrl status | less -S` shows all names.\n";
     if is_cut { text + hint } else { text }
 }
 
+/// Formats the name lists of one overview, and records whether any of them had to be truncated.
+#[derive(Default)]
+struct NameLists {
+    is_any_truncated: bool,
+}
+
+impl NameLists {
+    /// Returns the names as a hostlist, truncated to `width` characters if a width is given.
+    fn fit(&mut self, names: &NameSet, width: Option<usize>) -> String {
+        let list = fitted(names, width);
+        if width.is_some() && list != names.folded() {
+            self.is_any_truncated = true;
+        }
+        list
+    }
+}
+
 /// One line that says how the cluster is, and who is not collected: the output of a monitoring check.
-fn headline(status: &Status, verdict: Verdict) -> String {
+fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String {
     let status = &*status.in_service();
     let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|these| is_lost(these, status.at_ms));
     let missing: NameSet = lost.flat_map(|these| these.producers.iter()).cloned().collect();
     let detail = match &status.configuration.trouble {
-        _ if !missing.is_empty() => format!(". Missing: {}", fitted(&missing, Some(NAMES_IN_HEADLINE))),
+        _ if !missing.is_empty() => format!(". Missing: {}", lists.fit(&missing, Some(NAMES_IN_HEADLINE))),
         Some(trouble) if status.groups.is_empty() => format!(": {trouble}"),
         _ => String::new(),
     };
@@ -48,7 +68,7 @@ fn headline(status: &Status, verdict: Verdict) -> String {
 }
 
 /// A matter in a line, and the names of those concerned in another one.
-fn told(matter: &Fact, status: &Status, width: Option<usize>) -> Vec<String> {
+fn told(matter: &Fact, status: &Status, width: Option<usize>, lists: &mut NameLists) -> Vec<String> {
     let Fact { tone, what, since_ms, doing, names, .. } = matter;
     let word = match tone {
         Tone::Alarm => "CRITICAL: ",
@@ -57,7 +77,7 @@ fn told(matter: &Fact, status: &Status, width: Option<usize>) -> Vec<String> {
     };
     let lasts = since_ms.map(|since_ms| format!(" ({})", lasting(status.at_ms.saturating_sub(since_ms))));
     let line = format!("{word}{what}{}. {doing}", lasts.unwrap_or_default());
-    let names = (!names.is_empty()).then(|| format!("    {}", fitted(names, room(width, 4))));
+    let names = (!names.is_empty()).then(|| format!("    {}", lists.fit(names, room(width, 4))));
     std::iter::once(line).chain(names).collect()
 }
 
@@ -72,7 +92,7 @@ fn room(width: Option<usize>, used: usize) -> Option<usize> {
 }
 
 /// The table of the aggregators by their groups. In each group, those with trouble come first.
-fn aggregators(status: &Status, width: Option<usize>) -> String {
+fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> String {
     // Most clusters are balanced by the number of producers, and the terminal is narrow.
     let is_weighed = status.aggregators().any(|aggregator| aggregator.load_bytes_per_s.is_some());
     let mut title = ["AGGREGATOR", "STATE", "PRODUCERS", "SETS", "NEWEST"].map(str::to_owned).to_vec();
@@ -98,7 +118,7 @@ fn aggregators(status: &Status, width: Option<usize>) -> String {
         rows.extend(aggregators.into_iter().map(|aggregator| {
             let last = match &aggregator.state {
                 DaemonState::Down { reason } => reason.clone(),
-                _ => fitted(&aggregator.producers, room(width, used)),
+                _ => lists.fit(&aggregator.producers, room(width, used)),
             };
             row(status, aggregator, is_weighed).into_iter().chain([last]).collect()
         }));
@@ -203,6 +223,15 @@ mod tests {
 
     fn names(prefix: &str, numbers: impl Iterator<Item = usize>) -> NameSet {
         numbers.map(|number| Name::from(format!("{prefix}-{number}"))).collect()
+    }
+
+    #[test]
+    fn truncation_hint_appears_only_if_a_list_was_cut_to_a_terminal() {
+        let status = large();
+        let has_hint = |width| overview(&status, width, status.verdict(0)).contains("Lists are cut");
+        assert!(has_hint(Some(80)));
+        assert!(!has_hint(Some(usize::MAX)));
+        assert!(!has_hint(None));
     }
 
     /// Thirty thousand samplers under 64 aggregators, the samplers in turn. The third aggregator is down.
