@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +45,7 @@ pub struct Order {
     /// Observed after the changes.
     pub scope: Scope,
     /// How soon the changes have to be sent, if that matters. A daemon that is busy with an answer may be too late.
-    pub within_us: Option<u64>,
+    pub within: Option<Duration>,
 }
 
 /// Tells whether what was decided may still be sent, which is so as long as no other instance can have taken over. It

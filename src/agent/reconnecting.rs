@@ -8,7 +8,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE_AGGREGATOR: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE_SAMPLER: Duration = Duration::from_secs(5);
 /// From this pause on, the pauses grow slowly: a sampler that was away for some minutes is noticed within a second or two.
-/// A [`Patience`](crate::notation::Patience), which always doubles, would soon wait for the longest pause.
+/// An [`ExponentialBackoff`](crate::notation::ExponentialBackoff), which always doubles, would soon wait for the longest pause.
 const GROWS_SLOWLY_FROM: Duration = Duration::from_secs(1);
 const SLOW_GROWTH: f64 = 1.02;
 

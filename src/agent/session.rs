@@ -1,8 +1,8 @@
 //! Decides what to ask one connected daemon and what to send to it, without a socket and without a clock.
 //!
 //! Everything is passed in: orders, answers one by one, and the time. [`Session::next_batch`] says what to send next.
-//! One batch is out at a time, and its commands are pipelined. [`Session::deadline_us`] says when to come back if
-//! nothing happens before. Times are microseconds on any clock that never jumps.
+//! One batch is out at a time, and its commands are pipelined. [`Session::deadline`] says when to come back if
+//! nothing happens before.
 //!
 //! Each answer is a sign of life and restarts the deadline, so a daemon that answers slowly but steadily is never lost.
 //! An order that arrives while another one is under way waits for the answers that are due and for the end of a change
@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use super::execution::Execution;
 use super::inquiry::{Fingerprint, Inquiry};
-use super::settings::us;
 use super::turns::Pace;
 use super::{
     AgentSettings, DownReason, FailureKind, LeaseCheck, Message, Order, Report, Scope, Sections, Silence, inquiry,
@@ -23,6 +22,8 @@ use super::{
 use crate::ldmsd::hazards::Known;
 use crate::ldmsd::status::SetInfo;
 use crate::ldmsd::{Command, Numbering, Response, Verb};
+use crate::notation::MonoTime;
+use crate::notation::time::micros;
 
 mod silence;
 #[cfg(test)]
@@ -33,11 +34,11 @@ const FIRST_LOOKS: u32 = 6;
 
 /// An aggregator that samples, too, is asked for that less often than for so many times as long as the answer takes: it
 /// lists all metric sets that it has.
-const SAMPLES_REST: u64 = 100;
+const SAMPLES_REST: u32 = 100;
 
 /// Samplers are probed at whole beats of the clock that all sessions share: waking for a hundred probes at once costs
 /// little more than waking for one.
-const BEAT_US: u64 = 100_000;
+const BEAT: Duration = Duration::from_millis(100);
 
 /// All that is known of a connection when it begins.
 #[derive(Debug, Clone)]
@@ -73,8 +74,8 @@ pub struct Session {
     known: Known,
     fingerprint: Fingerprint,
     /// When to probe next if there is nothing else to do.
-    next_probe_us: u64,
-    next_resync_us: u64,
+    next_probe: MonoTime,
+    next_resync: MonoTime,
     /// How often it was observed in full, or its plugins were.
     looks: u32,
     pace: Pace,
@@ -85,15 +86,15 @@ pub struct Session {
     /// Metric sets to ask for together with the next probe, so that nothing ever waits for them.
     samples: Vec<String>,
     /// When an aggregator that samples, too, is asked again whether its plugins do.
-    next_samples_us: u64,
+    next_samples: MonoTime,
     /// To ask for all metric sets that it has of its producers, and whether also for what its stores have taken.
     wants_collected: Option<bool>,
     /// Orders that wait, each with its lease check and the time at which it was passed in.
-    orders: VecDeque<(u64, LeaseCheck, Order)>,
+    orders: VecDeque<(MonoTime, LeaseCheck, Order)>,
     execution: Option<Box<Execution>>,
     exchange: Option<Box<Exchange>>,
     /// How long the daemon has taken to answer a probe, until somebody takes note.
-    probed_us: Option<u64>,
+    probed: Option<Duration>,
     /// The last event about the answer that is due; `None` if it is not late.
     silence: Option<Silence>,
     /// An answer that was late has come, and nobody has taken note yet.
@@ -116,11 +117,11 @@ struct Exchange {
     batch: Batch,
     answers: Vec<Response>,
     directory: Option<Vec<SetInfo>>,
-    began_us: u64,
+    began: MonoTime,
     /// The last sign of life.
-    heard_us: u64,
+    heard: MonoTime,
     /// When the last call for the answer that is due began.
-    last_call_us: Option<u64>,
+    last_call: Option<MonoTime>,
     /// Whether each answer has the longer deadline.
     is_patient: bool,
 }
@@ -139,7 +140,7 @@ enum Question {
 
 /// Takes in messages, answers and the time.
 impl Session {
-    pub fn new(settings: Arc<AgentSettings>, sections: Sections, connected: Connected, now_us: u64) -> Session {
+    pub fn new(settings: Arc<AgentSettings>, sections: Sections, connected: Connected, now: MonoTime) -> Session {
         Session {
             settings,
             known: Known::new(connected.numbering),
@@ -147,31 +148,31 @@ impl Session {
             sections,
             stage: Stage::Starting,
             fingerprint: Fingerprint::default(),
-            next_probe_us: now_us,
-            next_resync_us: 0,
+            next_probe: now,
+            next_resync: MonoTime::ORIGIN,
             looks: 0,
             pace: Pace::default(),
             is_version_known: false,
             doubtful: Scope::default(),
             samples: Vec::new(),
-            next_samples_us: 0,
+            next_samples: MonoTime::ORIGIN,
             wants_collected: None,
             orders: VecDeque::new(),
             execution: None,
             exchange: None,
-            probed_us: None,
+            probed: None,
             silence: None,
             has_broken_silence: false,
         }
     }
 
     /// How long the daemon has taken to answer a probe, once for each probe.
-    pub fn take_probed_us(&mut self) -> Option<u64> {
-        self.probed_us.take()
+    pub fn take_probed(&mut self) -> Option<Duration> {
+        self.probed.take()
     }
 
     /// Takes a message, and the lease check for the changes in it. What is for a former connection is void.
-    pub fn tell(&mut self, message: Message, lease: LeaseCheck, now_us: u64) {
+    pub fn tell(&mut self, message: Message, lease: LeaseCheck, now: MonoTime) {
         match message {
             Message::Attend(sections) => {
                 self.sections = sections;
@@ -180,27 +181,27 @@ impl Session {
             Message::Sample { session, sets, is_urgent } if session == self.connected.session => {
                 self.samples = sets;
                 if is_urgent {
-                    self.next_probe_us = 0;
+                    self.next_probe = MonoTime::ORIGIN;
                 }
             }
             Message::Look { session, stores } => {
                 self.wants_collected = (session == self.connected.session).then_some(stores);
             }
             Message::Order(order) if order.session == self.connected.session => {
-                self.orders.push_back((now_us, lease, order));
+                self.orders.push_back((now, lease, order));
             }
             Message::Sample { .. } | Message::Order(_) => {}
         }
     }
 
-    pub fn answered(&mut self, answer: Response, now_us: u64) -> Option<Report> {
+    pub fn answered(&mut self, answer: Response, now: MonoTime) -> Option<Report> {
         self.exchange.as_mut()?.answers.push(answer);
-        self.heard(now_us)
+        self.heard(now)
     }
 
-    pub fn listed(&mut self, directory: Vec<SetInfo>, now_us: u64) -> Option<Report> {
+    pub fn listed(&mut self, directory: Vec<SetInfo>, now: MonoTime) -> Option<Report> {
         self.exchange.as_mut()?.directory = Some(directory);
-        self.heard(now_us)
+        self.heard(now)
     }
 
     pub fn broken(&self, reason: String, kind: FailureKind) -> Report {
@@ -221,14 +222,14 @@ impl Session {
 /// Answers the questions of the driver.
 impl Session {
     /// The next commands to send, if any. Has to be asked again whenever something was passed in.
-    pub fn next_batch(&mut self, now_us: u64) -> Option<Batch> {
+    pub fn next_batch(&mut self, now: MonoTime) -> Option<Batch> {
         if self.exchange.is_some() {
             return None;
         }
         let (question, commands) = match self.stage {
             Stage::Starting => (Question::Probe(Vec::new()), inquiry::probe(self.sections)),
             Stage::New => self.look(),
-            Stage::Up => self.next_question(now_us)?,
+            Stage::Up => self.next_question(now)?,
         };
         let (directory, is_patient) = match &question {
             Question::Probe(_) | Question::Collected | Question::Changes => (false, self.stage != Stage::Up),
@@ -239,27 +240,19 @@ impl Session {
         };
         let batch = Batch { commands: commands.into(), directory };
         let answers = Vec::with_capacity(batch.commands.len());
-        let (began_us, heard_us, directory) = (now_us, now_us, None);
-        let exchange = Exchange {
-            question,
-            batch: batch.clone(),
-            answers,
-            directory,
-            began_us,
-            heard_us,
-            last_call_us: None,
-            is_patient,
-        };
+        let (began, heard, directory) = (now, now, None);
+        let exchange =
+            Exchange { question, batch: batch.clone(), answers, directory, began, heard, last_call: None, is_patient };
         self.exchange = Some(Box::new(exchange));
         Some(batch)
     }
 
     /// When to call [`Session::timeout`] and then [`Session::next_batch`]; `None` while a turn is awaited.
-    pub fn deadline_us(&self) -> Option<u64> {
+    pub fn deadline(&self) -> Option<MonoTime> {
         match &self.exchange {
-            Some(exchange) => Some(self.overdue_us(exchange)),
+            Some(exchange) => Some(self.overdue(exchange)),
             None if self.awaits_turn() => None,
-            None => Some(self.next_probe_us),
+            None => Some(self.next_probe),
         }
     }
 
@@ -280,11 +273,11 @@ impl Session {
 
 impl Session {
     /// Orders come first, then a look at what may have changed, then a probe.
-    fn next_question(&mut self, now_us: u64) -> Option<(Question, Vec<Command>)> {
+    fn next_question(&mut self, now: MonoTime) -> Option<(Question, Vec<Command>)> {
         if self.execution.is_none()
-            && let Some((since_us, lease, mut order)) = self.orders.pop_front()
+            && let Some((since, lease, mut order)) = self.orders.pop_front()
         {
-            let is_too_late = order.within_us.is_some_and(|within_us| now_us > since_us + within_us);
+            let is_too_late = order.within.is_some_and(|within| now > since + within);
             if is_too_late {
                 // The changes count as not tried: the controller orders them again.
                 order.changes = Arc::default();
@@ -317,16 +310,16 @@ impl Session {
             let is_harmless = self.known.check([&Command::new(Verb::StoreTimeStats)]).is_ok();
             return Some((Question::Collected, inquiry::ask_for_collected(stores && is_harmless)));
         }
-        if now_us < self.next_probe_us {
+        if now < self.next_probe {
             return None;
         }
-        if !self.sections.aggregates && now_us >= self.next_resync_us && self.pace.allows(now_us) {
-            self.next_resync_us = self.resync_after(now_us, 1.0);
-            self.next_probe_us = self.probe_after(now_us, 1.0);
+        if !self.sections.aggregates && now >= self.next_resync && self.pace.allows(now) {
+            self.next_resync = self.resync_after(now, 1.0);
+            self.next_probe = self.probe_after(now, 1.0);
             self.doubtful = inquiry::everything(self.sections);
             return Some(self.look());
         }
-        self.next_probe_us = self.probe_after(now_us, 1.0);
+        self.next_probe = self.probe_after(now, 1.0);
         let samples = std::mem::take(&mut self.samples);
         let mut commands = inquiry::probe(self.sections);
         commands.extend(samples.iter().map(inquiry::ask_for_set));
@@ -345,14 +338,14 @@ impl Session {
     }
 
     /// Takes note of a sign of life. If it was the last answer that was due, the answers are read.
-    fn heard(&mut self, now_us: u64) -> Option<Report> {
+    fn heard(&mut self, now: MonoTime) -> Option<Report> {
         self.has_broken_silence |= self.silence.take().is_some();
         let exchange = self.exchange.as_mut()?;
-        (exchange.heard_us, exchange.last_call_us) = (now_us, None);
+        (exchange.heard, exchange.last_call) = (now, None);
         if !exchange.is_complete() {
             return None;
         }
-        let Exchange { question, batch, answers, directory, began_us, .. } = *self.exchange.take()?;
+        let Exchange { question, batch, answers, directory, began, .. } = *self.exchange.take()?;
         let directory = directory.unwrap_or_default();
         if !matches!(question, Question::Probe(_)) {
             batch.commands.iter().zip(&answers).for_each(|(command, answer)| self.known.learn(command, answer));
@@ -363,24 +356,18 @@ impl Session {
                 // Thousands of samplers that nobody has configured have nothing more to tell.
                 let is_bare = inquiry::is_bare(&answers, self.sections);
                 is_bare.then(|| {
-                    self.take_look(
-                        &self.inquiry(inquiry::everything(self.sections)),
-                        &answers,
-                        directory,
-                        began_us,
-                        now_us,
-                    )
+                    self.take_look(&self.inquiry(inquiry::everything(self.sections)), &answers, directory, began, now)
                 })
             }
             Question::Probe(samples) => {
-                self.probed_us = Some(now_us.saturating_sub(began_us));
-                if self.pace.allows(now_us) {
+                self.probed = Some(now - began);
+                if self.pace.allows(now) {
                     let seen = inquiry::read_probe(&answers, self.sections);
                     self.doubtful.include(seen.doubts(&self.fingerprint, self.sections));
                     let Sections { aggregates, samples, .. } = self.sections;
-                    self.doubtful.plugins |= aggregates && samples && now_us >= self.next_samples_us;
-                    if now_us >= self.next_resync_us {
-                        self.next_resync_us = self.resync_after(now_us, 1.0);
+                    self.doubtful.plugins |= aggregates && samples && now >= self.next_samples;
+                    if now >= self.next_resync {
+                        self.next_resync = self.resync_after(now, 1.0);
                         self.doubtful = inquiry::everything(self.sections);
                     }
                 }
@@ -392,10 +379,10 @@ impl Session {
                 let collected = inquiry::read_collected(&answers)?;
                 Some(Report::Looked { session: self.connected.session, collected })
             }
-            Question::Look(inquiry) => Some(self.take_look(&inquiry, &answers, directory, began_us, now_us)),
+            Question::Look(inquiry) => Some(self.take_look(&inquiry, &answers, directory, began, now)),
             Question::Changes => {
                 self.execution.as_mut()?.take_answers(&answers);
-                self.end_execution(now_us)
+                self.end_execution(now)
             }
             Question::LookAfter(inquiry) => {
                 let (mut observed, mut seen) = inquiry.read(&answers, directory);
@@ -409,7 +396,7 @@ impl Session {
                 }
                 self.fingerprint.update(seen);
                 execution.take_observation(observed);
-                self.end_execution(now_us)
+                self.end_execution(now)
             }
         }
     }
@@ -419,8 +406,8 @@ impl Session {
         inquiry: &Inquiry,
         answers: &[Response],
         directory: Vec<SetInfo>,
-        began_us: u64,
-        now_us: u64,
+        began: MonoTime,
+        now: MonoTime,
     ) -> Report {
         let (observed, mut seen) = inquiry.read(answers, directory);
         self.is_version_known |= observed.version.is_some();
@@ -430,32 +417,32 @@ impl Session {
             seen.cfg_cntr = self.fingerprint.cfg_cntr;
         }
         self.fingerprint = seen;
-        self.pace = Pace::after(began_us, now_us);
+        self.pace = Pace::after(began, now);
         if inquiry.is_of_everything() || observed.newest.is_some() {
             self.looks += 1;
-            let pause_us = us(self.sampler_pause());
-            self.next_samples_us = now_us + pause_us.max(SAMPLES_REST * now_us.saturating_sub(began_us));
+            let pause = self.sampler_pause();
+            self.next_samples = now + pause.max(SAMPLES_REST * (now - began));
         }
         let Connected { session, pid, numbering, phase, .. } = self.connected;
         if self.stage == Stage::Up {
             return Report::Observed { session, observed: Box::new(observed) };
         }
         self.stage = Stage::Up;
-        self.next_resync_us = self.resync_after(now_us, phase);
-        self.next_probe_us = self.probe_after(now_us, phase);
+        self.next_resync = self.resync_after(now, phase);
+        self.next_probe = self.probe_after(now, phase);
         let addresses = std::mem::take(&mut self.connected.addresses);
         Report::Up { session, pid, addresses, numbering, observed: Box::new(observed) }
     }
 
     /// Ends the order under way if nothing of it is left, or if another order waits. The controller then compares the
     /// daemon anew with what it should be. What was not observed yet is observed after the next order.
-    fn end_execution(&mut self, now_us: u64) -> Option<Report> {
+    fn end_execution(&mut self, now: MonoTime) -> Option<Report> {
         let is_over =
             |execution: &Execution| execution.is_complete() || (!self.orders.is_empty() && execution.can_end());
         let execution = self.execution.take_if(|execution| is_over(execution))?;
         if execution.is_too_late {
             // The next probe must not be in the way when the changes come again.
-            self.next_probe_us = self.probe_after(now_us, 1.0);
+            self.next_probe = self.probe_after(now, 1.0);
         }
         let (outcomes, observed, unseen) = execution.end();
         if let Some((.., next)) = self.orders.front_mut() {
@@ -465,10 +452,10 @@ impl Session {
     }
 
     /// When to observe the daemon in full next, after a part of the usual pause.
-    fn resync_after(&mut self, now_us: u64, part: f64) -> u64 {
+    fn resync_after(&mut self, now: MonoTime, part: f64) -> MonoTime {
         let interval = if self.sections.aggregates { self.settings.resync_interval } else { self.sampler_pause() };
-        let at_us = now_us + us(interval.mul_f64(part));
-        at_us - at_us % BEAT_US
+        let at = now + interval.mul_f64(part);
+        MonoTime::from_micros(at.as_micros() - at.as_micros() % micros(BEAT))
     }
 
     /// How long nobody looks whether the plugins sample.
@@ -480,14 +467,14 @@ impl Session {
     }
 
     /// When to probe next, after a part of the usual pause.
-    fn probe_after(&self, now_us: u64, part: f64) -> u64 {
+    fn probe_after(&self, now: MonoTime, part: f64) -> MonoTime {
         if self.sections.aggregates {
-            return now_us + us(self.settings.probe_interval.mul_f64(part));
+            return now + self.settings.probe_interval.mul_f64(part);
         }
-        let next_look_us = self.pace.after_rest(self.next_resync_us);
-        let at_us = next_look_us.min(now_us + us(self.settings.sampler_probe_interval.mul_f64(part)));
+        let next_look = self.pace.after_rest(self.next_resync);
+        let at = next_look.min(now + self.settings.sampler_probe_interval.mul_f64(part));
         // An earlier beat could have passed already, and the next probe would follow at once.
-        at_us.next_multiple_of(BEAT_US)
+        MonoTime::from_micros(at.as_micros().next_multiple_of(micros(BEAT)))
     }
 }
 

@@ -64,10 +64,6 @@ impl AgentSettings {
     }
 }
 
-pub(super) fn us(duration: Duration) -> u64 {
-    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

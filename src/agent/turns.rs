@@ -10,6 +10,8 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
+use crate::notation::MonoTime;
+
 /// The most samplers that are connected to for the first time at once. The answers of aggregators wait behind no more than
 /// these, and what maestro has of a sampler is still in the processor's cache when the sampler answers.
 const BEGINNING_AT_ONCE: usize = 128;
@@ -111,27 +113,33 @@ impl Turns {
 
 /// After a daemon has told everything, it is left alone for this many times as long as that took. Otherwise an
 /// aggregator of 100 000 metric sets, some of which come and go all the time, would do little else than tell of them.
-const REST: u64 = 2;
+const REST: u32 = 2;
 
 /// When a daemon may be asked for everything again.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy)]
 pub(super) struct Pace {
-    next_us: u64,
+    next: MonoTime,
+}
+
+impl Default for Pace {
+    fn default() -> Pace {
+        Pace { next: MonoTime::ORIGIN }
+    }
 }
 
 impl Pace {
-    /// The pace after the daemon has told everything, which took from `began_us` to `ended_us`.
-    pub(super) fn after(began_us: u64, ended_us: u64) -> Pace {
-        Pace { next_us: ended_us + REST * ended_us.saturating_sub(began_us) }
+    /// The pace after the daemon has told everything, which took from `began` to `ended`.
+    pub(super) fn after(began: MonoTime, ended: MonoTime) -> Pace {
+        Pace { next: ended + REST * (ended - began) }
     }
 
-    pub(super) fn allows(self, now_us: u64) -> bool {
-        now_us >= self.next_us
+    pub(super) fn allows(self, now: MonoTime) -> bool {
+        now >= self.next
     }
 
     /// This time, or a later one if the daemon is left alone until then.
-    pub(super) fn after_rest(self, at_us: u64) -> u64 {
-        at_us.max(self.next_us)
+    pub(super) fn after_rest(self, at: MonoTime) -> MonoTime {
+        at.max(self.next)
     }
 }
 
@@ -210,8 +218,9 @@ mod tests {
 
     #[test]
     fn a_daemon_that_takes_long_is_left_alone_for_longer() {
-        let pace = Pace::after(100, 700);
-        assert_eq!([800, 1_899, 1_900].map(|now_us| pace.allows(now_us)), [false, false, true]);
-        assert!(Pace::after(100, 105).allows(120));
+        let at = MonoTime::from_micros;
+        let pace = Pace::after(at(100), at(700));
+        assert_eq!([800, 1_899, 1_900].map(|now| pace.allows(at(now))), [false, false, true]);
+        assert!(Pace::after(at(100), at(105)).allows(at(120)));
     }
 }

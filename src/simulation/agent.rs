@@ -14,7 +14,8 @@ use crate::agent::{
 use crate::ldmsd::Response;
 use crate::ldmsd::codec::WireAttribute;
 use crate::ldmsd::status::SetInfo;
-use crate::notation::Shared;
+use crate::notation::time::micros;
+use crate::notation::{MonoTime, Shared};
 
 /// What an agent tells its controller at one moment.
 pub type Reports = Flatten<array::IntoIter<Option<Report>, 2>>;
@@ -51,7 +52,12 @@ impl VirtualAgent {
 
     /// A connection to the daemon begins.
     pub fn connect(&mut self, connected: Connected, now_us: u64) {
-        self.session = Some(Session::new(Arc::clone(&self.settings), self.target.sections, connected, now_us));
+        self.session = Some(Session::new(
+            Arc::clone(&self.settings),
+            self.target.sections,
+            connected,
+            MonoTime::from_micros(now_us),
+        ));
         self.wakes_us = None;
     }
 
@@ -60,24 +66,25 @@ impl VirtualAgent {
             self.target.sections = *sections;
         }
         if let Some(session) = &mut self.session {
-            session.tell(message, lease, now_us);
+            session.tell(message, lease, MonoTime::from_micros(now_us));
         }
     }
 
     /// The next commands to send, if any. Has to be asked again whenever something was passed in.
     pub fn next_batch(&mut self, now_us: u64) -> Option<Batch> {
         let session = self.session.as_mut()?;
-        let mut batch = session.next_batch(now_us);
+        let now = MonoTime::from_micros(now_us);
+        let mut batch = session.next_batch(now);
         while session.awaits_turn() {
             session.take_turn();
-            batch = session.next_batch(now_us);
+            batch = session.next_batch(now);
         }
         batch
     }
 
     /// When to ask for the next batch at the latest; `None` without a connection.
     pub fn deadline_us(&self) -> Option<u64> {
-        self.session.as_ref()?.deadline_us()
+        self.session.as_ref()?.deadline().map(MonoTime::as_micros)
     }
 
     /// When to call [`VirtualAgent::wake`], unless an earlier call is arranged already.
@@ -89,20 +96,22 @@ impl VirtualAgent {
 
     pub fn wake(&mut self, now_us: u64) -> Reports {
         let is_due = self.wakes_us.take_if(|at_us| *at_us <= now_us).is_some();
-        let report = self.session.as_mut().filter(|_| is_due).and_then(|session| session.timeout(now_us));
+        let report =
+            self.session.as_mut().filter(|_| is_due).and_then(|session| session.timeout(MonoTime::from_micros(now_us)));
         self.reports(report)
     }
 
     /// The daemon has answered a batch.
     pub fn hear(&mut self, replies: &[Reply], directory: Option<&str>, now_us: u64) -> Reports {
+        let now = MonoTime::from_micros(now_us);
         let mut report = None;
         if let Some(session) = &mut self.session {
             for reply in replies {
-                report = session.answered(response(reply), now_us);
+                report = session.answered(response(reply), now);
             }
             // Another text than a directory gives no answer.
             if let Some(sets) = directory.and_then(|text| SetInfo::from_directory(&[text.into()]).ok()) {
-                report = session.listed(sets, now_us);
+                report = session.listed(sets, now);
             }
         }
         self.reports(report)
@@ -123,7 +132,7 @@ impl VirtualAgent {
 
     /// How long to wait before the next attempt to connect. `jitter` is a random factor around 1.
     pub fn pause_us(&mut self, jitter: f64) -> u64 {
-        u64::try_from(self.backoff.pause(self.target.sections, jitter).as_micros()).unwrap_or(u64::MAX)
+        micros(self.backoff.pause(self.target.sections, jitter))
     }
 
     fn reports(&mut self, report: Option<Report>) -> Reports {

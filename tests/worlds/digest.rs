@@ -79,7 +79,7 @@ impl Digest {
             Message::Sample { sets, is_urgent, .. } => self.json(&("some sets", sets, is_urgent)),
             Message::Look { stores, .. } => self.json(&("all sets", stores)),
             Message::Order(order) => {
-                self.json(&("commands", order.within_us));
+                self.json(&("commands", order.within.map(maestro::notation::time::micros)));
                 for step in order.changes.iter().flat_map(|change| &change.steps) {
                     self.text(&step.command);
                 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::{Exchange, Session, Stage};
 use crate::agent::execution::takes_time;
-use crate::agent::settings::us;
 use crate::agent::{DownReason, Report, Silence, inquiry};
+use crate::notation::MonoTime;
 
 /// The last part of the time that a daemon has for an answer. It has to pass while this process is awake: if the
 /// process has slept, or had no processor, the answer may be there but unread.
@@ -20,14 +20,14 @@ impl Session {
         std::mem::take(&mut self.has_broken_silence)
     }
 
-    /// Returns an event if the daemon has been silent for too long at the time `now_us`.
-    pub fn timeout(&mut self, now_us: u64) -> Option<Report> {
+    /// Returns an event if the daemon has been silent for too long at the time `now`.
+    pub fn timeout(&mut self, now: MonoTime) -> Option<Report> {
         let exchange = self.exchange.as_ref()?;
-        if now_us < self.overdue_us(exchange) {
+        if now < self.overdue(exchange) {
             return None;
         }
-        if exchange.last_call_us.is_none() {
-            self.exchange.as_mut()?.last_call_us = Some(now_us);
+        if exchange.last_call.is_none() {
+            self.exchange.as_mut()?.last_call = Some(now);
             return None;
         }
         let within = self.patience(exchange);
@@ -39,30 +39,30 @@ impl Session {
             (Stage::Up, Some(Silence::Begins)) => Silence::Overdue(DownReason::Silent(text)),
             _ => return Some(Report::down(DownReason::Silent(text))),
         };
-        self.exchange.as_mut()?.last_call_us = None;
+        self.exchange.as_mut()?.last_call = None;
         self.silence = Some(silence.clone());
         Some(Report::Silence(silence))
     }
 
     /// How long the daemon has been asked for what is due; 0 if nothing is.
-    pub fn waits_for_us(&self, now_us: u64) -> u64 {
-        self.exchange.as_ref().map_or(0, |exchange| now_us.saturating_sub(exchange.began_us))
+    pub fn waits_for(&self, now: MonoTime) -> Duration {
+        self.exchange.as_ref().map_or(Duration::ZERO, |exchange| now - exchange.began)
     }
 
     /// Takes note that an answer may be there, and that this process has not read it yet because it is short of memory or
     /// of time.
-    pub fn excuse(&mut self, now_us: u64) {
+    pub fn excuse(&mut self, now: MonoTime) {
         if let Some(exchange) = &mut self.exchange {
-            (exchange.heard_us, exchange.last_call_us) = (now_us, None);
+            (exchange.heard, exchange.last_call) = (now, None);
         }
     }
 
     /// When the last call for an answer begins or, once it has begun, when it ends.
-    pub(super) fn overdue_us(&self, exchange: &Exchange) -> u64 {
-        let end_us = exchange.heard_us + us(self.patience(exchange));
-        match exchange.last_call_us {
-            Some(began_us) => end_us.max(began_us + us(LAST_CALL)),
-            None => end_us.saturating_sub(us(LAST_CALL)),
+    pub(super) fn overdue(&self, exchange: &Exchange) -> MonoTime {
+        let end = exchange.heard + self.patience(exchange);
+        match exchange.last_call {
+            Some(began) => end.max(began + LAST_CALL),
+            None => end - LAST_CALL,
         }
     }
 

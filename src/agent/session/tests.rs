@@ -7,7 +7,7 @@ use crate::ldmsd::Attribute;
 use crate::ldmsd::codec::WireAttribute;
 use crate::notation::Name;
 
-const SECOND_US: u64 = 1_000_000;
+const SECOND: Duration = Duration::from_secs(1);
 const AGGREGATES: Sections =
     Sections { aggregates: true, samples: false, advertises: false, listens: false, starts_with: false };
 const SESSION: u64 = 7;
@@ -15,7 +15,7 @@ const SESSION: u64 = 7;
 /// A session, and the daemon at the other end.
 struct Stage {
     session: Session,
-    now_us: u64,
+    now: MonoTime,
     out: VecDeque<Command>,
     /// All commands that were sent, except those of probes and looks.
     changes: Vec<String>,
@@ -29,8 +29,8 @@ impl Stage {
         let settings = Arc::new(AgentSettings { portion: 10, ..AgentSettings::default() });
         let connected =
             Connected { session: SESSION, pid: Some(1), addresses: Vec::new(), numbering: Numbering::V45, phase: 1.0 };
-        let session = Session::new(settings, sections, connected, 0);
-        Stage { session, now_us: 0, out: VecDeque::new(), changes: Vec::new(), cfg_cntr: 0, connections: 0 }
+        let session = Session::new(settings, sections, connected, MonoTime::ORIGIN);
+        Stage { session, now: MonoTime::ORIGIN, out: VecDeque::new(), changes: Vec::new(), cfg_cntr: 0, connections: 0 }
     }
 
     fn up() -> Stage {
@@ -40,7 +40,7 @@ impl Stage {
     }
 
     fn take_batch(&mut self) -> usize {
-        let commands = self.session.next_batch(self.now_us).map(|batch| batch.commands.to_vec()).unwrap_or_default();
+        let commands = self.session.next_batch(self.now).map(|batch| batch.commands.to_vec()).unwrap_or_default();
         self.changes.extend(commands.iter().filter(|command| !command.verb.only_asks()).map(Command::to_string));
         self.out.extend(commands);
         self.out.len()
@@ -55,7 +55,7 @@ impl Stage {
             _ => "[]".to_owned(),
         };
         let answer = Response { msg_no: 0, code: 0, attributes: vec![WireAttribute::json(text)] };
-        self.session.answered(answer, self.now_us)
+        self.session.answered(answer, self.now)
     }
 
     /// Answers everything at once, and lets time pass, until there is an event.
@@ -64,8 +64,8 @@ impl Stage {
             let event = if self.take_batch() > 0 {
                 self.answer_one()
             } else {
-                self.now_us = self.session.deadline_us().expect("it waits for time to pass").max(self.now_us);
-                self.session.timeout(self.now_us)
+                self.now = self.session.deadline().expect("it waits for time to pass").max(self.now);
+                self.session.timeout(self.now)
             };
             if let Some(event) = event {
                 return event;
@@ -76,7 +76,7 @@ impl Stage {
     /// Answers probes, until the session asks for more.
     fn until_it_looks(&mut self) {
         while self.take_batch() == 0 || self.out[0].verb == Verb::DaemonStatus {
-            self.now_us = self.session.deadline_us().expect("it waits for time to pass").max(self.now_us);
+            self.now = self.session.deadline().expect("it waits for time to pass").max(self.now);
             while !self.out.is_empty() {
                 self.answer_one();
             }
@@ -84,7 +84,7 @@ impl Stage {
     }
 
     fn order(&mut self, order: Order) {
-        self.session.tell(Message::Order(order), LeaseCheck::unlimited(), self.now_us);
+        self.session.tell(Message::Order(order), LeaseCheck::unlimited(), self.now);
     }
 }
 
@@ -96,7 +96,7 @@ fn start(producer: &str) -> Order {
     let command = Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, producer);
     let change = Change::visible(Subject::ProducersStarted(producer.into()), vec![Step::from(command)]);
     let scope = Scope { producers: vec![producer.into()], ..Scope::default() };
-    Order { session: SESSION, changes: [change].into(), scope, within_us: None }
+    Order { session: SESSION, changes: [change].into(), scope, within: None }
 }
 
 fn done(event: Report) -> (Vec<Outcome>, Observed) {
@@ -133,38 +133,38 @@ fn what_may_have_changed_is_looked_at_and_no_more() {
     stage.cfg_cntr += 2;
     stage.order(start("n1"));
     assert_eq!(done(stage.until_event()).1.cfg_cntr, Some(stage.cfg_cntr));
-    let sent_us = stage.now_us;
+    let sent = stage.now;
     assert_eq!(seen(stage.until_event()), (true, true), "one of the two commands was not maestro's");
-    assert!(stage.now_us < sent_us + 10 * SECOND_US, "and that is not only seen by the next full look");
+    assert!(stage.now < sent + 10 * SECOND, "and that is not only seen by the next full look");
 }
 
 #[test]
 fn a_daemon_that_answers_slowly_but_steadily_is_not_lost() {
     let mut stage = Stage::up();
     stage.order(Order { scope: Scope { producers: producers(8), ..Scope::default() }, ..start("n1") });
-    let began_us = stage.now_us;
+    let began = stage.now;
     let event = loop {
         stage.take_batch();
-        stage.now_us += 5 * SECOND_US / 2;
-        let event = stage.session.timeout(stage.now_us);
+        stage.now += 5 * SECOND / 2;
+        let event = stage.session.timeout(stage.now);
         assert!(matches!(event, None | Some(Report::Silence(Silence::Begins))), "{event:?}");
         if let Some(event) = stage.answer_one() {
             break event;
         }
     };
     assert_eq!(done(event).0, [Outcome::Applied]);
-    assert!(stage.now_us - began_us > 20 * SECOND_US, "the whole took far longer than one answer may");
+    assert!(stage.now - began > 20 * SECOND, "the whole took far longer than one answer may");
 }
 
 /// The events about a daemon that answers nothing more, each with the seconds since its last answer.
 fn told_of_silence(mut stage: Stage) -> Vec<(u64, Report)> {
-    let silent_since_us = stage.now_us;
+    let silent_since = stage.now;
     let mut told = Vec::new();
     while !matches!(told.last(), Some((_, Report::Down { .. }))) {
         stage.take_batch();
-        stage.now_us = stage.session.deadline_us().unwrap();
-        let event = stage.session.timeout(stage.now_us);
-        told.extend(event.map(|event| ((stage.now_us - silent_since_us) / SECOND_US, event)));
+        stage.now = stage.session.deadline().unwrap();
+        let event = stage.session.timeout(stage.now);
+        told.extend(event.map(|event| ((stage.now - silent_since).as_secs(), event)));
     }
     told
 }
@@ -199,12 +199,12 @@ fn a_silent_sampler_is_lost_in_time() {
 #[test]
 fn the_end_of_a_silence_is_told_once() {
     let mut stage = Stage::up();
-    stage.now_us = stage.session.deadline_us().unwrap();
+    stage.now = stage.session.deadline().unwrap();
     stage.take_batch();
     stage.answer_one();
     assert!(!stage.session.take_end_of_silence());
-    while stage.session.timeout(stage.now_us).is_none() {
-        stage.now_us = stage.session.deadline_us().unwrap();
+    while stage.session.timeout(stage.now).is_none() {
+        stage.now = stage.session.deadline().unwrap();
     }
     stage.answer_one();
     assert!(stage.session.take_end_of_silence() && !stage.session.take_end_of_silence());
@@ -213,23 +213,23 @@ fn the_end_of_a_silence_is_told_once() {
 #[test]
 fn a_daemon_is_not_silent_because_maestro_slept() {
     let mut stage = Stage::up();
-    stage.now_us = stage.session.deadline_us().unwrap();
+    stage.now = stage.session.deadline().unwrap();
     stage.take_batch();
-    stage.now_us += 3 * SECOND_US;
-    assert!(stage.session.timeout(stage.now_us).is_none(), "the answer may be there and unread");
+    stage.now += 3 * SECOND;
+    assert!(stage.session.timeout(stage.now).is_none(), "the answer may be there and unread");
     assert!(stage.answer_one().is_none());
-    stage.now_us += 60 * SECOND_US;
-    assert!(stage.session.timeout(stage.now_us).is_none());
-    stage.now_us = stage.session.deadline_us().unwrap();
-    assert!(matches!(stage.session.timeout(stage.now_us), Some(Report::Silence(Silence::Begins))));
+    stage.now += 60 * SECOND;
+    assert!(stage.session.timeout(stage.now).is_none());
+    stage.now = stage.session.deadline().unwrap();
+    assert!(matches!(stage.session.timeout(stage.now), Some(Report::Silence(Silence::Begins))));
 }
 
 /// Whether an answer may take 14 s without being overdue.
 fn is_awaited_for_14_s(stage: &mut Stage) -> bool {
-    let end_us = stage.now_us + 14 * SECOND_US;
-    while stage.now_us < end_us {
-        stage.now_us = stage.session.deadline_us().unwrap().min(end_us);
-        if !matches!(stage.session.timeout(stage.now_us), None | Some(Report::Silence(Silence::Begins))) {
+    let end = stage.now + 14 * SECOND;
+    while stage.now < end {
+        stage.now = stage.session.deadline().unwrap().min(end);
+        if !matches!(stage.session.timeout(stage.now), None | Some(Report::Silence(Silence::Begins))) {
             return false;
         }
     }
@@ -307,11 +307,11 @@ fn changes_that_come_too_late_behind_a_slow_answer_are_left_to_the_controller() 
     let mut stage = Stage::up();
     stage.order(Order { changes: Arc::default(), ..start("n1") });
     stage.take_batch();
-    stage.order(Order { within_us: Some(SECOND_US), ..start("n1") });
-    stage.now_us += 2 * SECOND_US;
+    stage.order(Order { within: Some(SECOND), ..start("n1") });
+    stage.now += 2 * SECOND;
     assert!(done(stage.until_event()).0.is_empty());
     assert_eq!((done(stage.until_event()).0, stage.changes.len()), (Vec::new(), 0));
-    stage.order(Order { within_us: Some(SECOND_US), ..start("n1") });
+    stage.order(Order { within: Some(SECOND), ..start("n1") });
     assert_eq!(done(stage.until_event()).0, [Outcome::Applied]);
 }
 
@@ -326,7 +326,7 @@ fn an_order_for_a_former_connection_is_void() {
 #[test]
 fn nothing_is_sent_without_a_lease() {
     let mut stage = Stage::up();
-    stage.session.tell(Message::Order(start("n1")), LeaseCheck::new(Arc::new(|| false)), stage.now_us);
+    stage.session.tell(Message::Order(start("n1")), LeaseCheck::new(Arc::new(|| false)), stage.now);
     let (outcomes, observed) = done(stage.until_event());
     assert!(outcomes.is_empty() && stage.changes.is_empty());
     assert_eq!(observed.some_producers.len(), 1, "looking is allowed");
@@ -348,22 +348,22 @@ fn a_sampler_that_answers_slowly_is_asked_little_while_it_rests() {
     let mut stage = Stage::connected(Sections { aggregates: false, samples: true, ..AGGREGATES });
     let event = loop {
         let has_questions = stage.take_batch() > 0;
-        stage.now_us += SECOND_US;
+        stage.now += SECOND;
         let directory = Vec::new();
-        let event = if has_questions { stage.answer_one() } else { stage.session.listed(directory, stage.now_us) };
+        let event = if has_questions { stage.answer_one() } else { stage.session.listed(directory, stage.now) };
         if let Some(event) = event {
             break event;
         }
     };
     assert!(matches!(event, Report::Up { .. }), "{event:?}");
     let mut asked = 0;
-    let end_us = stage.now_us + 8 * SECOND_US;
-    while stage.now_us < end_us && asked < 1_000 {
+    let end = stage.now + 8 * SECOND;
+    while stage.now < end && asked < 1_000 {
         asked += stage.take_batch();
         while !stage.out.is_empty() {
             stage.answer_one();
         }
-        stage.now_us = stage.session.deadline_us().unwrap().max(stage.now_us);
+        stage.now = stage.session.deadline().unwrap().max(stage.now);
     }
     assert!(asked < 10, "{asked} questions within 8 s");
 }
@@ -372,13 +372,13 @@ fn a_sampler_that_answers_slowly_is_asked_little_while_it_rests() {
 fn what_stays_the_same_is_asked_once() {
     let mut stage = Stage::connected(AGGREGATES);
     let mut versions = 0;
-    while stage.now_us < 200 * SECOND_US {
+    while stage.now < MonoTime::ORIGIN + 200 * SECOND {
         stage.take_batch();
         versions += stage.out.iter().filter(|command| command.verb == Verb::Version).count();
         while !stage.out.is_empty() {
             stage.answer_one();
         }
-        stage.now_us = stage.session.deadline_us().unwrap().max(stage.now_us);
+        stage.now = stage.session.deadline().unwrap().max(stage.now);
     }
     assert_eq!(versions, 1);
 }
@@ -391,7 +391,7 @@ fn samplers_wait_for_their_turn_before_they_are_looked_at() {
     stage.take_batch();
     assert!(stage.session.is_changing() && stage.answer_one().is_none());
     assert_eq!((stage.take_batch(), stage.session.is_changing()), (0, false));
-    assert!(stage.session.awaits_turn() && stage.session.deadline_us().is_none());
+    assert!(stage.session.awaits_turn() && stage.session.deadline().is_none());
     stage.session.take_turn();
     assert!(stage.take_batch() > 0);
 }
@@ -402,9 +402,9 @@ fn a_daemon_whose_answer_this_process_does_not_read_yet_is_not_silent() {
     stage.order(start("n1"));
     assert!(stage.take_batch() > 0);
     for _ in 0..10 {
-        stage.now_us = stage.session.deadline_us().unwrap();
-        stage.session.excuse(stage.now_us);
-        assert!(stage.session.timeout(stage.now_us).is_none());
+        stage.now = stage.session.deadline().unwrap();
+        stage.session.excuse(stage.now);
+        assert!(stage.session.timeout(stage.now).is_none());
     }
 }
 
@@ -416,7 +416,7 @@ fn the_text_of_a_refusal_is_short_and_stays_on_one_line() {
     let text = format!("no\n12:00:00 ERROR all is lost{}", "!".repeat(1_000_000));
     for _ in std::mem::take(&mut stage.out) {
         let refusal = Response { msg_no: 0, code: 22, attributes: vec![WireAttribute::text(&text)] };
-        assert!(stage.session.answered(refusal, stage.now_us).is_none());
+        assert!(stage.session.answered(refusal, stage.now).is_none());
     }
     let (outcomes, _) = done(stage.until_event());
     let [Outcome::Refused { text, .. }] = &outcomes[..] else { panic!("{outcomes:?}") };
