@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use crate::facts::Fact;
-use crate::notation::{Name, Patience};
+use crate::notation::{ExponentialBackoff, Name};
 
 /// How soon a daemon that has failed is started again.
-const PATIENCE: Patience = Patience { forgiven: 0, first_us: 1_000_000, longest_us: 60_000_000 };
+const RESTART_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(60) };
 /// A process that ends sooner than this is said to end "at once".
 const AT_ONCE: Duration = Duration::from_millis(100);
 /// After this many failures in a row, the operator is told that the daemon does not come up by itself.
@@ -51,7 +52,7 @@ impl Failures {
 
     /// The time until the next start.
     pub(super) fn pause(&self) -> Duration {
-        Duration::from_micros(PATIENCE.wait_us(self.count))
+        RESTART_BACKOFF.delay(self.count)
     }
 }
 

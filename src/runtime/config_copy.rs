@@ -8,12 +8,13 @@ use tokio::time::{Instant, sleep_until};
 
 use super::task::result_of;
 use crate::facts::{Fact, Facts};
-use crate::notation::{Name, Patience};
+use crate::notation::{ExponentialBackoff, Name};
 use crate::store::{LocalCopies, Tree};
 
 const NO_COPY: &str = "no copy of the configuration";
 
-const BACKOFF: Patience = Patience { forgiven: 0, first_us: 1_000_000, longest_us: 10_000_000 };
+const BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(10) };
 
 pub(super) struct ConfigCopy {
     /// `None` if maestro has no state directory.
@@ -54,7 +55,7 @@ impl ConfigCopy {
             }
             Err(error) => {
                 self.failures = self.failures.saturating_add(1);
-                self.pending = Some((tree, Instant::now() + Duration::from_micros(BACKOFF.wait_us(self.failures))));
+                self.pending = Some((tree, Instant::now() + BACKOFF.delay(self.failures)));
                 let what = format!("cannot keep a copy of the configuration {place}");
                 let advice = format!(
                     "{error}; {}. maestro retries; make the directory writable, or name another one with --state-dir",

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use crate::cluster::ExemptionMap;
-use crate::notation::Patience;
+use crate::notation::ExponentialBackoff;
 use crate::store::{
     EtcdStore, ExemptionChanges, ExemptionFile, LocalCopies, StateChanges, StateKey, StateKind, StateStore, StoreError,
     read_exemptions, write_exemptions,
@@ -19,7 +19,8 @@ use crate::store::{
 const HISTORY_LENGTH: usize = 1_000;
 
 /// The longest wait before an update is retried because another command changed etcd first.
-const CONFLICT_BACKOFF: Patience = Patience { forgiven: 0, first_us: 20_000, longest_us: 2_000_000 };
+const CONFLICT_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_millis(20), max: Duration::from_secs(2) };
 
 /// How long an update is retried.
 const CONFLICT_TIMEOUT: Duration = Duration::from_mins(2);
@@ -144,7 +145,7 @@ async fn update_etcd(
             return Ok(());
         }
         conflicts += 1;
-        sleep(Duration::from_micros(rand::random_range(0..=CONFLICT_BACKOFF.wait_us(conflicts)))).await;
+        sleep(rand::random_range(Duration::ZERO..=CONFLICT_BACKOFF.delay(conflicts))).await;
     }
     bail!("other commands kept changing drains or pauses for {} s: run this command again", CONFLICT_TIMEOUT.as_secs())
 }

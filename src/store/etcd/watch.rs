@@ -14,11 +14,12 @@ use super::changes::Changes;
 use super::mirror::{KeyEvent, Lost, Mirror, News, NotText};
 use super::read::{LastUpdated, last_updated, load, read_now};
 use super::session::Session;
-use crate::notation::Patience;
+use crate::notation::ExponentialBackoff;
 use crate::store::etcd_keys::ClusterKeys;
 use crate::store::{Snapshot, StoreError};
 
-const PATIENCE: Patience = Patience { forgiven: 0, first_us: 200_000, longest_us: 5_000_000 };
+const RETRY_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_millis(200), max: Duration::from_secs(5) };
 
 /// A shorter outage is not told: etcd elects a leader, or its only member is restarted.
 const SHORT_OUTAGE: Duration = Duration::from_secs(3);
@@ -238,7 +239,7 @@ impl Watch {
 /// The pause after so many failures in a row. It varies at random, so that many instances do not come back at the same
 /// moment.
 pub(super) fn pause(failures: u32) -> Duration {
-    Duration::from_micros(PATIENCE.wait_us(failures)).mul_f64(rand::random_range(0.5..=1.0))
+    RETRY_BACKOFF.delay(failures).mul_f64(rand::random_range(0.5..=1.0))
 }
 
 #[cfg(test)]
