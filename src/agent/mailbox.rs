@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use super::turns::Unanswered;
+use super::throttle::Unanswered;
 use super::{LeaseCheck, Message};
 
 /// The most letters that wait for an agent. So many are enough, since the controller has one order out at a time.

@@ -7,28 +7,28 @@
 //!                                 └─────────┘
 //! ```
 //!
-//! - [`inquiry`]: what a daemon is asked about itself, and how its answers are read.
+//! - [`query`]: what a daemon is asked about itself, and how its answers are read.
 
 mod connect_failure;
-mod connection_limit;
+mod connection_limiter;
 mod driver;
 mod execution;
-pub mod inquiry;
 mod mailbox;
 mod messages;
-mod reconnecting;
+pub mod query;
+mod reconnect_backoff;
 mod session;
 mod settings;
 mod target;
-mod turns;
+mod throttle;
 
 pub use driver::Agent;
-pub use inquiry::{Collected, Observed, Scope};
 pub use messages::{DownReason, FailureKind, LeaseCheck, Message, Order, Outcome, Report, Silence};
-pub use reconnecting::Backoff;
+pub use query::{Collected, Observed, Scope};
+pub use reconnect_backoff::Backoff;
 pub use session::{Batch, Connected, Session};
 pub use settings::AgentSettings;
 pub use target::{Sections, Target};
-pub use turns::Turns;
+pub use throttle::Turns;
 
-pub use connection_limit::Room;
+pub use connection_limiter::Room;

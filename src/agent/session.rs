@@ -14,8 +14,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::execution::Execution;
-use super::inquiry::{Fingerprint, Inquiry};
-use super::turns::Pace;
+use super::query::{Fingerprint, Inquiry};
+use super::throttle::Pace;
 use super::{
     AgentSettings, DownReason, FailureKind, LeaseCheck, Message, Order, Report, Scope, Sections, Silence, inquiry,
 };
@@ -176,7 +176,7 @@ impl Session {
         match message {
             Message::Attend(sections) => {
                 self.sections = sections;
-                self.doubtful = inquiry::everything(sections);
+                self.doubtful = query::everything(sections);
             }
             Message::Sample { session, sets, is_urgent } if session == self.connected.session => {
                 self.samples = sets;
@@ -227,7 +227,7 @@ impl Session {
             return None;
         }
         let (question, commands) = match self.stage {
-            Stage::Starting => (Question::Probe(Vec::new()), inquiry::probe(self.sections)),
+            Stage::Starting => (Question::Probe(Vec::new()), query::probe(self.sections)),
             Stage::New => self.look(),
             Stage::Up => self.next_question(now)?,
         };
@@ -308,7 +308,7 @@ impl Session {
         }
         if let Some(stores) = self.wants_collected.take() {
             let is_harmless = self.known.check([&Command::new(Verb::StoreTimeStats)]).is_ok();
-            return Some((Question::Collected, inquiry::ask_for_collected(stores && is_harmless)));
+            return Some((Question::Collected, query::ask_for_collected(stores && is_harmless)));
         }
         if now < self.next_probe {
             return None;
@@ -316,19 +316,19 @@ impl Session {
         if !self.sections.aggregates && now >= self.next_resync && self.pace.allows(now) {
             self.next_resync = self.resync_after(now, 1.0);
             self.next_probe = self.probe_after(now, 1.0);
-            self.doubtful = inquiry::everything(self.sections);
+            self.doubtful = query::everything(self.sections);
             return Some(self.look());
         }
         self.next_probe = self.probe_after(now, 1.0);
         let samples = std::mem::take(&mut self.samples);
-        let mut commands = inquiry::probe(self.sections);
-        commands.extend(samples.iter().map(inquiry::ask_for_set));
+        let mut commands = query::probe(self.sections);
+        commands.extend(samples.iter().map(query::ask_for_set));
         Some((Question::Probe(samples), commands))
     }
 
     fn look(&mut self) -> (Question, Vec<Command>) {
         let doubtful = std::mem::take(&mut self.doubtful);
-        let inquiry = self.inquiry(if self.stage == Stage::Up { doubtful } else { inquiry::everything(self.sections) });
+        let inquiry = self.inquiry(if self.stage == Stage::Up { doubtful } else { query::everything(self.sections) });
         let questions = inquiry.questions();
         (Question::Look(inquiry), questions)
     }
@@ -354,29 +354,29 @@ impl Session {
             Question::Probe(_) if self.stage == Stage::Starting => {
                 self.stage = Stage::New;
                 // Thousands of samplers that nobody has configured have nothing more to tell.
-                let is_bare = inquiry::is_bare(&answers, self.sections);
+                let is_bare = query::is_bare(&answers, self.sections);
                 is_bare.then(|| {
-                    self.take_look(&self.inquiry(inquiry::everything(self.sections)), &answers, directory, began, now)
+                    self.take_look(&self.inquiry(query::everything(self.sections)), &answers, directory, began, now)
                 })
             }
             Question::Probe(samples) => {
                 self.probed = Some(now - began);
                 if self.pace.allows(now) {
-                    let seen = inquiry::read_probe(&answers, self.sections);
+                    let seen = query::read_probe(&answers, self.sections);
                     self.doubtful.include(seen.doubts(&self.fingerprint, self.sections));
                     let Sections { aggregates, samples, .. } = self.sections;
                     self.doubtful.plugins |= aggregates && samples && now >= self.next_samples;
                     if now >= self.next_resync {
                         self.next_resync = self.resync_after(now, 1.0);
-                        self.doubtful = inquiry::everything(self.sections);
+                        self.doubtful = query::everything(self.sections);
                     }
                 }
                 let told = answers.len() - samples.len();
-                let collected = inquiry::read_sets(samples, &answers[told..]);
+                let collected = query::read_sets(samples, &answers[told..]);
                 (told < answers.len()).then_some(Report::Looked { session: self.connected.session, collected })
             }
             Question::Collected => {
-                let collected = inquiry::read_collected(&answers)?;
+                let collected = query::read_collected(&answers)?;
                 Some(Report::Looked { session: self.connected.session, collected })
             }
             Question::Look(inquiry) => Some(self.take_look(&inquiry, &answers, directory, began, now)),

@@ -12,7 +12,7 @@ use clap::Args;
 
 use super::printing::{print, warn_of_secrets};
 use crate::agent::Sections;
-use crate::agent::inquiry::{Inquiry, everything};
+use crate::agent::query::{Inquiry, everything};
 use crate::cli::output::errln;
 use crate::cluster::AuthDomain;
 use crate::import::{ConfigurationFile, Limit, MAX_DAEMONS, Remark, RemarkKind, shown_daemon};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Exchange, Session, Stage};
 use crate::agent::execution::takes_time;
-use crate::agent::{DownReason, Report, Silence, inquiry};
+use crate::agent::{DownReason, Report, Silence, query};
 use crate::notation::MonoTime;
 
 /// The last part of the time that a daemon has for an answer. It has to pass while this process is awake: if the
@@ -80,7 +80,7 @@ impl Session {
     /// How long the daemon may take for the answer that is due.
     fn time_for(&self, exchange: &Exchange) -> Duration {
         let takes_time = match exchange.awaited() {
-            Some(command) => takes_time(command.verb) || inquiry::lists_everything(command),
+            Some(command) => takes_time(command.verb) || query::lists_everything(command),
             None => true,
         };
         if takes_time || exchange.is_patient { self.settings.timeout } else { self.settings.probe_deadline }
