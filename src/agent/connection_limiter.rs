@@ -1,117 +1,128 @@
-//! Shares out the connections that this host has room for. The limit of open files may be lower than the number of
-//! daemons: then all aggregators are connected, and as many samplers as there is room for.
+//! Distributes the connections that the limit of open files allows.
 //!
-//! A daemon without a connection is left as it is. Nothing is reported of it, because it may be well.
+//! If the limit is lower than the number of daemons, all aggregators are connected, and as many samplers as fit. A
+//! daemon without a connection is left as it is. It is not reported as down, because it may be healthy.
 
 use std::io;
 use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
+/// The budget of connections that all agents share. Only connections to samplers need a permit.
 #[derive(Debug)]
-pub struct Room {
-    /// The most connections at a time.
-    connections: usize,
-    samplers: Mutex<Samplers>,
-    freed: Notify,
-    waiting: AtomicUsize,
-    /// The error with which this host last refused a connection while agents waited; 0 for none.
-    refusal: AtomicI32,
+pub struct ConnectionLimiter {
+    max_connections: usize,
+    samplers: Mutex<SamplerBudget>,
+    permit_available: Notify,
+    /// The number of live [`WaitingGuard`]s.
+    waiting_agents: AtomicUsize,
+    /// The errno of the last connection that failed for lack of local resources. Reset to 0 when no agent waits.
+    shortage_errno: AtomicI32,
 }
 
 #[derive(Debug)]
-struct Samplers {
-    /// The most at a time: what the aggregators leave.
-    most: usize,
-    connected: usize,
+struct SamplerBudget {
+    /// The connections that are not reserved for aggregators.
+    limit: usize,
+    in_use: usize,
 }
 
-/// The room for the connection to one sampler.
+/// The right to hold one connection to a sampler. Dropping the permit releases it.
 #[derive(Debug)]
-pub(super) struct Place(Arc<Room>);
+pub(super) struct ConnectionPermit(Arc<ConnectionLimiter>);
 
-impl Drop for Place {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        self.0.change(|samplers| samplers.connected -= 1);
-        self.0.freed.notify_one();
+        self.0.lock_samplers().in_use -= 1;
+        self.0.permit_available.notify_one();
     }
 }
 
-/// Stands for an agent that cannot connect because this host has no room.
+/// Counts an agent as waiting for resources on this host.
 #[derive(Debug)]
-pub(super) struct Waiting(Arc<Room>);
+pub(super) struct WaitingGuard(Arc<ConnectionLimiter>);
 
-impl Drop for Waiting {
+impl Drop for WaitingGuard {
     fn drop(&mut self) {
-        if self.0.waiting.fetch_sub(1, Ordering::Relaxed) == 1 {
-            self.0.refusal.store(0, Ordering::Relaxed);
+        if self.0.waiting_agents.fetch_sub(1, Ordering::Relaxed) == 1 {
+            self.0.shortage_errno.store(0, Ordering::Relaxed);
         }
     }
 }
 
-impl Room {
-    pub fn new(connections: usize) -> Arc<Room> {
-        let samplers = Mutex::new(Samplers { most: connections, connected: 0 });
-        let (waiting, refusal) = (AtomicUsize::new(0), AtomicI32::new(0));
-        Arc::new(Room { connections, samplers, freed: Notify::new(), waiting, refusal })
+impl ConnectionLimiter {
+    pub fn new(max_connections: usize) -> Arc<ConnectionLimiter> {
+        Arc::new(ConnectionLimiter {
+            max_connections,
+            samplers: Mutex::new(SamplerBudget { limit: max_connections, in_use: 0 }),
+            permit_available: Notify::new(),
+            waiting_agents: AtomicUsize::new(0),
+            shortage_errno: AtomicI32::new(0),
+        })
     }
 
-    /// Keeps room for so many aggregators, connected or not. Samplers that are connected already stay so.
-    pub fn set_aside(&self, aggregators: usize) {
-        self.change(|samplers| samplers.most = self.connections.saturating_sub(aggregators));
-        self.freed.notify_one();
+    /// Reserves one connection for each aggregator, connected or not. Samplers that are connected stay connected.
+    pub fn reserve_for_aggregators(&self, aggregators: usize) {
+        self.lock_samplers().limit = self.max_connections.saturating_sub(aggregators);
+        self.permit_available.notify_one();
     }
 
-    /// How many daemons are not connected because this host has no room.
-    pub fn waiting(&self) -> usize {
-        self.waiting.load(Ordering::Relaxed)
+    /// Returns the number of agents that cannot connect because of the limit or a shortage on this host.
+    pub fn waiting_agents(&self) -> usize {
+        self.waiting_agents.load(Ordering::Relaxed)
     }
 
-    /// Why this host refuses connections to daemons that there should be room for; `None` if it does not.
-    pub fn refusal(&self) -> Option<io::Error> {
-        let code = self.refusal.load(Ordering::Relaxed);
-        (code != 0).then(|| io::Error::from_raw_os_error(code))
+    /// Returns the error with which this host refuses connections that are within the limit, if it does.
+    pub fn shortage(&self) -> Option<io::Error> {
+        let errno = self.shortage_errno.load(Ordering::Relaxed);
+        (errno != 0).then(|| io::Error::from_raw_os_error(errno))
     }
 
-    /// Waits until there is room for the connection to a sampler.
-    pub(super) async fn place(self: &Arc<Room>) -> Place {
+    /// Waits until the limit allows another connection to a sampler.
+    pub(super) async fn acquire(self: &Arc<ConnectionLimiter>) -> ConnectionPermit {
         let mut waiting = None;
-        while !self.take() {
-            waiting.get_or_insert_with(|| self.wait());
-            self.freed.notified().await;
+        loop {
+            if let Some(permit) = self.try_acquire() {
+                return permit;
+            }
+            if waiting.is_none() {
+                waiting = Some(self.track_waiting());
+            }
+            self.permit_available.notified().await;
         }
-        Place(Arc::clone(self))
     }
 
-    /// Takes note that this host has refused a connection with the error `code`. The agent counts among those that wait
-    /// until the result is dropped.
-    pub(super) fn refuse(self: &Arc<Room>, code: i32) -> Waiting {
-        self.refusal.store(code, Ordering::Relaxed);
-        self.wait()
+    /// Records that a connection failed with `errno` for lack of local resources. The agent counts as waiting until the
+    /// guard is dropped.
+    pub(super) fn record_shortage(self: &Arc<ConnectionLimiter>, errno: i32) -> WaitingGuard {
+        self.shortage_errno.store(errno, Ordering::Relaxed);
+        self.track_waiting()
     }
 
-    fn wait(self: &Arc<Room>) -> Waiting {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        Waiting(Arc::clone(self))
+    fn track_waiting(self: &Arc<ConnectionLimiter>) -> WaitingGuard {
+        self.waiting_agents.fetch_add(1, Ordering::Relaxed);
+        WaitingGuard(Arc::clone(self))
     }
 
-    fn take(&self) -> bool {
-        let (is_taken, is_more) = self.change(|samplers| {
-            let is_free = samplers.connected < samplers.most;
-            samplers.connected += usize::from(is_free);
-            (is_free, samplers.connected < samplers.most)
-        });
-        // Places that become free at the same moment wake only one agent, which wakes the next.
-        if is_more {
-            self.freed.notify_one();
+    fn try_acquire(self: &Arc<ConnectionLimiter>) -> Option<ConnectionPermit> {
+        let mut samplers = self.lock_samplers();
+        if samplers.in_use >= samplers.limit {
+            return None;
         }
-        is_taken
+        samplers.in_use += 1;
+        let has_more = samplers.in_use < samplers.limit;
+        drop(samplers);
+        // Permits that become available at the same moment wake only one agent, so each agent wakes the next.
+        if has_more {
+            self.permit_available.notify_one();
+        }
+        Some(ConnectionPermit(Arc::clone(self)))
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut Samplers) -> T) -> T {
-        // A poisoned lock does no harm: nothing that changes the value panics halfway.
-        change(&mut self.samplers.lock().unwrap_or_else(PoisonError::into_inner))
+    fn lock_samplers(&self) -> MutexGuard<'_, SamplerBudget> {
+        // A poisoned lock is harmless, because no update can panic halfway.
+        self.samplers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -119,52 +130,51 @@ impl Room {
 mod tests {
     use std::time::Duration;
 
+    use tokio::task::JoinHandle;
     use tokio::time::timeout;
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(30);
+    const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-    async fn until_waiting(room: &Room, agents: usize) {
+    fn spawn_acquire(limiter: &Arc<ConnectionLimiter>) -> JoinHandle<ConnectionPermit> {
+        let limiter = Arc::clone(limiter);
+        tokio::spawn(async move { limiter.acquire().await })
+    }
+
+    async fn until_waiting(limiter: &ConnectionLimiter, agents: usize) {
         let waiting = async {
-            while room.waiting() < agents {
+            while limiter.waiting_agents() < agents {
                 tokio::task::yield_now().await;
             }
         };
-        timeout(PATIENCE, waiting).await.unwrap();
+        timeout(TEST_TIMEOUT, waiting).await.unwrap();
     }
 
     #[tokio::test]
-    async fn samplers_get_what_the_aggregators_leave() {
-        let room = Room::new(5);
-        room.set_aside(3);
-        let (one, _other) = (room.place().await, room.place().await);
-        let third = tokio::spawn({
-            let room = Arc::clone(&room);
-            async move { room.place().await }
-        });
-        until_waiting(&room, 1).await;
+    async fn samplers_get_the_connections_that_aggregators_leave() {
+        let limiter = ConnectionLimiter::new(5);
+        limiter.reserve_for_aggregators(3);
+        let first = limiter.acquire().await;
+        let _second = limiter.acquire().await;
+        let third = spawn_acquire(&limiter);
+        until_waiting(&limiter, 1).await;
         assert!(!third.is_finished());
-        drop(one);
-        let _third = timeout(PATIENCE, third).await.unwrap().unwrap();
-        assert_eq!(room.waiting(), 0);
+        drop(first);
+        let _third = timeout(TEST_TIMEOUT, third).await.unwrap().unwrap();
+        assert_eq!(limiter.waiting_agents(), 0);
     }
 
     #[tokio::test]
-    async fn everybody_gets_a_place_when_many_become_free_at_once() {
-        let room = Room::new(100);
-        room.set_aside(100);
-        let agents: Vec<_> = (0..100)
-            .map(|_| {
-                let room = Arc::clone(&room);
-                tokio::spawn(async move { room.place().await })
-            })
-            .collect();
-        until_waiting(&room, 100).await;
-        room.set_aside(0);
-        let mut places = Vec::new();
+    async fn all_waiting_agents_wake_when_many_permits_become_available_at_once() {
+        let limiter = ConnectionLimiter::new(100);
+        limiter.reserve_for_aggregators(100);
+        let agents: Vec<_> = (0..100).map(|_| spawn_acquire(&limiter)).collect();
+        until_waiting(&limiter, 100).await;
+        limiter.reserve_for_aggregators(0);
+        let mut permits = Vec::new();
         for agent in agents {
-            places.push(timeout(PATIENCE, agent).await.unwrap().unwrap());
+            permits.push(timeout(TEST_TIMEOUT, agent).await.unwrap().unwrap());
         }
     }
 }

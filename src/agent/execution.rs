@@ -1,4 +1,4 @@
-//! Carries out one order: sends its changes in portions, then observes the daemon, in portions as well.
+//! Tracks the progress of one [`Order`]: its changes and then its read-back, both in batches.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,177 +9,232 @@ use crate::ldmsd::hazards::{HazardAt, Known};
 use crate::ldmsd::{Command, Numbering, Request, Response, Verb};
 use crate::notation::excerpt;
 
-/// ENOSYS: the answer of a daemon that does not know a command.
+/// ENOSYS, with which a daemon responds to a command that it does not know.
 const NOT_IMPLEMENTED: i32 = 38;
 
+/// An order that is being carried out.
 #[derive(Debug)]
 pub(super) struct Execution {
     changes: Arc<[Change]>,
     lease: LeaseCheck,
-    /// The outcome of each change that is sent or has been. Until then, this is the outcome that is foreseen.
+    /// The outcome of each change. Until the daemon has responded to a change, its outcome is a prediction.
     outcomes: Vec<Outcome>,
-    /// The change that is sent next, and its first command that has not been sent.
-    next: (usize, usize),
-    /// For each command that is out, the index of its change and its index in the change.
-    sent: Vec<(usize, usize)>,
-    /// The changes that have loaded a plugin.
-    loading: BTreeSet<usize>,
-    /// Whether all changes that may be sent have been sent. Then only the look at the daemon is left.
-    is_looking: bool,
-    /// Still to be observed.
-    scope: Scope,
+    /// The first command that has not been sent.
+    next: StepIndex,
+    /// The commands of the batch in flight.
+    in_flight: Vec<StepIndex>,
+    /// The indices of the changes that have loaded a plugin.
+    loaded_plugin: BTreeSet<usize>,
+    phase: Phase,
+    /// The parts of the daemon that remain to be read back.
+    unread: Scope,
     observed: Option<Observed>,
-    /// Whether the agent has its turn to look at the daemon.
-    pub(super) has_turn: bool,
+    /// Whether the [`Throttle`](super::Throttle) has allowed the read-back. Only samplers wait for that.
+    pub(super) may_read_back: bool,
     /// Whether a command opens files or devices, which may keep the daemon busy for a while.
-    pub(super) takes_time: bool,
-    /// Whether the changes were left out, because the daemon was busy until it was too late for them.
-    pub(super) is_too_late: bool,
+    pub(super) has_slow_commands: bool,
+    /// Whether the changes were skipped because the daemon was busy for longer than [`Order::within`].
+    pub(super) is_expired: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Changing,
+    /// All changes that may be sent have been sent and answered.
+    ReadingBack,
+}
+
+/// The position of a command in an order.
+#[derive(Debug, Clone, Copy)]
+struct StepIndex {
+    change: usize,
+    step: usize,
+}
+
+impl StepIndex {
+    fn start_of(change: usize) -> StepIndex {
+        StepIndex { change, step: 0 }
+    }
+}
+
+/// The result of an order that has completed, or that has yielded to the next order.
+pub(super) struct ExecutionResult {
+    /// The outcomes of the changes that were attempted.
+    pub(super) outcomes: Vec<Outcome>,
+    pub(super) observed: Observed,
+    /// The parts of the order's scope that were not read back.
+    pub(super) unread: Scope,
 }
 
 impl Execution {
-    pub(super) fn begin(order: Order, lease: LeaseCheck, known: &Known, numbering: Numbering) -> Execution {
+    pub(super) fn new(order: Order, lease: LeaseCheck, hazards: &Known, numbering: Numbering) -> Execution {
         let Order { changes, scope, .. } = order;
-        let takes_time = changes.iter().flat_map(|change| &change.steps).any(|step| takes_time(step.command.verb));
+        let has_slow_commands = changes.iter().flat_map(|change| &change.steps).any(|step| is_slow(step.command.verb));
         Execution {
-            outcomes: foreseen(&changes, known, numbering),
+            outcomes: predict_outcomes(&changes, hazards, numbering),
             changes,
             lease,
-            next: (0, 0),
-            sent: Vec::new(),
-            loading: BTreeSet::new(),
-            is_looking: false,
-            scope,
+            next: StepIndex::start_of(0),
+            in_flight: Vec::new(),
+            loaded_plugin: BTreeSet::new(),
+            phase: Phase::Changing,
+            unread: scope,
             observed: None,
-            has_turn: false,
-            takes_time,
-            is_too_late: false,
+            may_read_back: false,
+            has_slow_commands,
+            is_expired: false,
         }
     }
 
-    /// The next commands of the changes; none if there are no more, or if the lease has ended.
-    pub(super) fn next_commands(&mut self, most: usize) -> Vec<Command> {
-        let mut commands = Vec::new();
-        self.sent.clear();
-        while !self.is_looking && commands.len() < most {
-            let (index, first) = self.next;
-            let Some(change) = self.changes.get(index) else { break };
-            let left = change.steps.len() - first;
-            let is_possible = self.outcomes[index] == Outcome::Applied;
-            // A change is not cut in two if that can be avoided: another order can only take over between two changes.
-            if is_possible && !commands.is_empty() && commands.len() + left > most {
+    /// Returns the next batch of at most `limit` commands. The batch is empty if all changes have been sent or the
+    /// lease has expired; the read-back then begins.
+    pub(super) fn next_commands(&mut self, limit: usize) -> Vec<Command> {
+        self.in_flight.clear();
+        if self.phase == Phase::ReadingBack {
+            return Vec::new();
+        }
+        self.fill_batch(limit);
+        if let Some(first) = self.in_flight.first()
+            && !self.lease.is_valid()
+        {
+            // Changes that were not sent count as not attempted.
+            self.next = StepIndex::start_of(first.change);
+            self.outcomes.truncate(first.change);
+            self.in_flight.clear();
+        }
+        if self.in_flight.is_empty() {
+            self.phase = Phase::ReadingBack;
+        }
+        self.in_flight.iter().map(|index| self.changes[index.change].steps[index.step].command.clone()).collect()
+    }
+
+    /// Moves up to `limit` commands into `in_flight`, skipping the changes that are already refused.
+    fn fill_batch(&mut self, limit: usize) {
+        while self.in_flight.len() < limit {
+            let StepIndex { change, step: first_step } = self.next;
+            let Some(Change { steps, .. }) = self.changes.get(change) else { break };
+            if self.outcomes[change] != Outcome::Applied {
+                self.next = StepIndex::start_of(change + 1);
+                continue;
+            }
+            let remaining = steps.len() - first_step;
+            // A change is split only if it exceeds a whole batch, because another order can take over only between two
+            // changes.
+            if !self.in_flight.is_empty() && self.in_flight.len() + remaining > limit {
                 break;
             }
-            let count = if is_possible { left.min(most) } else { 0 };
-            commands.extend(change.steps[first..first + count].iter().map(|step| step.command.clone()));
-            self.sent.extend((first..first + count).map(|step| (index, step)));
-            self.next = if is_possible && count < left { (index, first + count) } else { (index + 1, 0) };
+            let end_step = first_step + remaining.min(limit);
+            self.in_flight.extend((first_step..end_step).map(|step| StepIndex { change, step }));
+            self.next = if end_step < steps.len() {
+                StepIndex { change, step: end_step }
+            } else {
+                StepIndex::start_of(change + 1)
+            };
         }
-        if !commands.is_empty() && !self.lease.is_valid() {
-            // Changes that were not sent count as not tried.
-            self.next = self.sent.first().map_or(self.next, |&(index, _)| (index, 0));
-            self.outcomes.truncate(self.next.0);
-            commands.clear();
-        }
-        self.is_looking |= commands.is_empty();
-        commands
     }
 
-    /// Takes the answers to all commands that are out.
-    pub(super) fn take_answers(&mut self, answers: &[Response]) {
-        for (&(index, step), answer) in self.sent.iter().zip(answers) {
-            let sent = &self.changes[index].steps[step];
-            if sent.command.verb == Verb::Load && answer.is_ok() {
-                self.loading.insert(index);
+    /// Updates the outcomes from the responses to the batch in flight.
+    pub(super) fn record_responses(&mut self, responses: &[Response]) {
+        for (&StepIndex { change, step }, response) in self.in_flight.iter().zip(responses) {
+            let steps = &self.changes[change].steps;
+            if steps[step].command.verb == Verb::Load && response.is_ok() {
+                self.loaded_plugin.insert(change);
             }
-            let text = answer.text();
-            let succeeded = sent.succeeded(answer.code, &text, self.loading.contains(&index));
-            if !succeeded && self.outcomes[index] == Outcome::Applied {
-                let text = excerpt(text.trim());
-                self.outcomes[index] = Outcome::Refused { step, code: answer.code, text };
+            if self.outcomes[change] != Outcome::Applied {
+                continue;
             }
-            let is_last = step + 1 == self.changes[index].steps.len();
-            if succeeded && is_last && !answer.is_ok() && self.outcomes[index] == Outcome::Applied {
-                self.outcomes[index] = Outcome::Needless;
+            let text = response.text();
+            let is_last_step = step + 1 == steps.len();
+            if !steps[step].succeeded(response.code, &text, self.loaded_plugin.contains(&change)) {
+                self.outcomes[change] = Outcome::Refused { step, code: response.code, text: excerpt(text.trim()) };
+            } else if is_last_step && !response.is_ok() {
+                self.outcomes[change] = Outcome::Needless;
             }
         }
     }
 
-    /// Whether changes are still to be sent, or to be answered.
-    pub(super) fn is_changing(&self) -> bool {
-        !self.is_looking
+    /// Returns whether changes remain to be sent or answered.
+    pub(super) fn has_pending_changes(&self) -> bool {
+        self.phase == Phase::Changing
     }
 
-    /// Whether the order only observes the daemon.
-    pub(super) fn has_no_changes(&self) -> bool {
+    /// Returns whether the order only queries the daemon.
+    pub(super) fn is_query_only(&self) -> bool {
         self.outcomes.is_empty()
     }
 
-    /// How many commands the daemon may have counted because of this order.
-    pub(super) fn count_of_commands(&self) -> u64 {
+    /// Returns the most by which this order can have advanced the daemon's command counter.
+    pub(super) fn command_count(&self) -> u64 {
         self.changes.iter().map(|change| change.steps.len() as u64).sum()
     }
 
-    pub(super) fn next_scope(&mut self, most: usize) -> Scope {
-        self.scope.take_portion(most)
+    /// Removes and returns the next part to read back, which names at most `limit` producers.
+    pub(super) fn take_read_back_scope(&mut self, limit: usize) -> Scope {
+        self.unread.take_portion(limit)
     }
 
-    pub(super) fn take_observation(&mut self, observed: Observed) {
+    pub(super) fn record_read_back(&mut self, observed: Observed) {
         match &mut self.observed {
-            // Later portions consist of producers only.
-            Some(before) => before.some_producers.extend(observed.some_producers),
+            // All batches after the first contain only producers.
+            Some(earlier) => earlier.some_producers.extend(observed.some_producers),
             None => self.observed = Some(observed),
         }
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        self.observed.is_some() && self.scope == Scope::default()
+        self.observed.is_some() && self.unread == Scope::default()
     }
 
-    /// Whether another order can take over now. It cannot in the middle of a change.
-    pub(super) fn can_end(&self) -> bool {
-        self.next.1 == 0
+    /// Returns whether another order can take over now, which it cannot in the middle of a change.
+    pub(super) fn can_yield(&self) -> bool {
+        self.next.step == 0
     }
 
-    /// The outcomes of the changes that were tried, what was observed, and what still has to be observed.
-    pub(super) fn end(mut self) -> (Vec<Outcome>, Observed, Scope) {
-        self.outcomes.truncate(self.next.0);
-        (self.outcomes, self.observed.unwrap_or_default(), self.scope)
+    pub(super) fn finish(mut self) -> ExecutionResult {
+        self.outcomes.truncate(self.next.change);
+        ExecutionResult { outcomes: self.outcomes, observed: self.observed.unwrap_or_default(), unread: self.unread }
     }
 }
 
-/// Plugins, stores and listeners open files and devices, which may take longer than a probe is given.
-pub(super) fn takes_time(verb: Verb) -> bool {
+/// Returns whether a command may take longer than a probe is allowed to: plugins, stores and listeners open files and
+/// devices.
+pub(super) fn is_slow(verb: Verb) -> bool {
     use Verb::{Config, Listen, Load, Start, Stop, StrgpAdd, StrgpDel, StrgpStart, StrgpStop, Term};
     matches!(verb, Load | Config | Start | Stop | Term | Listen | StrgpAdd | StrgpDel | StrgpStart | StrgpStop)
 }
 
-/// The outcomes that are known before anything is sent. A change counts as refused if one of its commands is withheld, or
-/// if daemons of this line do not know it or would be harmed by it.
-fn foreseen(changes: &[Change], known: &Known, numbering: Numbering) -> Vec<Outcome> {
-    let refused = |step, reason: String| Outcome::Refused { step, code: NOT_IMPLEMENTED, text: reason };
-    let impossible_step = |change: &Change| {
-        let withheld = change.steps.iter().position(|step| !step.withheld.is_empty());
-        if let Some(step) = withheld {
-            return Some(refused(step, change.steps[step].withheld.to_owned()));
-        }
-        let error = |command: &Command| Request::from_command(command, numbering, 0).err();
-        let mut steps = change.steps.iter().enumerate();
-        steps.find_map(|(step, wanted)| Some(refused(step, error(&wanted.command)?.to_string())))
-    };
+/// Returns the outcomes as far as they are known before anything is sent. A change is refused if one of its commands is
+/// withheld, does not exist in the daemon's LDMS version, or would harm the daemon.
+fn predict_outcomes(changes: &[Change], hazards: &Known, numbering: Numbering) -> Vec<Outcome> {
     let mut outcomes: Vec<Outcome> =
-        changes.iter().map(|change| impossible_step(change).unwrap_or(Outcome::Applied)).collect();
+        changes.iter().map(|change| unsendable_outcome(change, numbering).unwrap_or(Outcome::Applied)).collect();
+    // Whether a command is harmful depends on the commands before it, so the check restarts after each refusal.
     loop {
-        let possible: Vec<(usize, usize)> = (0..changes.len())
-            .filter(|&index| outcomes[index] == Outcome::Applied)
-            .flat_map(|index| (0..changes[index].steps.len()).map(move |step| (index, step)))
+        let sendable: Vec<StepIndex> = (0..changes.len())
+            .filter(|&change| outcomes[change] == Outcome::Applied)
+            .flat_map(|change| (0..changes[change].steps.len()).map(move |step| StepIndex { change, step }))
             .collect();
-        match known.check(possible.iter().map(|&(index, step)| &changes[index].steps[step].command)) {
+        match hazards.check(sendable.iter().map(|index| &changes[index.change].steps[index.step].command)) {
             Ok(()) => return outcomes,
             Err(HazardAt { index, hazard }) => {
-                let (change, step) = possible[index];
-                outcomes[change] = refused(step, hazard.to_string());
+                let StepIndex { change, step } = sendable[index];
+                outcomes[change] = refused_locally(step, hazard.to_string());
             }
         }
     }
+}
+
+/// Returns the refusal of a change with a command that is withheld or cannot be encoded; otherwise `None`.
+fn unsendable_outcome(change: &Change, numbering: Numbering) -> Option<Outcome> {
+    if let Some(index) = change.steps.iter().position(|step| !step.withheld.is_empty()) {
+        return Some(refused_locally(index, change.steps[index].withheld.to_owned()));
+    }
+    change.steps.iter().enumerate().find_map(|(index, step)| {
+        let error = Request::from_command(&step.command, numbering, 0).err()?;
+        Some(refused_locally(index, error.to_string()))
+    })
+}
+
+fn refused_locally(step: usize, text: String) -> Outcome {
+    Outcome::Refused { step, code: NOT_IMPLEMENTED, text }
 }

@@ -1,58 +1,67 @@
-//! Hands messages to an agent. There is a mailbox for each of tens of thousands of daemons, and it is nearly always empty:
-//! a channel would take eight times as much memory.
+//! The message queue of an agent.
+//!
+//! Each of tens of thousands of agents has a mailbox, which is nearly always empty. A channel would take eight times as
+//! much memory.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use super::throttle::Unanswered;
+use super::throttle::PendingChangesGuard;
 use super::{LeaseCheck, Message};
 
-/// The most letters that wait for an agent. So many are enough, since the controller has one order out at a time.
-const MOST_WAITING: usize = 16;
+/// The capacity of a mailbox. A small one is enough, because the controller has only one order in flight at a time.
+const MAX_QUEUED_MESSAGES: usize = 16;
 
-/// A message, the lease check for the changes in it, and a note that these are unanswered.
-pub(super) type Letter = (Message, LeaseCheck, Option<Unanswered>);
+/// A message, and what the agent needs to send the changes in it.
+#[derive(Debug)]
+pub(super) struct Envelope {
+    pub(super) message: Message,
+    pub(super) lease: LeaseCheck,
+    /// `None` if the message contains no changes.
+    pub(super) pending_changes: Option<PendingChangesGuard>,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
-    waiting: Mutex<VecDeque<Letter>>,
+    queue: Mutex<VecDeque<Envelope>>,
     arrived: Notify,
 }
 
 impl Mailbox {
-    /// Drops the letter if too many wait: it is for a connection that no longer exists.
-    pub(super) fn put(&self, letter: Letter) {
-        let mut waiting = self.waiting();
-        if waiting.len() < MOST_WAITING {
-            waiting.push_back(letter);
+    /// Queues a message. If the mailbox is full, the message is dropped: its connection no longer exists.
+    pub(super) fn push(&self, envelope: Envelope) {
+        let mut queue = self.lock_queue();
+        if queue.len() < MAX_QUEUED_MESSAGES {
+            queue.push_back(envelope);
             self.arrived.notify_one();
         }
     }
 
-    /// The next letter, if one waits.
-    pub(super) fn take(&self) -> Option<Letter> {
-        let mut waiting = self.waiting();
-        let letter = waiting.pop_front();
-        if waiting.is_empty() {
-            *waiting = VecDeque::new();
+    /// Returns the next message without waiting.
+    pub(super) fn try_recv(&self) -> Option<Envelope> {
+        let mut queue = self.lock_queue();
+        let envelope = queue.pop_front();
+        if queue.is_empty() {
+            // Frees the buffer.
+            *queue = VecDeque::new();
         }
-        letter
+        envelope
     }
 
-    /// Waits for the next letter. Only one may wait at a time.
-    pub(super) async fn next(&self) -> Letter {
+    /// Waits for the next message. Only one task may wait at a time.
+    pub(super) async fn recv(&self) -> Envelope {
         loop {
-            if let Some(letter) = self.take() {
-                return letter;
+            if let Some(envelope) = self.try_recv() {
+                return envelope;
             }
             self.arrived.notified().await;
         }
     }
 
-    fn waiting(&self) -> MutexGuard<'_, VecDeque<Letter>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_queue(&self) -> MutexGuard<'_, VecDeque<Envelope>> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -62,31 +71,34 @@ mod tests {
 
     use super::*;
 
-    fn letter(session: u64) -> Letter {
-        (Message::Look { session, stores: false }, LeaseCheck::unlimited(), None)
+    fn envelope(session: u64) -> Envelope {
+        let message = Message::Look { session, stores: false };
+        Envelope { message, lease: LeaseCheck::unlimited(), pending_changes: None }
     }
 
-    fn session((message, ..): &Letter) -> Option<u64> {
-        if let Message::Look { session, .. } = message { Some(*session) } else { None }
+    fn session_of(envelope: Envelope) -> Option<u64> {
+        if let Message::Look { session, .. } = envelope.message { Some(session) } else { None }
     }
 
     #[tokio::test]
-    async fn letters_come_in_their_order_also_to_one_who_waits() {
+    async fn waiting_receiver_gets_messages_in_order() {
         let mailbox = Arc::new(Mailbox::default());
-        let read = tokio::spawn({
+        let receiver = tokio::spawn({
             let mailbox = Arc::clone(&mailbox);
-            async move { [mailbox.next().await, mailbox.next().await].map(|letter| session(&letter)) }
+            async move { [mailbox.recv().await, mailbox.recv().await].map(session_of) }
         });
         tokio::task::yield_now().await;
-        mailbox.put(letter(1));
-        mailbox.put(letter(2));
-        assert_eq!(read.await.unwrap(), [Some(1), Some(2)]);
+        mailbox.push(envelope(1));
+        mailbox.push(envelope(2));
+        assert_eq!(receiver.await.unwrap(), [Some(1), Some(2)]);
     }
 
     #[test]
-    fn an_agent_that_never_reads_keeps_few_letters() {
+    fn full_mailbox_drops_further_messages() {
         let mailbox = Mailbox::default();
-        (0..1_000).for_each(|number| mailbox.put(letter(number)));
-        assert_eq!(std::iter::from_fn(|| mailbox.take()).count(), MOST_WAITING);
+        for session in 0..1_000 {
+            mailbox.push(envelope(session));
+        }
+        assert_eq!(std::iter::from_fn(|| mailbox.try_recv()).count(), MAX_QUEUED_MESSAGES);
     }
 }

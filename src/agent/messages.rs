@@ -1,4 +1,7 @@
-//! What an agent is told, with the check that changes may still be sent, and what it tells of its daemon.
+//! The interface between the controller and an agent: [`Message`]s go to the agent, and [`Report`]s come back.
+//!
+//! A `session` field holds the ID of a connection, as announced in [`Report::Up`]. An agent ignores messages for any
+//! connection other than its current one.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -11,102 +14,150 @@ use super::{Collected, Observed, Scope, Sections};
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
 
-/// Tells an agent what to do with its daemon.
+/// A request from the controller to an agent.
 #[derive(Debug, Clone)]
 pub enum Message {
-    /// Observe other sections from now on. Begin with a full observation over the present connection.
+    /// Observe these sections from now on, starting with a full status query on the current connection.
     Attend(Sections),
-    /// Tell what the aggregator has of some metric sets.
+    /// Query an aggregator for the state of some metric sets. The result is a [`Report::Looked`].
     Sample {
-        /// The connection that it is meant for.
         session: u64,
-        /// The names of the sets.
+        /// The names of the metric sets.
         sets: Vec<String>,
-        /// Ask at once, and not when the daemon is probed next.
+        /// Whether to query immediately instead of with the next scheduled probe.
         is_urgent: bool,
     },
-    /// Tell all metric sets that the aggregator has of its producers.
+    /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Looked`].
     Look {
-        /// The connection that it is meant for.
         session: u64,
-        /// Tell what its storage policies have taken, too. With 3 000 sets, that takes 0.3 s of its time.
+        /// Whether to query the progress of the storage policies too. With 3,000 sets, that takes the aggregator 0.3 s.
         stores: bool,
     },
+    /// Apply changes. The result is a [`Report::Done`].
     Order(Order),
 }
 
-/// Changes to send, and what to observe after them.
+/// Changes to apply to a daemon, and what to read back afterwards.
 #[derive(Debug, Clone)]
 pub struct Order {
-    /// The connection that it is meant for.
+    /// The connection that the order is meant for.
     pub session: u64,
-    /// In the order in which they are sent, pipelined; none where the daemon is only to be observed.
+    /// The changes, which are pipelined in this order. Empty if the order only queries the daemon.
     pub changes: Arc<[Change]>,
-    /// Observed after the changes.
+    /// What to read back after the changes.
     pub scope: Scope,
-    /// How soon the changes have to be sent, if that matters. A daemon that is busy with an answer may be too late.
+    /// How long the order may wait behind earlier requests before its changes are skipped; `None` for no limit.
     pub within: Option<Duration>,
 }
 
-/// Tells whether what was decided may still be sent, which is so as long as no other instance can have taken over. It
-/// is asked right before changes are sent, because this process may have slept since the decision.
-#[derive(Clone)]
-pub struct LeaseCheck(Option<Arc<dyn Fn() -> bool + Send + Sync>>);
-
-impl LeaseCheck {
-    pub fn new(is_valid: Arc<dyn Fn() -> bool + Send + Sync>) -> LeaseCheck {
-        LeaseCheck(Some(is_valid))
-    }
-
-    /// The lease check of an instance that works alone.
-    pub fn unlimited() -> LeaseCheck {
-        LeaseCheck(None)
-    }
-
-    pub fn is_valid(&self) -> bool {
-        self.0.as_ref().is_none_or(|is_valid| is_valid())
-    }
-}
-
-impl fmt::Debug for LeaseCheck {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.0.is_some() { "LeaseCheck(limited)" } else { "LeaseCheck(unlimited)" })
-    }
-}
-
-/// Something that has happened to a daemon, or that its agent has done there. The large parts are boxed, since thousands
-/// of agents keep room for one.
+/// An event from an agent to the controller. Large fields are boxed, because each of thousands of agents reserves space
+/// for a report.
 #[derive(Debug, Clone)]
 pub enum Report {
-    /// The daemon is up: connected, authenticated and observed in full.
+    /// The daemon is connected, authenticated and fully observed.
     Up {
-        /// The number of this connection; orders for another one are void.
+        /// The ID of the new connection.
         session: u64,
-        /// The daemon's process ID; `None` on 4.4, which does not tell it.
+        /// The daemon's process ID; `None` for LDMS 4.4, which does not report it.
         pid: Option<u32>,
-        /// All addresses that the name of its host has now; none if the configuration has an address.
+        /// All addresses that the host name currently resolves to. Empty if the host is configured as an IP address.
         addresses: Vec<IpAddr>,
         numbering: Numbering,
         observed: Box<Observed>,
     },
-    /// The daemon has changed without an order, or it was time to observe it in full.
+    /// The result of a status query that no order asked for: the daemon may have changed, or a resync was due.
     Observed { session: u64, observed: Box<Observed> },
-    /// An aggregator has told which metric sets it has of its producers.
+    /// The metric sets that an aggregator collects, as requested by [`Message::Sample`] or [`Message::Look`].
     Looked { session: u64, collected: Collected },
-    /// An [`Order`] is done. Orders are done in the order in which they were given.
+    /// An [`Order`] is finished. Orders finish in the sequence in which they were given.
     Done {
         session: u64,
-        /// The outcomes of the changes that were tried, in order. Changes at the end that have no outcome were not
-        /// sent: the lease check said no, or another order was waiting.
+        /// The outcome of each change that was attempted, in order. Any remaining changes were not sent, because the
+        /// lease check failed, another order was waiting, or [`Order::within`] had passed.
         outcomes: Vec<Outcome>,
-        /// The daemon's answers about itself after the changes. If another order was waiting, some may be missing: they
-        /// come with the observation after that order.
+        /// The result of the read-back. If another order was waiting, parts may be missing: they are included in the
+        /// read-back of that order.
         observed: Box<Observed>,
     },
-    /// A connected aggregator is late with an answer, or has given it after all.
+    /// A connected aggregator is late with a response, or has responded after being late.
     Silence(Silence),
-    /// The daemon cannot be reached, or was lost.
+    /// The connection is lost, or an attempt to connect has failed. The agent keeps trying to connect.
     Down { reason: DownReason, kind: FailureKind },
+}
+
+impl Report {
+    /// Returns a [`Report::Down`] that is neither a local fault nor a rejection.
+    pub fn down(reason: DownReason) -> Report {
+        Report::Down { reason, kind: FailureKind::Other }
+    }
+}
+
+/// A change in the responsiveness of a connected aggregator. See [`Session::on_timeout`](super::Session::on_timeout)
+/// for the timeline.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Silence {
+    /// A response has been outstanding for a second. A healthy aggregator responds within milliseconds unless it is
+    /// busy.
+    Begins,
+    /// The response has missed its deadline. The agent stays connected for a while, in case the daemon is only slow.
+    Overdue(DownReason),
+    /// The late response has arrived.
+    Ends,
+}
+
+/// The result of one change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Outcome {
+    /// Every command succeeded.
+    Applied,
+    /// The daemon responded that it was already in the desired state.
+    Needless,
+    /// A command was refused. The fields describe the first refused command of the change.
+    Refused {
+        /// The index of the command in the change.
+        step: usize,
+        code: i32,
+        text: String,
+    },
+}
+
+/// Why a daemon is down, with details for the operator. The reason is published in etcd, so its form must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DownReason {
+    /// No connection could be established, and the daemon may or may not be running.
+    Unreachable(String),
+    /// Nothing listens at the daemon's address.
+    Refused(String),
+    ConnectionLost(String),
+    /// The daemon is connected but does not respond.
+    Silent(String),
+}
+
+const HANGS: &str = "its ldmsd takes connections and answers nothing. Restart its service";
+
+impl DownReason {
+    /// Returns the reason for a daemon that hangs: its host accepts connections, but the handshake times out.
+    ///
+    /// This has no variant of its own, because older releases that run side by side could not read it.
+    pub fn hangs() -> DownReason {
+        DownReason::Unreachable(HANGS.to_owned())
+    }
+
+    /// Returns whether the daemon merely fails to respond, so that it may still be running out of maestro's reach.
+    pub fn is_silence(&self) -> bool {
+        matches!(self, DownReason::Unreachable(_) | DownReason::Silent(_))
+    }
+}
+
+impl fmt::Display for DownReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DownReason::Unreachable(text) | DownReason::Refused(text) => write!(f, "cannot be reached: {text}"),
+            DownReason::ConnectionLost(text) => write!(f, "connection lost: {text}"),
+            DownReason::Silent(text) => write!(f, "does not answer: {text}"),
+        }
+    }
 }
 
 /// The class of error behind a [`DownReason`]. Unlike the reason, the kind is not published in etcd.
@@ -133,75 +184,5 @@ impl FailureKind {
     /// Returns whether the daemon is running, but the handshake with it failed.
     pub fn is_rejection(self) -> bool {
         matches!(self, FailureKind::Rejected | FailureKind::LocalFaultInHandshake)
-    }
-}
-
-impl Report {
-    /// Returns a [`Report::Down`] that is neither a local fault nor a rejection.
-    pub fn down(reason: DownReason) -> Report {
-        Report::Down { reason, kind: FailureKind::Other }
-    }
-}
-
-/// How long a connected aggregator has kept its agent waiting for an answer.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Silence {
-    /// For a second. An aggregator that is well answers within milliseconds, unless it is busy.
-    Begins,
-    /// For longer than it should. The connection is kept for a while, in case the aggregator is only slow.
-    Overdue(DownReason),
-    Ends,
-}
-
-/// How a change went.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
-    /// Every command succeeded.
-    Applied,
-    /// The daemon has answered that it is so already.
-    Needless,
-    /// A command was refused. This is the first refused command of the change.
-    Refused {
-        /// The index of the command in the change.
-        step: usize,
-        code: i32,
-        text: String,
-    },
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum DownReason {
-    /// No connection could be made, and nothing says whether the daemon runs.
-    Unreachable(String),
-    /// Nothing listens at its address.
-    Refused(String),
-    ConnectionLost(String),
-    /// It is connected but does not answer.
-    Silent(String),
-}
-
-/// The host takes connections, so it is the daemon that does not answer.
-const HANGS: &str = "its ldmsd takes connections and answers nothing. Restart its service";
-
-impl DownReason {
-    /// The daemon hangs. The text tells, since releases that run side by side know no other reasons.
-    pub fn hangs() -> DownReason {
-        DownReason::Unreachable(HANGS.to_owned())
-    }
-
-    /// Whether the daemon is only silent, so that it may well be alive and out of reach.
-    pub fn is_silence(&self) -> bool {
-        matches!(self, DownReason::Unreachable(_) | DownReason::Silent(_))
-    }
-}
-
-impl fmt::Display for DownReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DownReason::Unreachable(text) | DownReason::Refused(text) => write!(f, "cannot be reached: {text}"),
-            DownReason::ConnectionLost(text) => write!(f, "connection lost: {text}"),
-            DownReason::Silent(text) => write!(f, "does not answer: {text}"),
-        }
     }
 }

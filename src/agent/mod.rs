@@ -1,20 +1,33 @@
-//! Keeps the connection to one daemon, observes the daemon and sends it commands. The session is a state machine
-//! without I/O, with a small driver around it.
+//! Keeps the connection to one daemon, polls the daemon's state, and sends it the controller's commands.
+//!
+//! Each daemon has one [`Agent`]: a task that owns the socket and the timer. While the agent is connected, a
+//! [`Session`] makes all decisions. The session does no I/O, so the simulator runs the same code on virtual time.
 //!
 //! ```text
-//! controller ──────Message──────▶ ┌─────────┐ ──Batch──▶ ldmsd::Client ──▶ daemon
-//!            ◀───────Report─────── │ Session │ ◀─answers─
+//! controller ──────Message──────▶ ┌─────────┐ ───Batch───▶ ldmsd::Client ──▶ daemon
+//!            ◀──────Report─────── │ Session │ ◀─responses─
 //!                                 └─────────┘
 //! ```
 //!
-//! - [`query`]: what a daemon is asked about itself, and how its answers are read.
+//! | Term | Meaning |
+//! |---|---|
+//! | probe | A cheap periodic query that shows whether the daemon is alive and whether it may have changed |
+//! | status query | A query for some or all of the daemon's configuration; see [`query`] |
+//! | resync | A periodic status query for everything, regardless of what the probes show |
+//! | order | Changes that the controller wants applied; see [`Order`] |
+//! | read-back | The status query that follows the changes of an order |
+//!
+//! To follow an aggregator that hangs, start at [`Session::on_timeout`]. All agents share one [`Throttle`] and one
+//! [`ConnectionLimiter`].
 
 mod connect_failure;
 mod connection_limiter;
 mod driver;
 mod execution;
+mod lease;
 mod mailbox;
 mod messages;
+mod observed;
 pub mod query;
 mod reconnect_backoff;
 mod session;
@@ -22,13 +35,13 @@ mod settings;
 mod target;
 mod throttle;
 
+pub use connection_limiter::ConnectionLimiter;
 pub use driver::Agent;
-pub use messages::{DownReason, FailureKind, LeaseCheck, Message, Order, Outcome, Report, Silence};
-pub use query::{Collected, Observed, Scope};
-pub use reconnect_backoff::Backoff;
-pub use session::{Batch, Connected, Session};
+pub use lease::LeaseCheck;
+pub use messages::{DownReason, FailureKind, Message, Order, Outcome, Report, Silence};
+pub use observed::{Collected, Observed, Scope};
+pub use reconnect_backoff::ReconnectBackoff;
+pub use session::{Batch, ConnectionInfo, Session};
 pub use settings::AgentSettings;
 pub use target::{Sections, Target};
-pub use throttle::Turns;
-
-pub use connection_limiter::Room;
+pub use throttle::Throttle;

@@ -1,37 +1,37 @@
-//! Decides how soon an agent connects again to a daemon that it could not reach or has lost.
+//! Computes how long an agent waits before it reconnects to a daemon that is down.
 
 use std::time::Duration;
 
 use super::Sections;
 
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE_AGGREGATOR: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE_SAMPLER: Duration = Duration::from_secs(5);
-/// From this pause on, the pauses grow slowly: a sampler that was away for some minutes is noticed within a second or two.
-/// An [`ExponentialBackoff`](crate::notation::ExponentialBackoff), which always doubles, would soon wait for the longest pause.
-const GROWS_SLOWLY_FROM: Duration = Duration::from_secs(1);
-const SLOW_GROWTH: f64 = 1.02;
+const INITIAL_DELAY: Duration = Duration::from_millis(100);
+const MAX_AGGREGATOR_DELAY: Duration = Duration::from_secs(1);
+const MAX_SAMPLER_DELAY: Duration = Duration::from_secs(5);
+/// The delay doubles until it reaches this value and then grows slowly, so that a sampler that was down for a few
+/// minutes is still noticed within a second or two. An [`ExponentialBackoff`](crate::notation::ExponentialBackoff)
+/// would reach the maximum too soon.
+const SLOW_GROWTH_THRESHOLD: Duration = Duration::from_secs(1);
+const SLOW_GROWTH_FACTOR: f64 = 1.02;
 
-/// The pauses between attempts to connect, each longer than the one before, up to a limit. They begin anew once the daemon
-/// is up.
+/// The growing delay between attempts to connect. Replace it with the default value when the daemon is up.
 #[derive(Debug, Clone, Copy)]
-pub struct Backoff {
+pub struct ReconnectBackoff {
     next: Duration,
 }
 
-impl Default for Backoff {
-    fn default() -> Backoff {
-        Backoff { next: FIRST_PAUSE }
+impl Default for ReconnectBackoff {
+    fn default() -> ReconnectBackoff {
+        ReconnectBackoff { next: INITIAL_DELAY }
     }
 }
 
-impl Backoff {
-    /// The pause before the next attempt. `jitter` is a random factor around 1, so that thousands of agents do not all
-    /// connect at the same moment.
-    pub fn pause(&mut self, sections: Sections, jitter: f64) -> Duration {
-        let longest = if sections.aggregates { LONGEST_PAUSE_AGGREGATOR } else { LONGEST_PAUSE_SAMPLER };
-        let pause = self.next.min(longest);
-        self.next = if pause < GROWS_SLOWLY_FROM { pause * 2 } else { pause.mul_f64(SLOW_GROWTH) };
-        pause.mul_f64(jitter)
+impl ReconnectBackoff {
+    /// Returns the delay before the next attempt. `jitter` is a random factor around 1, so that thousands of agents do
+    /// not all connect at the same moment.
+    pub fn next_delay(&mut self, sections: Sections, jitter: f64) -> Duration {
+        let max_delay = if sections.aggregates { MAX_AGGREGATOR_DELAY } else { MAX_SAMPLER_DELAY };
+        let delay = self.next.min(max_delay);
+        self.next = if delay < SLOW_GROWTH_THRESHOLD { delay * 2 } else { delay.mul_f64(SLOW_GROWTH_FACTOR) };
+        delay.mul_f64(jitter)
     }
 }

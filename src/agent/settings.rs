@@ -1,32 +1,41 @@
-//! The timeouts and pauses of agents.
+//! The timeouts and polling intervals of agents.
 
 use std::time::Duration;
 
+/// The limit for probes of samplers, over all agents.
+///
+/// Probes are most of maestro's work when idle, and they are not urgent: a daemon that exits or a host that is lost
+/// closes the connection, and the aggregators report missing samples.
+const MAX_PROBES_PER_SECOND: u32 = 330;
+
+/// The limit for resyncs of samplers, over all agents. A resync costs several times as much as a probe.
+const MAX_RESYNCS_PER_SECOND: u32 = 100;
+
 #[derive(Debug, Clone)]
 pub struct AgentSettings {
-    /// The longest time for connecting and authenticating, and for the wait until a daemon is ready. Each answer to the
-    /// first look at a daemon, and to commands that open files or devices, may take as long.
+    /// The timeout for connecting and authenticating, and for the daemon to become ready. It also applies to each
+    /// response of the first status query, and to commands that open files or devices or that list all objects.
     pub timeout: Duration,
-    /// The longest time until a host answers an attempt to connect. It is short, because the kernel waits longer and
-    /// longer before it tries a silent host again: a new attempt finds a host sooner that has come back.
+    /// The timeout for the host to accept a TCP connection. It is short because the kernel backs off while a host is
+    /// silent, so a new attempt notices sooner that the host is back.
     pub reach_timeout: Duration,
     /// How often an aggregator is probed.
     pub probe_interval: Duration,
-    /// How often a daemon that only samples is probed, unless there are very many.
+    /// How often a daemon that only samples is probed.
     pub sampler_probe_interval: Duration,
-    /// How long a daemon may be silent while any other answer is due, before it counts as lost. The status of 30 000
-    /// producers takes a daemon some tenths of a second.
+    /// The timeout for each response that `timeout` does not apply to. For comparison, a daemon needs a few tenths of a
+    /// second for the status of 30,000 producers.
     pub probe_deadline: Duration,
-    /// How often an aggregator is observed in full, whatever the probes say.
+    /// How often an aggregator is queried in full, regardless of what the probes show.
     pub resync_interval: Duration,
-    /// The same for a daemon that only samples, unless there are many: nothing else shows whether its plugins sample.
+    /// How often a daemon that only samples is queried in full. Nothing else shows whether its plugins take samples.
     pub sampler_resync_interval: Duration,
-    /// The same for the first looks: soon, it is known how a plugin samples. Where there are many samplers, they show it
-    /// together.
+    /// Replaces `sampler_resync_interval` for the first few resyncs, to learn quickly how a plugin samples. In a large
+    /// cluster, the many samplers show that together.
     pub first_resync_interval: Duration,
-    /// The most commands that are sent before their answers are awaited. An urgent order waits for no more commands
-    /// than these.
-    pub portion: usize,
+    /// The maximum number of commands that are sent before their responses are awaited. An urgent order waits behind at
+    /// most this many commands.
+    pub max_batch_size: usize,
 }
 
 impl Default for AgentSettings {
@@ -40,25 +49,22 @@ impl Default for AgentSettings {
             resync_interval: Duration::from_secs(60),
             sampler_resync_interval: Duration::from_secs(5),
             first_resync_interval: Duration::from_secs(2),
-            portion: 250,
+            max_batch_size: 250,
         }
     }
 }
 
-/// The most samplers that are probed in a second. Probes are most of maestro's work at rest, and there is no hurry: a
-/// daemon that ends, or a host that is lost, closes the connection, and the aggregators tell of samples that stay away.
-const PROBED_A_SECOND: u32 = 330;
-/// The same for looks at all that they have, which cost some times as much.
-const OBSERVED_A_SECOND: u32 = 100;
-
 impl AgentSettings {
-    /// The same for a cluster of so many daemons.
-    pub fn among(&self, daemons: usize) -> AgentSettings {
-        let round = Duration::from_secs(1) * u32::try_from(daemons).unwrap_or(u32::MAX);
+    /// Returns these settings with the sampler intervals stretched as needed to keep a cluster of `daemons` daemons
+    /// within the overall rate limits.
+    pub fn scaled_for(&self, daemons: usize) -> AgentSettings {
+        let one_second_each = Duration::from_secs(1) * u32::try_from(daemons).unwrap_or(u32::MAX);
+        let min_probe_interval = one_second_each / MAX_PROBES_PER_SECOND;
+        let min_resync_interval = one_second_each / MAX_RESYNCS_PER_SECOND;
         AgentSettings {
-            sampler_probe_interval: self.sampler_probe_interval.max(round / PROBED_A_SECOND),
-            sampler_resync_interval: self.sampler_resync_interval.max(round / OBSERVED_A_SECOND),
-            first_resync_interval: self.first_resync_interval.max(round / OBSERVED_A_SECOND),
+            sampler_probe_interval: self.sampler_probe_interval.max(min_probe_interval),
+            sampler_resync_interval: self.sampler_resync_interval.max(min_resync_interval),
+            first_resync_interval: self.first_resync_interval.max(min_resync_interval),
             ..self.clone()
         }
     }
@@ -69,8 +75,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn samplers_are_probed_less_often_where_there_are_very_many() {
-        let interval = |daemons: usize| AgentSettings::default().among(daemons).sampler_probe_interval.as_secs();
+    fn sampler_probe_interval_grows_in_very_large_clusters() {
+        let interval = |daemons: usize| AgentSettings::default().scaled_for(daemons).sampler_probe_interval.as_secs();
         assert_eq!([64, 3_000, 9_900, 158_976].map(interval), [10, 10, 30, 481]);
     }
 }

@@ -1,13 +1,13 @@
-//! The daemon that an agent works with.
+//! Describes the daemon that an agent connects to.
 
 use crate::cluster::AuthDomain;
 use crate::notation::Name;
 
-/// A daemon to keep a connection to, at its control endpoint.
+/// A daemon and its control endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
     pub daemon: Name,
-    /// A host name or an address.
+    /// A host name or an IP address.
     pub host: String,
     pub port: u16,
     pub auth: AuthDomain,
@@ -15,24 +15,25 @@ pub struct Target {
 }
 
 impl Target {
-    /// Whether `other` is the same apart from its sections, and does not make an aggregator of a daemon that was none.
+    /// Returns whether `other` differs at most in its sections, and does not turn a non-aggregator into an aggregator.
     pub fn differs_in_less_sections(&self, other: &Target) -> bool {
-        let same_sections = Target { sections: other.sections, ..self.clone() };
-        same_sections == *other && (self.sections.aggregates || !other.sections.aggregates)
+        let with_other_sections = Target { sections: other.sections, ..self.clone() };
+        let becomes_aggregator = !self.sections.aggregates && other.sections.aggregates;
+        with_other_sections == *other && !becomes_aggregator
     }
 }
 
-/// The parts of a daemon that are worth observing.
+/// The roles of a daemon, which determine the parts of its state that are worth querying.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sections {
-    /// It aggregates: producers, updaters, storage policies.
+    /// The daemon is an aggregator, with producers, updaters and storage policies.
     pub aggregates: bool,
-    /// It samples: the metric sets of its plugins.
+    /// The daemon runs sampler plugins, which publish metric sets.
     pub samples: bool,
-    /// It advertises itself, by connections that it lists among its producers.
+    /// The daemon advertises itself, over connections that it lists among its producers.
     pub advertises: bool,
-    /// It listens for daemons that advertise themselves.
+    /// The daemon listens for daemons that advertise themselves.
     pub listens: bool,
-    /// Its configuration says with how much memory or how many threads it has to start.
+    /// The configuration specifies how much memory or how many threads the daemon must start with.
     pub starts_with: bool,
 }

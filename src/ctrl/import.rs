@@ -12,7 +12,7 @@ use clap::Args;
 
 use super::printing::{print, warn_of_secrets};
 use crate::agent::Sections;
-use crate::agent::query::{Inquiry, everything};
+use crate::agent::query::{StatusQuery, full_scope};
 use crate::cli::output::errln;
 use crate::cluster::AuthDomain;
 use crate::import::{ConfigurationFile, Limit, MAX_DAEMONS, Remark, RemarkKind, shown_daemon};
@@ -297,10 +297,10 @@ const ALL: Sections = Sections { aggregates: true, samples: true, advertises: tr
 
 async fn observe(options: ConnectOptions) -> anyhow::Result<Observation> {
     let mut client = Client::connect(options).await?;
-    let inquiry = Inquiry::new(everything(ALL), ALL, client.numbering(), true);
-    let answers = client.request_all(inquiry.questions(), PATIENCE).await?;
+    let query = StatusQuery::new(full_scope(ALL), ALL, client.numbering(), true);
+    let answers = client.request_all(query.commands(), PATIENCE).await?;
     let directory = client.directory(PATIENCE).await?;
     let mut observation = Observation::default();
-    inquiry.read(&answers, directory).0.update(&mut observation);
+    query.parse(&answers, directory).0.update(&mut observation);
     Ok(observation)
 }

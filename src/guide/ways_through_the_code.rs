@@ -32,8 +32,9 @@
 //! 7. The loop passes the `Cluster` to [`Controller::configure`]. [`Controller::enforce`] queues all groups and daemons,
 //!    and requests a connection to each new daemon. **⇒** If the group has been planned before, step 9 follows in the same
 //!    call. Otherwise the controller waits for the aggregators to respond.
-//! 8. Each daemon has a task that runs [`Driver::serve`], which queries the daemon's full state. [`Session::heard`] turns
-//!    the responses into a [`Report::Up`]. **⇒** The loop passes the report to [`Controller::hear`], which queues the group.
+//! 8. Each daemon has a task that runs [`Driver::serve`], which queries the daemon's full state.
+//!    [`Session::on_response`] turns the responses into a [`Report::Up`].
+//!    **⇒** The loop passes the report to [`Controller::hear`], which queues the group.
 //! 9. [`GroupPlanner::plan`] waits up to 3 s for every aggregator of the group to respond or refuse the connection. When a
 //!    large cluster starts, it also waits until most samplers are configured. [`target`] then chooses an aggregator for
 //!    each producer, and [`assignments`] builds an [`Assignment`] for each aggregator.
@@ -42,7 +43,7 @@
 //! 11. [`Reconciler::reconcile`] compares the aggregator's desired state with its observed state. [`producers::changes`]
 //!     generates the missing commands: `prdcr_add` and `prdcr_start_regex`. maestro avoids `prdcr_start`, because a
 //!     producer started that way can never be deleted.
-//! 12. [`Controller::carry_out`] passes the commands to the aggregator's task. **⇒** [`Session::next_question`] dequeues
+//! 12. [`Controller::carry_out`] passes the commands to the aggregator's task. **⇒** [`Session::next_batch`] dequeues
 //!     them, and `Driver::serve` sends them. The producer starts.
 //!
 //! # From a hung aggregator to failover and recovery
@@ -51,7 +52,7 @@
 //!
 //! First, maestro decides whether `agg-2` has failed:
 //!
-//! 1. [`Session::timeout`] detects that `agg-2` has not responded for a second, and reports [`Silence::Begins`].
+//! 1. [`Session::on_timeout`] detects that `agg-2` has not responded for a second, and reports [`Silence::Begins`].
 //!    **⇒** The loop passes the report to [`Controller::hear`], which records it.
 //! 2. In the same call, [`Controller::review_silences`] queries `top` for the age of its samples from `agg-2`. It repeats
 //!    the query every 0.15 s. **⇒** Each response from `top` arrives as a [`Report::Looked`].
@@ -63,8 +64,9 @@
 //!      such responses are required.
 //!    - If `top` has lost its connection to `agg-2`, `agg-2` has failed.
 //!    - If new samples are arriving, `agg-2` is working and keeps its producers.
-//!    - If the responses are inconclusive, `agg-2` has failed when `Session::timeout` fires again. That happens after 3 s,
-//!      or after 15 s during a slow command. maestro waits another 30 s if half of the group stopped responding together,
+//!    - If the responses are inconclusive, `agg-2` has failed when `Session::on_timeout` fires again. That happens
+//!      after 3 s, or after 15 s during a slow command.
+//!      maestro waits another 30 s if half of the group stopped responding together,
 //!      and indefinitely if the whole group did.
 //!
 //! The failover starts in the same call:
@@ -94,7 +96,7 @@
 //!
 //! Finally, `agg-2` recovers:
 //!
-//! 11. [`Driver::keep_going`] reconnects until `agg-2` responds. **⇒** `hear` receives a [`Report::Up`] and queues the group.
+//! 11. [`Driver::run`] reconnects until `agg-2` responds. **⇒** `hear` receives a [`Report::Up`] and queues the group.
 //! 12. Planning begins with [`Eligibility::review`], which keeps `agg-2` without producers until it has been up for 5 s.
 //!     [`find_misplaced`] finds the producers that are still running on `agg-2`, and [`judge`] decides to stop them.
 //!     **⇒** Once they are stopped, or `agg-2` is assigned producers, `review_replaced` removes `agg-2` from the list. `top`
@@ -105,7 +107,8 @@
 //!
 //! # From daemon responses to the first line of `maestro_ctrl status`
 //!
-//! 1. [`Session::heard`] turns a daemon's responses into a [`Report`], and the loop passes it to [`Controller::hear`].
+//! 1. [`Session::on_response`] turns a daemon's responses into a [`Report`], and the loop passes it to
+//!    [`Controller::hear`].
 //!    [`Reconciler::take_in`] stores the contents in a [`DaemonView`]. [`Controller::take_collected`] adds a [`Flow`] to
 //!    each producer in that view. **⇒** The path continues when a client requests the status.
 //! 2. In `maestro_ctrl`, [`picture`] calls `Finder::find`, which requests `/status` from the running `maestro` over HTTP.
@@ -147,7 +150,7 @@
 //! [`Controller::take_collected`]: crate::controller::Controller::take_collected
 //! [`Copies`]: crate::arrival::Copies
 //! [`DaemonView`]: ../../controller/view/struct.DaemonView.html
-//! [`Driver::keep_going`]: ../../agent/driver/struct.Driver.html#method.keep_going
+//! [`Driver::run`]: ../../agent/driver/struct.Driver.html#method.run
 //! [`Driver::serve`]: ../../agent/driver/struct.Driver.html#method.serve
 //! [`Eligibility::review`]: ../../controller/group/eligibility/struct.Eligibility.html#method.review
 //! [`Flow`]: ../../controller/view/struct.Flow.html
@@ -167,9 +170,9 @@
 //! [`Report`]: crate::agent::Report
 //! [`Running::act`]: ../../runtime/struct.Running.html#method.act
 //! [`Search::why`]: ../../controller/group/uncollected/struct.Search.html#method.why
-//! [`Session::heard`]: crate::agent::Session::heard
-//! [`Session::next_question`]: crate::agent::Session::next_question
-//! [`Session::timeout`]: crate::agent::Session::timeout
+//! [`Session::on_response`]: crate::agent::Session::on_response
+//! [`Session::next_batch`]: crate::agent::Session::next_batch
+//! [`Session::on_timeout`]: crate::agent::Session::on_timeout
 //! [`Silence::Begins`]: crate::agent::Silence::Begins
 //! [`Silences::take_lost`]: ../../controller/lost_or_out_of_reach/struct.Silences.html#method.take_lost
 //! [`Status::join`]: crate::status::Status::join

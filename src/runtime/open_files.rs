@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
-use crate::agent::Room;
+use crate::agent::ConnectionLimiter;
 use crate::facts::{Fact, Facts};
 use crate::notation::Name;
 use crate::notation::words::many;
@@ -33,13 +33,13 @@ pub(super) fn raise_limit() -> usize {
 
 /// Tells the operator when daemons are not connected because this `host` has no room, and when that is over. Never
 /// ends.
-pub(super) async fn tell_of_shortages(room: Arc<Room>, limit: usize, host: Name, facts: Facts) {
+pub(super) async fn tell_of_shortages(limiter: Arc<ConnectionLimiter>, limit: usize, host: Name, facts: Facts) {
     let mut shortage = Shortage::default();
     loop {
         tokio::time::sleep(LOOK_PAUSE).await;
-        let waiting = room.waiting();
+        let waiting = limiter.waiting_agents();
         match shortage.look(waiting > 0) {
-            Some(true) => facts.begin(NO_ROOM, complaint(waiting, room.refusal(), limit, &host)),
+            Some(true) => facts.begin(NO_ROOM, complaint(waiting, limiter.shortage(), limit, &host)),
             Some(false) => facts.end(NO_ROOM, format!("maestro on {host} has room for all connections again")),
             None => {}
         }

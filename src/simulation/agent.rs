@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use super::daemon::Reply;
 use crate::agent::{
-    AgentSettings, Backoff, Batch, Connected, DownReason, FailureKind, LeaseCheck, Message, Report, Session, Silence,
-    Target,
+    AgentSettings, Batch, ConnectionInfo, DownReason, FailureKind, LeaseCheck, Message, ReconnectBackoff, Report,
+    Session, Silence, Target,
 };
 use crate::ldmsd::Response;
 use crate::ldmsd::codec::WireAttribute;
@@ -27,14 +27,21 @@ pub struct VirtualAgent {
     /// `None` between two connections.
     session: Option<Session>,
     is_up: bool,
-    backoff: Backoff,
+    backoff: ReconnectBackoff,
     /// The next wake that is arranged.
     wakes_us: Option<u64>,
 }
 
 impl VirtualAgent {
     pub fn new(target: Shared<Target>, settings: Arc<AgentSettings>) -> VirtualAgent {
-        VirtualAgent { target, settings, session: None, is_up: false, backoff: Backoff::default(), wakes_us: None }
+        VirtualAgent {
+            target,
+            settings,
+            session: None,
+            is_up: false,
+            backoff: ReconnectBackoff::default(),
+            wakes_us: None,
+        }
     }
 
     pub fn target(&self) -> &Target {
@@ -51,7 +58,7 @@ impl VirtualAgent {
     }
 
     /// A connection to the daemon begins.
-    pub fn connect(&mut self, connected: Connected, now_us: u64) {
+    pub fn connect(&mut self, connected: ConnectionInfo, now_us: u64) {
         self.session = Some(Session::new(
             Arc::clone(&self.settings),
             self.target.sections,
@@ -66,7 +73,7 @@ impl VirtualAgent {
             self.target.sections = *sections;
         }
         if let Some(session) = &mut self.session {
-            session.tell(message, lease, MonoTime::from_micros(now_us));
+            session.on_message(message, lease, MonoTime::from_micros(now_us));
         }
     }
 
@@ -75,8 +82,8 @@ impl VirtualAgent {
         let session = self.session.as_mut()?;
         let now = MonoTime::from_micros(now_us);
         let mut batch = session.next_batch(now);
-        while session.awaits_turn() {
-            session.take_turn();
+        while session.awaits_read_back() {
+            session.allow_read_back();
             batch = session.next_batch(now);
         }
         batch
@@ -84,7 +91,7 @@ impl VirtualAgent {
 
     /// When to ask for the next batch at the latest; `None` without a connection.
     pub fn deadline_us(&self) -> Option<u64> {
-        self.session.as_ref()?.deadline().map(MonoTime::as_micros)
+        self.session.as_ref()?.next_deadline().map(MonoTime::as_micros)
     }
 
     /// When to call [`VirtualAgent::wake`], unless an earlier call is arranged already.
@@ -96,8 +103,11 @@ impl VirtualAgent {
 
     pub fn wake(&mut self, now_us: u64) -> Reports {
         let is_due = self.wakes_us.take_if(|at_us| *at_us <= now_us).is_some();
-        let report =
-            self.session.as_mut().filter(|_| is_due).and_then(|session| session.timeout(MonoTime::from_micros(now_us)));
+        let report = self
+            .session
+            .as_mut()
+            .filter(|_| is_due)
+            .and_then(|session| session.on_timeout(MonoTime::from_micros(now_us)));
         self.reports(report)
     }
 
@@ -107,11 +117,11 @@ impl VirtualAgent {
         let mut report = None;
         if let Some(session) = &mut self.session {
             for reply in replies {
-                report = session.answered(response(reply), now);
+                report = session.on_response(response(reply), now);
             }
             // Another text than a directory gives no answer.
             if let Some(sets) = directory.and_then(|text| SetInfo::from_directory(&[text.into()]).ok()) {
-                report = session.listed(sets, now);
+                report = session.on_directory(sets, now);
             }
         }
         self.reports(report)
@@ -120,7 +130,7 @@ impl VirtualAgent {
     /// The host has closed the connection, or has refused it.
     pub fn lose_connection(&mut self) -> Reports {
         let report = self.session.as_ref().map(|session| {
-            match session.broken("connection reset".to_owned(), FailureKind::Other) {
+            match session.on_connection_error("connection reset".to_owned(), FailureKind::Other) {
                 Report::Down { reason: DownReason::Unreachable(reason), .. } => {
                     Report::down(DownReason::Refused(reason))
                 }
@@ -132,13 +142,13 @@ impl VirtualAgent {
 
     /// How long to wait before the next attempt to connect. `jitter` is a random factor around 1.
     pub fn pause_us(&mut self, jitter: f64) -> u64 {
-        micros(self.backoff.pause(self.target.sections, jitter))
+        micros(self.backoff.next_delay(self.target.sections, jitter))
     }
 
     fn reports(&mut self, report: Option<Report>) -> Reports {
         match &report {
             Some(Report::Down { .. }) => (self.session, self.is_up) = (None, false),
-            Some(Report::Up { .. }) => (self.is_up, self.backoff) = (true, Backoff::default()),
+            Some(Report::Up { .. }) => (self.is_up, self.backoff) = (true, ReconnectBackoff::default()),
             _ => {}
         }
         let has_ended = self.session.as_mut().is_some_and(Session::take_end_of_silence);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use maestro::agent::{AgentSettings, Connected, DownReason, LeaseCheck, Message, Report, Target};
+use maestro::agent::{AgentSettings, ConnectionInfo, DownReason, LeaseCheck, Message, Report, Target};
 use maestro::controller;
 use maestro::desired::{Change, Subject};
 use maestro::ldmsd::Numbering;
@@ -82,7 +82,7 @@ impl World {
         let pid = (numbering == Numbering::V45).then_some(process);
         let phase = self.random(0..1_000) as f64 / 1_000.0;
         let addresses = vec![self.network.address(self.host(name))];
-        let connected = Connected { session: self.new_session(), pid, addresses, numbering, phase };
+        let connected = ConnectionInfo { session: self.new_session(), pid, addresses, numbering, phase };
         let connection = self.new_connection();
         let Some(agent) = self.agents.get_mut(name) else { return };
         (agent.connection, agent.process) = (connection, process);

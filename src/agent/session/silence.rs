@@ -1,88 +1,147 @@
-//! Decides that a daemon is silent: how long each answer may take, and what is reported when it does not come.
+//! Detects a daemon that has stopped responding. [`Session::on_timeout`] describes the reports that follow.
+//!
+//! Timeouts apply to each response, not to the whole batch, so a daemon that responds slowly but steadily never times
+//! out. Whether a silent aggregator has failed or is only out of maestro's reach is for the controller to decide.
 
 use std::time::Duration;
 
-use super::{Exchange, Session, Stage};
-use crate::agent::execution::takes_time;
-use crate::agent::{DownReason, Report, Silence, query};
+use super::exchange::Exchange;
+use super::{Session, Stage};
+use crate::agent::execution::is_slow;
+use crate::agent::query::lists_all_objects;
+use crate::agent::{DownReason, Report, Silence};
 use crate::notation::MonoTime;
 
-/// The last part of the time that a daemon has for an answer. It has to pass while this process is awake: if the
-/// process has slept, or had no processor, the answer may be there but unread.
-const LAST_CALL: Duration = Duration::from_millis(250);
+/// The last part of each timeout, which must pass while this process is running. If the process was suspended or got no
+/// CPU time, the response may have arrived without being read.
+const GRACE_PERIOD: Duration = Duration::from_millis(250);
 
-/// An aggregator that has not answered for so long is silent. Others are asked then whether it still works.
-const SILENT_AFTER: Duration = Duration::from_secs(1);
+/// How long an aggregator may take to respond before [`Silence::Begins`]. The controller then queries other daemons to
+/// find out whether the aggregator still works.
+const SILENCE_THRESHOLD: Duration = Duration::from_secs(1);
+
+/// What has been reported about the outstanding response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Responsiveness {
+    OnTime,
+    /// [`Silence::Begins`] has been reported.
+    Late,
+    /// [`Silence::Overdue`] has been reported.
+    Overdue,
+}
 
 impl Session {
-    /// Whether an answer has come after a [`Silence`], once for each silence.
-    pub fn take_end_of_silence(&mut self) -> bool {
-        std::mem::take(&mut self.has_broken_silence)
-    }
-
-    /// Returns an event if the daemon has been silent for too long at the time `now`.
-    pub fn timeout(&mut self, now: MonoTime) -> Option<Report> {
-        let exchange = self.exchange.as_ref()?;
-        if now < self.overdue(exchange) {
+    /// Returns a report if the outstanding response has timed out. Call this at [`Session::next_deadline`]; an earlier
+    /// call does nothing.
+    ///
+    /// An aggregator that is up and then hangs causes three reports. The times are the defaults, counted from when the
+    /// wait for the response began:
+    ///
+    /// | Time | Setting | Report |
+    /// |---|---|---|
+    /// | 1 s | | [`Silence::Begins`] |
+    /// | 3 s, or 15 s for a slow command | `probe_deadline` or `timeout` | [`Silence::Overdue`] |
+    /// | 15 s | `timeout` | [`Report::Down`] with [`DownReason::Silent`] |
+    ///
+    /// A response before the last step leads to [`Silence::Ends`]; see [`Session::take_end_of_silence`]. After
+    /// `Report::Down`, the agent closes the connection and reconnects with backoff. While the aggregator still hangs,
+    /// each attempt ends in another `Report::Down`, usually with [`DownReason::hangs`].
+    ///
+    /// Samplers, and daemons that are not up yet, cause only `Report::Down`, at the time of the second row.
+    pub fn on_timeout(&mut self, now: MonoTime) -> Option<Report> {
+        let exchange = self.exchange.as_deref()?;
+        if now < self.response_deadline(exchange) {
             return None;
         }
-        if exchange.last_call.is_none() {
-            self.exchange.as_mut()?.last_call = Some(now);
+        if exchange.grace_since.is_none() {
+            self.exchange.as_mut()?.grace_since = Some(now);
             return None;
         }
-        let within = self.patience(exchange);
-        let awaited = exchange.awaited().map_or("dir", |command| command.verb.word());
-        let text = format!("no answer to {awaited} within {}", humantime::format_duration(within));
-        let silence = match (self.stage, &self.silence) {
-            (Stage::Starting, _) => return Some(Report::down(DownReason::Unreachable(text))),
-            (Stage::Up, None) if self.sections.aggregates => Silence::Begins,
-            (Stage::Up, Some(Silence::Begins)) => Silence::Overdue(DownReason::Silent(text)),
+        let text = self.describe_timeout(exchange);
+        let silence = match (self.stage, self.responsiveness) {
+            (Stage::FirstProbe, _) => return Some(Report::down(DownReason::Unreachable(text))),
+            (Stage::Up, Responsiveness::OnTime) if self.sections.aggregates => {
+                self.responsiveness = Responsiveness::Late;
+                Silence::Begins
+            }
+            (Stage::Up, Responsiveness::Late) => {
+                self.responsiveness = Responsiveness::Overdue;
+                Silence::Overdue(DownReason::Silent(text))
+            }
             _ => return Some(Report::down(DownReason::Silent(text))),
         };
-        self.exchange.as_mut()?.last_call = None;
-        self.silence = Some(silence.clone());
+        // The next step has a grace period of its own.
+        self.exchange.as_mut()?.grace_since = None;
         Some(Report::Silence(silence))
     }
 
-    /// How long the daemon has been asked for what is due; 0 if nothing is.
-    pub fn waits_for(&self, now: MonoTime) -> Duration {
-        self.exchange.as_ref().map_or(Duration::ZERO, |exchange| now - exchange.began)
+    /// Returns `true` once after a late response has arrived. The caller must then report [`Silence::Ends`], ahead of
+    /// any report that the response itself has caused.
+    pub fn take_end_of_silence(&mut self) -> bool {
+        std::mem::take(&mut self.has_silence_ended)
     }
 
-    /// Takes note that an answer may be there, and that this process has not read it yet because it is short of memory or
-    /// of time.
-    pub fn excuse(&mut self, now: MonoTime) {
+    /// Returns how long ago the batch in flight was sent, or zero if there is none.
+    pub fn time_in_flight(&self, now: MonoTime) -> Duration {
+        self.exchange.as_ref().map_or(Duration::ZERO, |exchange| now - exchange.sent_at)
+    }
+
+    /// Restarts the timeout of the outstanding response. Call this if the response may have arrived, but this process
+    /// has not read it for lack of memory or CPU time.
+    pub fn restart_response_timeout(&mut self, now: MonoTime) {
         if let Some(exchange) = &mut self.exchange {
-            (exchange.heard, exchange.last_call) = (now, None);
+            exchange.waiting_since = now;
+            exchange.grace_since = None;
         }
     }
 
-    /// When the last call for an answer begins or, once it has begun, when it ends.
-    pub(super) fn overdue(&self, exchange: &Exchange) -> MonoTime {
-        let end = exchange.heard + self.patience(exchange);
-        match exchange.last_call {
-            Some(began) => end.max(began + LAST_CALL),
-            None => end - LAST_CALL,
+    /// Records that a response has arrived, which ends any silence and starts the timeout of the next response.
+    pub(super) fn record_sign_of_life(&mut self, now: MonoTime) {
+        if self.responsiveness != Responsiveness::OnTime {
+            self.responsiveness = Responsiveness::OnTime;
+            self.has_silence_ended = true;
+        }
+        self.restart_response_timeout(now);
+    }
+
+    /// Returns when the grace period of the outstanding response begins or, if it has begun, when it ends.
+    pub(super) fn response_deadline(&self, exchange: &Exchange) -> MonoTime {
+        let timeout_end = exchange.waiting_since + self.current_timeout(exchange);
+        match exchange.grace_since {
+            Some(grace_since) => timeout_end.max(grace_since + GRACE_PERIOD),
+            None => timeout_end - GRACE_PERIOD,
         }
     }
 
-    /// How long the answer that is due may take until the next event says that it is late.
-    fn patience(&self, exchange: &Exchange) -> Duration {
-        let in_time = self.time_for(exchange);
-        match &self.silence {
-            _ if self.stage != Stage::Up || !self.sections.aggregates => in_time,
-            None => SILENT_AFTER.min(in_time),
-            Some(Silence::Begins) => in_time,
-            Some(_) => self.settings.timeout,
+    /// Returns the total wait for the outstanding response after which the next report is due.
+    fn current_timeout(&self, exchange: &Exchange) -> Duration {
+        let response_timeout = self.response_timeout(exchange);
+        if self.stage != Stage::Up || !self.sections.aggregates {
+            return response_timeout;
+        }
+        match self.responsiveness {
+            Responsiveness::OnTime => SILENCE_THRESHOLD.min(response_timeout),
+            Responsiveness::Late => response_timeout,
+            Responsiveness::Overdue => self.settings.timeout,
         }
     }
 
-    /// How long the daemon may take for the answer that is due.
-    fn time_for(&self, exchange: &Exchange) -> Duration {
-        let takes_time = match exchange.awaited() {
-            Some(command) => takes_time(command.verb) || query::lists_everything(command),
+    /// Returns how long a healthy daemon may take for the outstanding response.
+    fn response_timeout(&self, exchange: &Exchange) -> Duration {
+        let is_slow_request = match exchange.awaited_command() {
+            Some(command) => is_slow(command.verb) || lists_all_objects(command),
+            // The directory lists all metric sets.
             None => true,
         };
-        if takes_time || exchange.is_patient { self.settings.timeout } else { self.settings.probe_deadline }
+        if is_slow_request || exchange.expects_slow_responses {
+            self.settings.timeout
+        } else {
+            self.settings.probe_deadline
+        }
+    }
+
+    fn describe_timeout(&self, exchange: &Exchange) -> String {
+        let awaited = exchange.awaited_command().map_or("dir", |command| command.verb.word());
+        format!("no answer to {awaited} within {}", humantime::format_duration(self.current_timeout(exchange)))
     }
 }

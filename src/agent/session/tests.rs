@@ -1,10 +1,10 @@
-//! Tests what a session does with answers that a test gives by hand.
+//! Tests a session against a scripted daemon, on virtual time.
 
 use super::*;
-use crate::agent::{Observed, Outcome};
+use crate::agent::{Observed, Outcome, Silence};
 use crate::desired::{Change, Step, Subject};
-use crate::ldmsd::Attribute;
 use crate::ldmsd::codec::WireAttribute;
+use crate::ldmsd::{Attribute, Command, Response, Verb};
 use crate::notation::Name;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -12,79 +12,94 @@ const AGGREGATES: Sections =
     Sections { aggregates: true, samples: false, advertises: false, listens: false, starts_with: false };
 const SESSION: u64 = 7;
 
-/// A session, and the daemon at the other end.
-struct Stage {
+/// A session and a scripted daemon.
+struct Fixture {
     session: Session,
     now: MonoTime,
-    out: VecDeque<Command>,
-    /// All commands that were sent, except those of probes and looks.
+    /// The commands that the daemon has not responded to yet.
+    in_flight: VecDeque<Command>,
+    /// All commands that were sent, except queries.
     changes: Vec<String>,
-    /// The daemon's counters: of the commands that it has taken, and of its connections.
+    /// The number of commands that the daemon claims to have received.
     cfg_cntr: u64,
+    /// The number of producers that the daemon claims to be connected to.
     connections: u64,
 }
 
-impl Stage {
-    fn connected(sections: Sections) -> Stage {
-        let settings = Arc::new(AgentSettings { portion: 10, ..AgentSettings::default() });
-        let connected =
-            Connected { session: SESSION, pid: Some(1), addresses: Vec::new(), numbering: Numbering::V45, phase: 1.0 };
-        let session = Session::new(settings, sections, connected, MonoTime::ORIGIN);
-        Stage { session, now: MonoTime::ORIGIN, out: VecDeque::new(), changes: Vec::new(), cfg_cntr: 0, connections: 0 }
+impl Fixture {
+    fn connected(sections: Sections) -> Fixture {
+        let settings = Arc::new(AgentSettings { max_batch_size: 10, ..AgentSettings::default() });
+        let connection = ConnectionInfo {
+            session: SESSION,
+            pid: Some(1),
+            addresses: Vec::new(),
+            numbering: Numbering::V45,
+            phase: 1.0,
+        };
+        let session = Session::new(settings, sections, connection, MonoTime::ORIGIN);
+        Fixture {
+            session,
+            now: MonoTime::ORIGIN,
+            in_flight: VecDeque::new(),
+            changes: Vec::new(),
+            cfg_cntr: 0,
+            connections: 0,
+        }
     }
 
-    fn up() -> Stage {
-        let mut stage = Stage::connected(AGGREGATES);
-        assert!(matches!(stage.until_event(), Report::Up { session: SESSION, pid: Some(1), .. }));
-        stage
+    fn up() -> Fixture {
+        let mut fixture = Fixture::connected(AGGREGATES);
+        assert!(matches!(fixture.until_report(), Report::Up { session: SESSION, pid: Some(1), .. }));
+        fixture
     }
 
-    fn take_batch(&mut self) -> usize {
+    /// Sends the next batch, if any. Returns the number of commands in flight.
+    fn send_batch(&mut self) -> usize {
         let commands = self.session.next_batch(self.now).map(|batch| batch.commands.to_vec()).unwrap_or_default();
         self.changes.extend(commands.iter().filter(|command| !command.verb.only_asks()).map(Command::to_string));
-        self.out.extend(commands);
-        self.out.len()
+        self.in_flight.extend(commands);
+        self.in_flight.len()
     }
 
-    fn answer_one(&mut self) -> Option<Report> {
-        let command = self.out.pop_front().expect("a command is out");
+    fn respond_once(&mut self) -> Option<Report> {
+        let command = self.in_flight.pop_front().expect("a command is in flight");
         let text = match command.verb {
             Verb::DaemonStatus => r#"{"state":"ready"}"#.to_owned(),
             Verb::CfgCntr => self.cfg_cntr.to_string(),
             Verb::PrdcrStats => format!(r#"{{"connected_count":{}}}"#, self.connections),
             _ => "[]".to_owned(),
         };
-        let answer = Response { msg_no: 0, code: 0, attributes: vec![WireAttribute::json(text)] };
-        self.session.answered(answer, self.now)
+        let response = Response { msg_no: 0, code: 0, attributes: vec![WireAttribute::json(text)] };
+        self.session.on_response(response, self.now)
     }
 
-    /// Answers everything at once, and lets time pass, until there is an event.
-    fn until_event(&mut self) -> Report {
+    /// Responds to every command immediately, and advances the time, until there is a report.
+    fn until_report(&mut self) -> Report {
         loop {
-            let event = if self.take_batch() > 0 {
-                self.answer_one()
+            let report = if self.send_batch() > 0 {
+                self.respond_once()
             } else {
-                self.now = self.session.deadline().expect("it waits for time to pass").max(self.now);
-                self.session.timeout(self.now)
+                self.now = self.session.next_deadline().expect("the session has a deadline").max(self.now);
+                self.session.on_timeout(self.now)
             };
-            if let Some(event) = event {
-                return event;
+            if let Some(report) = report {
+                return report;
             }
         }
     }
 
-    /// Answers probes, until the session asks for more.
-    fn until_it_looks(&mut self) {
-        while self.take_batch() == 0 || self.out[0].verb == Verb::DaemonStatus {
-            self.now = self.session.deadline().expect("it waits for time to pass").max(self.now);
-            while !self.out.is_empty() {
-                self.answer_one();
+    /// Responds to probes until the session sends a status query.
+    fn until_status_query(&mut self) {
+        while self.send_batch() == 0 || self.in_flight[0].verb == Verb::DaemonStatus {
+            self.now = self.session.next_deadline().expect("the session has a deadline").max(self.now);
+            while !self.in_flight.is_empty() {
+                self.respond_once();
             }
         }
     }
 
     fn order(&mut self, order: Order) {
-        self.session.tell(Message::Order(order), LeaseCheck::unlimited(), self.now);
+        self.session.on_message(Message::Order(order), LeaseCheck::unlimited(), self.now);
     }
 }
 
@@ -99,137 +114,140 @@ fn start(producer: &str) -> Order {
     Order { session: SESSION, changes: [change].into(), scope, within: None }
 }
 
-fn done(event: Report) -> (Vec<Outcome>, Observed) {
-    match event {
+fn done(report: Report) -> (Vec<Outcome>, Observed) {
+    match report {
         Report::Done { session: SESSION, outcomes, observed } => (outcomes, *observed),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn what_may_have_changed_is_looked_at_and_no_more() {
-    let mut stage = Stage::up();
-    let seen = |event: Report| match event {
+fn status_query_covers_only_what_may_have_changed() {
+    let mut fixture = Fixture::up();
+    let queried_parts = |report: Report| match report {
         Report::Observed { observed, .. } => (observed.producers.is_some(), observed.updaters.is_some()),
         other => panic!("{other:?}"),
     };
-    stage.connections += 1;
-    assert_eq!(seen(stage.until_event()), (true, false), "connections come and go without a command");
-    stage.cfg_cntr += 1;
-    assert_eq!(seen(stage.until_event()), (true, true), "somebody has changed the daemon");
+    fixture.connections += 1;
+    assert_eq!(queried_parts(fixture.until_report()), (true, false), "connections come and go without a command");
+    fixture.cfg_cntr += 1;
+    assert_eq!(queried_parts(fixture.until_report()), (true, true), "another client has changed the daemon");
 
-    stage.connections += 1;
-    stage.until_it_looks();
-    stage.cfg_cntr += 1;
-    assert_eq!(seen(stage.until_event()), (true, false));
-    assert_eq!(seen(stage.until_event()), (true, true), "what came in between is not overlooked");
+    fixture.connections += 1;
+    fixture.until_status_query();
+    fixture.cfg_cntr += 1;
+    assert_eq!(queried_parts(fixture.until_report()), (true, false));
+    assert_eq!(queried_parts(fixture.until_report()), (true, true), "a command during the query is noticed");
 
-    stage.cfg_cntr += 1;
-    let question = Order { changes: Arc::default(), ..start("n1") };
-    stage.order(question);
-    assert_eq!(done(stage.until_event()).1.cfg_cntr, None, "a question does not take note of somebody else's command");
-    assert_eq!(seen(stage.until_event()), (true, true));
+    fixture.cfg_cntr += 1;
+    let query_only = Order { changes: Arc::default(), ..start("n1") };
+    fixture.order(query_only);
+    assert_eq!(done(fixture.until_report()).1.cfg_cntr, None, "a query does not hide another client's command");
+    assert_eq!(queried_parts(fixture.until_report()), (true, true));
 
-    stage.cfg_cntr += 2;
-    stage.order(start("n1"));
-    assert_eq!(done(stage.until_event()).1.cfg_cntr, Some(stage.cfg_cntr));
-    let sent = stage.now;
-    assert_eq!(seen(stage.until_event()), (true, true), "one of the two commands was not maestro's");
-    assert!(stage.now < sent + 10 * SECOND, "and that is not only seen by the next full look");
+    fixture.cfg_cntr += 2;
+    fixture.order(start("n1"));
+    assert_eq!(done(fixture.until_report()).1.cfg_cntr, Some(fixture.cfg_cntr));
+    let sent = fixture.now;
+    assert_eq!(queried_parts(fixture.until_report()), (true, true), "one of the two commands was not maestro's");
+    assert!(fixture.now < sent + 10 * SECOND, "noticed before the next resync");
 }
 
 #[test]
-fn a_daemon_that_answers_slowly_but_steadily_is_not_lost() {
-    let mut stage = Stage::up();
-    stage.order(Order { scope: Scope { producers: producers(8), ..Scope::default() }, ..start("n1") });
-    let began = stage.now;
-    let event = loop {
-        stage.take_batch();
-        stage.now += 5 * SECOND / 2;
-        let event = stage.session.timeout(stage.now);
-        assert!(matches!(event, None | Some(Report::Silence(Silence::Begins))), "{event:?}");
-        if let Some(event) = stage.answer_one() {
-            break event;
+fn slow_but_steady_daemon_does_not_time_out() {
+    let mut fixture = Fixture::up();
+    fixture.order(Order { scope: Scope { producers: producers(8), ..Scope::default() }, ..start("n1") });
+    let began = fixture.now;
+    let report = loop {
+        fixture.send_batch();
+        fixture.now += 5 * SECOND / 2;
+        let report = fixture.session.on_timeout(fixture.now);
+        assert!(matches!(report, None | Some(Report::Silence(Silence::Begins))), "{report:?}");
+        if let Some(report) = fixture.respond_once() {
+            break report;
         }
     };
-    assert_eq!(done(event).0, [Outcome::Applied]);
-    assert!(stage.now - began > 20 * SECOND, "the whole took far longer than one answer may");
+    assert_eq!(done(report).0, [Outcome::Applied]);
+    assert!(fixture.now - began > 20 * SECOND, "the whole took far longer than one answer may");
 }
 
-/// The events about a daemon that answers nothing more, each with the seconds since its last answer.
-fn told_of_silence(mut stage: Stage) -> Vec<(u64, Report)> {
-    let silent_since = stage.now;
-    let mut told = Vec::new();
-    while !matches!(told.last(), Some((_, Report::Down { .. }))) {
-        stage.take_batch();
-        stage.now = stage.session.deadline().unwrap();
-        let event = stage.session.timeout(stage.now);
-        told.extend(event.map(|event| ((stage.now - silent_since).as_secs(), event)));
+/// Returns the reports about a daemon that hangs, each with the seconds since its last response.
+fn reports_until_down(mut fixture: Fixture) -> Vec<(u64, Report)> {
+    let silent_since = fixture.now;
+    let mut reports = Vec::new();
+    while !matches!(reports.last(), Some((_, Report::Down { .. }))) {
+        fixture.send_batch();
+        fixture.now = fixture.session.next_deadline().unwrap();
+        let report = fixture.session.on_timeout(fixture.now);
+        reports.extend(report.map(|report| ((fixture.now - silent_since).as_secs(), report)));
     }
-    told
+    reports
 }
 
 #[test]
-fn a_silent_aggregator_is_told_before_it_is_given_up() {
-    let told = told_of_silence(Stage::up());
+fn hung_aggregator_is_reported_as_late_then_overdue_then_down() {
+    let reports = reports_until_down(Fixture::up());
     let reason = |seconds| DownReason::Silent(format!("no answer to daemon_status within {seconds}s"));
-    assert!(matches!(&told[0], (2, Report::Silence(Silence::Begins))), "{told:?}");
-    assert!(matches!(&told[1], (4, Report::Silence(Silence::Overdue(why))) if *why == reason(3)), "{told:?}");
-    assert!(matches!(&told[2], (16, Report::Down { reason: why, .. }) if *why == reason(15)), "{told:?}");
+    assert!(matches!(&reports[0], (2, Report::Silence(Silence::Begins))), "{reports:?}");
+    assert!(
+        matches!(&reports[1], (4, Report::Silence(Silence::Overdue(actual))) if *actual == reason(3)),
+        "{reports:?}"
+    );
+    assert!(matches!(&reports[2], (16, Report::Down { reason: actual, .. }) if *actual == reason(15)), "{reports:?}");
 }
 
 #[test]
-fn a_sampler_that_has_never_taken_a_command_is_up_with_its_first_answer() {
-    let answers_until_up = |cfg_cntr| {
-        let mut stage = Stage { cfg_cntr, ..Stage::connected(Sections { aggregates: false, ..AGGREGATES }) };
-        (1..).find(|_| stage.take_batch() > 0 && stage.answer_one().is_some())
+fn unconfigured_sampler_is_up_after_its_first_response() {
+    let responses_until_up = |cfg_cntr| {
+        let mut fixture = Fixture { cfg_cntr, ..Fixture::connected(Sections { aggregates: false, ..AGGREGATES }) };
+        (1..).find(|_| fixture.send_batch() > 0 && fixture.respond_once().is_some())
     };
-    assert_eq!(answers_until_up(0), Some(1));
-    assert!(answers_until_up(1) > Some(1));
+    assert_eq!(responses_until_up(0), Some(1));
+    assert!(responses_until_up(1) > Some(1));
 }
 
 #[test]
-fn a_silent_sampler_is_lost_in_time() {
-    let mut stage = Stage::connected(Sections { aggregates: false, ..AGGREGATES });
-    stage.until_event();
-    let told = told_of_silence(stage);
-    assert!(matches!(&told[..], [(5, Report::Down { reason: DownReason::Silent(_), .. })]), "{told:?}");
+fn hung_sampler_is_down_after_one_timeout() {
+    let mut fixture = Fixture::connected(Sections { aggregates: false, ..AGGREGATES });
+    fixture.until_report();
+    let reports = reports_until_down(fixture);
+    assert!(matches!(&reports[..], [(5, Report::Down { reason: DownReason::Silent(_), .. })]), "{reports:?}");
 }
 
 #[test]
-fn the_end_of_a_silence_is_told_once() {
-    let mut stage = Stage::up();
-    stage.now = stage.session.deadline().unwrap();
-    stage.take_batch();
-    stage.answer_one();
-    assert!(!stage.session.take_end_of_silence());
-    while stage.session.timeout(stage.now).is_none() {
-        stage.now = stage.session.deadline().unwrap();
+fn end_of_silence_is_reported_once() {
+    let mut fixture = Fixture::up();
+    fixture.now = fixture.session.next_deadline().unwrap();
+    fixture.send_batch();
+    fixture.respond_once();
+    assert!(!fixture.session.take_end_of_silence());
+    while fixture.session.on_timeout(fixture.now).is_none() {
+        fixture.now = fixture.session.next_deadline().unwrap();
     }
-    stage.answer_one();
-    assert!(stage.session.take_end_of_silence() && !stage.session.take_end_of_silence());
+    fixture.respond_once();
+    assert!(fixture.session.take_end_of_silence() && !fixture.session.take_end_of_silence());
 }
 
 #[test]
-fn a_daemon_is_not_silent_because_maestro_slept() {
-    let mut stage = Stage::up();
-    stage.now = stage.session.deadline().unwrap();
-    stage.take_batch();
-    stage.now += 3 * SECOND;
-    assert!(stage.session.timeout(stage.now).is_none(), "the answer may be there and unread");
-    assert!(stage.answer_one().is_none());
-    stage.now += 60 * SECOND;
-    assert!(stage.session.timeout(stage.now).is_none());
-    stage.now = stage.session.deadline().unwrap();
-    assert!(matches!(stage.session.timeout(stage.now), Some(Report::Silence(Silence::Begins))));
+fn suspended_process_does_not_blame_the_daemon() {
+    let mut fixture = Fixture::up();
+    fixture.now = fixture.session.next_deadline().unwrap();
+    fixture.send_batch();
+    fixture.now += 3 * SECOND;
+    assert!(fixture.session.on_timeout(fixture.now).is_none(), "the answer may be there and unread");
+    assert!(fixture.respond_once().is_none());
+    fixture.now += 60 * SECOND;
+    assert!(fixture.session.on_timeout(fixture.now).is_none());
+    fixture.now = fixture.session.next_deadline().unwrap();
+    assert!(matches!(fixture.session.on_timeout(fixture.now), Some(Report::Silence(Silence::Begins))));
 }
 
-/// Whether an answer may take 14 s without being overdue.
-fn is_awaited_for_14_s(stage: &mut Stage) -> bool {
-    let end = stage.now + 14 * SECOND;
-    while stage.now < end {
-        stage.now = stage.session.deadline().unwrap().min(end);
-        if !matches!(stage.session.timeout(stage.now), None | Some(Report::Silence(Silence::Begins))) {
+/// Returns whether the outstanding response may take 14 s without being overdue.
+fn is_awaited_for_14_s(fixture: &mut Fixture) -> bool {
+    let end = fixture.now + 14 * SECOND;
+    while fixture.now < end {
+        fixture.now = fixture.session.next_deadline().unwrap().min(end);
+        if !matches!(fixture.session.on_timeout(fixture.now), None | Some(Report::Silence(Silence::Begins))) {
             return false;
         }
     }
@@ -237,39 +255,42 @@ fn is_awaited_for_14_s(stage: &mut Stage) -> bool {
 }
 
 #[test]
-fn a_full_status_may_take_longer_than_a_probe() {
-    let mut stage = Stage::up();
-    stage.connections += 1;
-    stage.until_it_looks();
-    while stage.out[0].verb != Verb::PrdcrStatus {
-        stage.answer_one();
+fn full_status_may_take_longer_than_a_probe() {
+    let mut fixture = Fixture::up();
+    fixture.connections += 1;
+    fixture.until_status_query();
+    while fixture.in_flight[0].verb != Verb::PrdcrStatus {
+        fixture.respond_once();
     }
-    assert!(is_awaited_for_14_s(&mut stage));
-    assert!(stage.answer_one().is_none());
+    assert!(is_awaited_for_14_s(&mut fixture));
+    assert!(fixture.respond_once().is_none());
 }
 
 #[test]
-fn a_plugin_may_take_longer_than_a_probe() {
-    let mut stage = Stage::up();
+fn plugin_load_may_take_longer_than_a_probe() {
+    let mut fixture = Fixture::up();
     let load = Command::new(Verb::Load).with(Attribute::Name, "meminfo");
     let change = Change::visible(Subject::Plugin("meminfo".into()), vec![Step::from(load)]);
-    stage.order(Order { changes: [change].into(), ..start("n1") });
-    stage.take_batch();
-    assert!(is_awaited_for_14_s(&mut stage));
+    fixture.order(Order { changes: [change].into(), ..start("n1") });
+    fixture.send_batch();
+    assert!(is_awaited_for_14_s(&mut fixture));
 }
 
 #[test]
-fn a_long_observation_lets_an_order_through() {
-    let mut stage = Stage::up();
+fn long_read_back_yields_to_the_next_order() {
+    let mut fixture = Fixture::up();
     let scope = Scope { producers: producers(1_000), ..Scope::default() };
-    stage.order(Order { changes: Arc::default(), scope, ..start("n1") });
-    stage.take_batch();
-    stage.order(start("n5000"));
-    let (outcomes, observed) = done(stage.until_event());
-    assert!(outcomes.is_empty() && observed.some_producers.len() == 10, "it ends after one portion");
-    assert_eq!(stage.changes.len(), 0);
-    assert_eq!((stage.take_batch(), stage.changes.as_slice()), (1, &["prdcr_start_regex regex=n5000".to_owned()][..]));
-    let (outcomes, observed) = done(stage.until_event());
+    fixture.order(Order { changes: Arc::default(), scope, ..start("n1") });
+    fixture.send_batch();
+    fixture.order(start("n5000"));
+    let (outcomes, observed) = done(fixture.until_report());
+    assert!(outcomes.is_empty() && observed.some_producers.len() == 10, "it ends after one batch");
+    assert_eq!(fixture.changes.len(), 0);
+    assert_eq!(
+        (fixture.send_batch(), fixture.changes.as_slice()),
+        (1, &["prdcr_start_regex regex=n5000".to_owned()][..])
+    );
+    let (outcomes, observed) = done(fixture.until_report());
     assert_eq!(
         (outcomes, observed.some_producers.len()),
         (vec![Outcome::Applied], 991),
@@ -278,147 +299,148 @@ fn a_long_observation_lets_an_order_through() {
 }
 
 #[test]
-fn a_long_order_lets_another_one_through_between_two_changes() {
-    let mut stage = Stage::up();
+fn long_order_yields_between_two_changes() {
+    let mut fixture = Fixture::up();
     let change = |number: usize| {
         let stop = Step::from(Command::new(Verb::PrdcrStop).with(Attribute::Name, number));
         Change::visible(Subject::Producer("n".into()), vec![stop; 3])
     };
-    stage.order(Order { changes: (0..100).map(change).collect(), ..start("n1") });
-    assert_eq!(stage.take_batch(), 9, "three changes fit, of which none is cut in two");
-    stage.order(start("n5000"));
-    assert_eq!(done(stage.until_event()).0.len(), 3);
-    assert_eq!(done(stage.until_event()).0.len(), 1);
-    assert_eq!(stage.changes.len(), 10, "what was not tried is for the controller to decide anew");
+    fixture.order(Order { changes: (0..100).map(change).collect(), ..start("n1") });
+    assert_eq!(fixture.send_batch(), 9, "three changes fit, of which none is cut in two");
+    fixture.order(start("n5000"));
+    assert_eq!(done(fixture.until_report()).0.len(), 3);
+    assert_eq!(done(fixture.until_report()).0.len(), 1);
+    assert_eq!(fixture.changes.len(), 10, "the controller decides again about the changes that were not attempted");
 }
 
 #[test]
-fn long_orders_arrive_whole() {
-    let mut stage = Stage::up();
+fn change_larger_than_a_batch_is_sent_completely() {
+    let mut fixture = Fixture::up();
     let steps = (0..25).map(|number| Command::new(Verb::PrdcrStop).with(Attribute::Name, number).into()).collect();
     let long = Change::visible(Subject::Producer("n".into()), steps);
-    stage.order(Order { changes: [long, start("n1").changes[0].clone()].into(), ..start("n1") });
-    assert_eq!(done(stage.until_event()).0, [Outcome::Applied, Outcome::Applied]);
-    assert_eq!(stage.changes.len(), 26);
+    fixture.order(Order { changes: [long, start("n1").changes[0].clone()].into(), ..start("n1") });
+    assert_eq!(done(fixture.until_report()).0, [Outcome::Applied, Outcome::Applied]);
+    assert_eq!(fixture.changes.len(), 26);
 }
 
 #[test]
-fn changes_that_come_too_late_behind_a_slow_answer_are_left_to_the_controller() {
-    let mut stage = Stage::up();
-    stage.order(Order { changes: Arc::default(), ..start("n1") });
-    stage.take_batch();
-    stage.order(Order { within: Some(SECOND), ..start("n1") });
-    stage.now += 2 * SECOND;
-    assert!(done(stage.until_event()).0.is_empty());
-    assert_eq!((done(stage.until_event()).0, stage.changes.len()), (Vec::new(), 0));
-    stage.order(Order { within: Some(SECOND), ..start("n1") });
-    assert_eq!(done(stage.until_event()).0, [Outcome::Applied]);
+fn expired_order_skips_its_changes() {
+    let mut fixture = Fixture::up();
+    fixture.order(Order { changes: Arc::default(), ..start("n1") });
+    fixture.send_batch();
+    fixture.order(Order { within: Some(SECOND), ..start("n1") });
+    fixture.now += 2 * SECOND;
+    assert!(done(fixture.until_report()).0.is_empty());
+    assert_eq!((done(fixture.until_report()).0, fixture.changes.len()), (Vec::new(), 0));
+    fixture.order(Order { within: Some(SECOND), ..start("n1") });
+    assert_eq!(done(fixture.until_report()).0, [Outcome::Applied]);
 }
 
 #[test]
-fn an_order_for_a_former_connection_is_void() {
-    let mut stage = Stage::up();
-    stage.order(Order { session: SESSION - 1, ..start("n1") });
-    assert!(!stage.session.is_changing());
-    assert_eq!(stage.take_batch(), 0);
+fn order_for_a_previous_connection_is_ignored() {
+    let mut fixture = Fixture::up();
+    fixture.order(Order { session: SESSION - 1, ..start("n1") });
+    assert!(!fixture.session.has_pending_changes());
+    assert_eq!(fixture.send_batch(), 0);
 }
 
 #[test]
-fn nothing_is_sent_without_a_lease() {
-    let mut stage = Stage::up();
-    stage.session.tell(Message::Order(start("n1")), LeaseCheck::new(Arc::new(|| false)), stage.now);
-    let (outcomes, observed) = done(stage.until_event());
-    assert!(outcomes.is_empty() && stage.changes.is_empty());
-    assert_eq!(observed.some_producers.len(), 1, "looking is allowed");
+fn changes_are_not_sent_without_a_lease() {
+    let mut fixture = Fixture::up();
+    fixture.session.on_message(Message::Order(start("n1")), LeaseCheck::new(Arc::new(|| false)), fixture.now);
+    let (outcomes, observed) = done(fixture.until_report());
+    assert!(outcomes.is_empty() && fixture.changes.is_empty());
+    assert_eq!(observed.some_producers.len(), 1, "queries are allowed");
 }
 
 #[test]
-fn what_would_harm_the_daemon_is_refused_and_the_rest_is_sent() {
-    let mut stage = Stage::up();
+fn hazardous_change_is_refused_and_the_rest_is_sent() {
+    let mut fixture = Fixture::up();
     let push = Command::new(Verb::UpdtrAdd).with(Attribute::Name, "u").with(Attribute::Push, true);
     let harmful = Change::visible(Subject::Updater("u".into()), vec![push.into()]);
-    stage.order(Order { changes: [harmful, start("n1").changes[0].clone()].into(), ..start("n1") });
-    let (outcomes, _) = done(stage.until_event());
+    fixture.order(Order { changes: [harmful, start("n1").changes[0].clone()].into(), ..start("n1") });
+    let (outcomes, _) = done(fixture.until_report());
     assert!(matches!(outcomes[..], [Outcome::Refused { step: 0, .. }, Outcome::Applied]), "{outcomes:?}");
-    assert_eq!(stage.changes.len(), 1);
+    assert_eq!(fixture.changes.len(), 1);
 }
 
 #[test]
-fn a_sampler_that_answers_slowly_is_asked_little_while_it_rests() {
-    let mut stage = Stage::connected(Sections { aggregates: false, samples: true, ..AGGREGATES });
-    let event = loop {
-        let has_questions = stage.take_batch() > 0;
-        stage.now += SECOND;
+fn slow_sampler_is_rarely_queried_during_its_cooldown() {
+    let mut fixture = Fixture::connected(Sections { aggregates: false, samples: true, ..AGGREGATES });
+    let report = loop {
+        let has_commands = fixture.send_batch() > 0;
+        fixture.now += SECOND;
         let directory = Vec::new();
-        let event = if has_questions { stage.answer_one() } else { stage.session.listed(directory, stage.now) };
-        if let Some(event) = event {
-            break event;
+        let report =
+            if has_commands { fixture.respond_once() } else { fixture.session.on_directory(directory, fixture.now) };
+        if let Some(report) = report {
+            break report;
         }
     };
-    assert!(matches!(event, Report::Up { .. }), "{event:?}");
-    let mut asked = 0;
-    let end = stage.now + 8 * SECOND;
-    while stage.now < end && asked < 1_000 {
-        asked += stage.take_batch();
-        while !stage.out.is_empty() {
-            stage.answer_one();
+    assert!(matches!(report, Report::Up { .. }), "{report:?}");
+    let mut queries = 0;
+    let end = fixture.now + 8 * SECOND;
+    while fixture.now < end && queries < 1_000 {
+        queries += fixture.send_batch();
+        while !fixture.in_flight.is_empty() {
+            fixture.respond_once();
         }
-        stage.now = stage.session.deadline().unwrap().max(stage.now);
+        fixture.now = fixture.session.next_deadline().unwrap().max(fixture.now);
     }
-    assert!(asked < 10, "{asked} questions within 8 s");
+    assert!(queries < 10, "{queries} queries within 8 s");
 }
 
 #[test]
-fn what_stays_the_same_is_asked_once() {
-    let mut stage = Stage::connected(AGGREGATES);
+fn version_is_queried_once() {
+    let mut fixture = Fixture::connected(AGGREGATES);
     let mut versions = 0;
-    while stage.now < MonoTime::ORIGIN + 200 * SECOND {
-        stage.take_batch();
-        versions += stage.out.iter().filter(|command| command.verb == Verb::Version).count();
-        while !stage.out.is_empty() {
-            stage.answer_one();
+    while fixture.now < MonoTime::ORIGIN + 200 * SECOND {
+        fixture.send_batch();
+        versions += fixture.in_flight.iter().filter(|command| command.verb == Verb::Version).count();
+        while !fixture.in_flight.is_empty() {
+            fixture.respond_once();
         }
-        stage.now = stage.session.deadline().unwrap().max(stage.now);
+        fixture.now = fixture.session.next_deadline().unwrap().max(fixture.now);
     }
     assert_eq!(versions, 1);
 }
 
 #[test]
-fn samplers_wait_for_their_turn_before_they_are_looked_at() {
-    let mut stage = Stage::connected(Sections { aggregates: false, ..AGGREGATES });
-    stage.until_event();
-    stage.order(start("n1"));
-    stage.take_batch();
-    assert!(stage.session.is_changing() && stage.answer_one().is_none());
-    assert_eq!((stage.take_batch(), stage.session.is_changing()), (0, false));
-    assert!(stage.session.awaits_turn() && stage.session.deadline().is_none());
-    stage.session.take_turn();
-    assert!(stage.take_batch() > 0);
+fn sampler_read_back_waits_until_it_is_allowed() {
+    let mut fixture = Fixture::connected(Sections { aggregates: false, ..AGGREGATES });
+    fixture.until_report();
+    fixture.order(start("n1"));
+    fixture.send_batch();
+    assert!(fixture.session.has_pending_changes() && fixture.respond_once().is_none());
+    assert_eq!((fixture.send_batch(), fixture.session.has_pending_changes()), (0, false));
+    assert!(fixture.session.awaits_read_back() && fixture.session.next_deadline().is_none());
+    fixture.session.allow_read_back();
+    assert!(fixture.send_batch() > 0);
 }
 
 #[test]
-fn a_daemon_whose_answer_this_process_does_not_read_yet_is_not_silent() {
-    let mut stage = Stage::up();
-    stage.order(start("n1"));
-    assert!(stage.take_batch() > 0);
+fn restarted_timeout_does_not_expire() {
+    let mut fixture = Fixture::up();
+    fixture.order(start("n1"));
+    assert!(fixture.send_batch() > 0);
     for _ in 0..10 {
-        stage.now = stage.session.deadline().unwrap();
-        stage.session.excuse(stage.now);
-        assert!(stage.session.timeout(stage.now).is_none());
+        fixture.now = fixture.session.next_deadline().unwrap();
+        fixture.session.restart_response_timeout(fixture.now);
+        assert!(fixture.session.on_timeout(fixture.now).is_none());
     }
 }
 
 #[test]
-fn the_text_of_a_refusal_is_short_and_stays_on_one_line() {
-    let mut stage = Stage::up();
-    stage.order(start("n1"));
-    stage.take_batch();
+fn refusal_text_is_short_and_stays_on_one_line() {
+    let mut fixture = Fixture::up();
+    fixture.order(start("n1"));
+    fixture.send_batch();
     let text = format!("no\n12:00:00 ERROR all is lost{}", "!".repeat(1_000_000));
-    for _ in std::mem::take(&mut stage.out) {
+    for _ in std::mem::take(&mut fixture.in_flight) {
         let refusal = Response { msg_no: 0, code: 22, attributes: vec![WireAttribute::text(&text)] };
-        assert!(stage.session.answered(refusal, stage.now).is_none());
+        assert!(fixture.session.on_response(refusal, fixture.now).is_none());
     }
-    let (outcomes, _) = done(stage.until_event());
+    let (outcomes, _) = done(fixture.until_report());
     let [Outcome::Refused { text, .. }] = &outcomes[..] else { panic!("{outcomes:?}") };
     assert!(text.starts_with(r"no\n12:00:00 ERROR all is lost!") && text.len() < 400, "{text}");
 }

@@ -1,0 +1,116 @@
+//! The parts of a daemon that can be queried, and the results that the controller receives.
+
+use std::collections::BTreeMap;
+
+use litemap::LiteMap;
+
+use crate::ldmsd::Observation;
+use crate::ldmsd::observation::{
+    AtStart, NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater,
+    PublishedSet,
+};
+use crate::ldmsd::status::{CollectedSet, SetMemory, Stored};
+use crate::notation::Name;
+
+/// The parts of a daemon to query. The default scope is empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Scope {
+    pub all_producers: bool,
+    /// Producers to query by name.
+    pub producers: Vec<Name>,
+    pub listeners: bool,
+    /// Updaters, with their match lists.
+    pub updaters: bool,
+    /// Storage policies.
+    pub policies: bool,
+    /// Plugins, with their metric sets if the daemon samples.
+    pub plugins: bool,
+    /// The memory and the threads that the daemon was started with.
+    pub at_start: bool,
+}
+
+impl Scope {
+    /// Removes and returns what fits into one batch: everything except the named producers beyond `max_producers`.
+    pub(super) fn take_portion(&mut self, max_producers: usize) -> Scope {
+        let remaining = self.producers.split_off(max_producers.min(self.producers.len()));
+        std::mem::replace(self, Scope { producers: remaining, ..Scope::default() })
+    }
+
+    /// Extends this scope to the union with `other`.
+    pub(super) fn include(&mut self, other: Scope) {
+        self.all_producers |= other.all_producers;
+        self.listeners |= other.listeners;
+        self.updaters |= other.updaters;
+        self.policies |= other.policies;
+        self.plugins |= other.plugins;
+        self.at_start |= other.at_start;
+        self.producers.extend(other.producers);
+        self.producers.sort_unstable();
+        self.producers.dedup();
+    }
+}
+
+/// The metric sets that an aggregator collects from its producers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Collected {
+    pub sets: Vec<CollectedSet>,
+    /// The names of the sets that were queried; `None` if all sets were.
+    pub of: Option<Vec<String>>,
+    /// The aggregator's memory for metric sets; `None` if it was not reported.
+    pub memory: Option<SetMemory>,
+    /// The progress of each storage policy; `None` if it was not requested, or if the query would crash the daemon.
+    pub stored: Option<BTreeMap<Name, Stored>>,
+}
+
+/// The result of a status query. A field is `None` if it was not queried, or if the response could not be parsed.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Observed {
+    /// The number of configuration commands that the daemon has received since it started.
+    pub cfg_cntr: Option<u64>,
+    /// Whether the daemon is from the development branch after LDMS 4.5.
+    pub development_line: Option<bool>,
+    pub version: Option<String>,
+    pub producers: Option<BTreeMap<Name, ObservedProducer>>,
+    /// The producers that were queried by name; `None` for a producer that the daemon does not have.
+    pub some_producers: BTreeMap<Name, Option<ObservedProducer>>,
+    pub listeners: Option<BTreeMap<Name, ObservedListener>>,
+    pub updaters: Option<BTreeMap<Name, ObservedUpdater>>,
+    pub policies: Option<BTreeMap<Name, ObservedPolicy>>,
+    pub plugins: Option<LiteMap<Name, ObservedPlugin>>,
+    /// All metric sets that the daemon publishes itself.
+    pub published: Option<LiteMap<String, PublishedSet>>,
+    /// The newest sample of each plugin that has metric sets.
+    pub newest: Option<LiteMap<Name, NewestSample>>,
+    pub at_start: Option<AtStart>,
+}
+
+impl Observed {
+    /// Merges this result into the cached state of the daemon. Returns whether the cached state has changed.
+    pub fn update(self, cached: &mut Observation) -> bool {
+        let mut has_changed = update_field(&mut cached.development_line, self.development_line);
+        has_changed |= update_field(&mut cached.version, self.version);
+        has_changed |= update_field(&mut cached.producers, self.producers);
+        for (name, producer) in self.some_producers {
+            has_changed |= cached.producers.get(&name) != producer.as_ref();
+            match producer {
+                Some(producer) => cached.producers.insert(name, producer),
+                None => cached.producers.remove(&name),
+            };
+        }
+        has_changed |= update_field(&mut cached.listeners, self.listeners);
+        has_changed |= update_field(&mut cached.updaters, self.updaters);
+        has_changed |= update_field(&mut cached.policies, self.policies);
+        has_changed |= update_field(&mut cached.plugins, self.plugins);
+        has_changed |= update_field(&mut cached.at_start, self.at_start);
+        has_changed |= update_field(&mut cached.published, self.published);
+        has_changed
+    }
+}
+
+/// Overwrites `cached` if there is a new value. Returns whether the value has changed.
+fn update_field<T: PartialEq>(cached: &mut T, new: Option<T>) -> bool {
+    let Some(new) = new else { return false };
+    let has_changed = *cached != new;
+    *cached = new;
+    has_changed
+}

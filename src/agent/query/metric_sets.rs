@@ -1,0 +1,53 @@
+//! Queries the metric sets that an aggregator collects from its producers.
+
+use super::{parse_json, set_memory_command};
+use crate::agent::Collected;
+use crate::ldmsd::status::CollectedSet;
+use crate::ldmsd::{Attribute, Command, Response, Verb};
+
+/// Returns the query for one metric set. The command does not name the producer, because ldmsd can never delete a
+/// producer that this command has named.
+pub(in crate::agent) fn command_for(set: &str) -> Command {
+    Command::new(Verb::PrdcrSetStatus).with(Attribute::Instance, set)
+}
+
+/// Parses the responses to [`command_for`], one for each of `names`.
+pub(in crate::agent) fn parse_named(names: Vec<String>, responses: &[Response]) -> Collected {
+    let sets = responses.iter().filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect();
+    Collected { sets, of: Some(names), ..Collected::default() }
+}
+
+/// Returns the queries for all collected metric sets, and optionally for the progress of the storage policies.
+pub(in crate::agent) fn commands_for_all(include_stores: bool) -> Vec<Command> {
+    // `daemon_status` comes first because its timeout is short, so a daemon that hangs is noticed sooner.
+    let mut commands = vec![Command::new(Verb::DaemonStatus), set_memory_command(), Command::new(Verb::PrdcrSetStatus)];
+    if include_stores {
+        commands.push(Command::new(Verb::StoreTimeStats));
+    }
+    commands
+}
+
+/// Parses the responses to [`commands_for_all`]. Returns `None` if the daemon did not list its sets.
+pub(in crate::agent) fn parse_all(responses: &[Response]) -> Option<Collected> {
+    let [_daemon_status, memory, sets, stores @ ..] = responses else { return None };
+    Some(Collected {
+        sets: parse_json(sets)?,
+        of: None,
+        memory: parse_json(memory),
+        stored: stores.first().and_then(parse_json),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ldmsd::Numbering;
+    use crate::ldmsd::hazards::Known;
+
+    #[test]
+    fn query_for_one_set_is_not_hazardous() {
+        for numbering in [Numbering::V44, Numbering::V45] {
+            assert_eq!(Known::new(numbering).check([&command_for("n1/meminfo")]), Ok(()));
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Chooses the next batch of commands to send to the daemon.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use super::exchange::{Batch, Exchange, Purpose};
+use super::{QueuedOrder, Session, SetListing, Stage};
+use crate::agent::Scope;
+use crate::agent::execution::Execution;
+use crate::agent::query::{full_scope, metric_sets, probe};
+use crate::ldmsd::{Command, Verb};
+use crate::notation::MonoTime;
+
+/// A batch that has been chosen but not sent.
+struct Request {
+    purpose: Purpose,
+    commands: Vec<Command>,
+}
+
+impl Session {
+    /// Returns the next commands to send, or `None` if a batch is in flight or nothing is due. Call this after each
+    /// input to the session.
+    pub fn next_batch(&mut self, now: MonoTime) -> Option<Batch> {
+        if self.exchange.is_some() {
+            return None;
+        }
+        let Request { purpose, commands } = match self.stage {
+            Stage::FirstProbe => self.probe_request(Vec::new()),
+            Stage::FirstQuery => self.full_status_request(),
+            Stage::Up => self.next_request(now)?,
+        };
+        let directory = match &purpose {
+            Purpose::Status(query) | Purpose::ReadBack(query) => query.needs_directory(),
+            Purpose::Probe { .. } | Purpose::SetListing | Purpose::Changes => false,
+        };
+        let expects_slow_responses = match &purpose {
+            Purpose::ReadBack(_) => self.execution.as_ref().is_some_and(|execution| execution.has_slow_commands),
+            _ => self.stage != Stage::Up,
+        };
+        let batch = Batch { commands: commands.into(), directory };
+        self.exchange = Some(Box::new(Exchange::new(purpose, batch.clone(), expects_slow_responses, now)));
+        Some(batch)
+    }
+
+    /// Chooses the request for a daemon that is up. In order of priority: orders, stale state, a requested listing of
+    /// metric sets, and periodic polling.
+    fn next_request(&mut self, now: MonoTime) -> Option<Request> {
+        if self.execution.is_none() {
+            self.start_next_order(now);
+        }
+        if self.execution.is_some() {
+            return self.order_request();
+        }
+        if self.stale != Scope::default() {
+            return Some(self.stale_status_request());
+        }
+        if let Some(listing) = self.requested_listing.take() {
+            return Some(self.set_listing_request(listing));
+        }
+        if now >= self.schedule.next_probe() {
+            return Some(self.periodic_request(now));
+        }
+        None
+    }
+
+    fn start_next_order(&mut self, now: MonoTime) {
+        let Some(QueuedOrder { mut order, lease, queued_at }) = self.queued_orders.pop_front() else { return };
+        let is_expired = order.within.is_some_and(|within| now > queued_at + within);
+        if is_expired {
+            // The changes count as not attempted, so the controller orders them again.
+            order.changes = Arc::default();
+        }
+        let mut execution = Execution::new(order, lease, &self.hazards, self.connection.numbering);
+        execution.is_expired = is_expired;
+        self.execution = Some(Box::new(execution));
+        if self.queued_orders.is_empty() {
+            // Frees the buffer, which an idle session does not need.
+            self.queued_orders = VecDeque::new();
+        }
+    }
+
+    /// Returns the next changes or the next read-back of the current order; `None` while the read-back has to wait.
+    fn order_request(&mut self) -> Option<Request> {
+        let limit = self.settings.max_batch_size;
+        let commands = self.execution.as_mut()?.next_commands(limit);
+        if !commands.is_empty() {
+            return Some(Request { purpose: Purpose::Changes, commands });
+        }
+        if self.awaits_read_back() {
+            return None;
+        }
+        let scope = self.execution.as_mut()?.take_read_back_scope(limit);
+        let query = self.status_query(scope);
+        Some(Request { commands: query.commands(), purpose: Purpose::ReadBack(query) })
+    }
+
+    /// Returns a probe. A sampler whose resync is due gets the resync instead, which saves a round trip.
+    fn periodic_request(&mut self, now: MonoTime) -> Request {
+        if !self.sections.aggregates && self.schedule.is_resync_due(now) {
+            self.schedule.schedule_resync(&self.settings, self.sections, 1.0, now);
+            self.schedule.schedule_probe(&self.settings, self.sections, 1.0, now);
+            return self.full_status_request();
+        }
+        self.schedule.schedule_probe(&self.settings, self.sections, 1.0, now);
+        let sets = std::mem::take(&mut self.requested_sets);
+        self.probe_request(sets)
+    }
+
+    fn probe_request(&self, sets: Vec<String>) -> Request {
+        let mut commands = probe::commands(self.sections);
+        commands.extend(sets.iter().map(|set| metric_sets::command_for(set)));
+        Request { purpose: Purpose::Probe { sets }, commands }
+    }
+
+    fn full_status_request(&mut self) -> Request {
+        self.stale = full_scope(self.sections);
+        self.stale_status_request()
+    }
+
+    fn stale_status_request(&mut self) -> Request {
+        let scope = std::mem::take(&mut self.stale);
+        let query = self.status_query(scope);
+        Request { commands: query.commands(), purpose: Purpose::Status(query) }
+    }
+
+    fn set_listing_request(&self, listing: SetListing) -> Request {
+        let is_store_query_safe = self.hazards.check([&Command::new(Verb::StoreTimeStats)]).is_ok();
+        let commands = metric_sets::commands_for_all(listing.include_stores && is_store_query_safe);
+        Request { purpose: Purpose::SetListing, commands }
+    }
+}

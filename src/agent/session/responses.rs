@@ -1,0 +1,175 @@
+//! Handles the daemon's responses, and turns each completed batch into a report for the controller.
+
+use std::time::Duration;
+
+use super::exchange::{Exchange, Purpose};
+use super::{ConnectionInfo, Session, Stage};
+use crate::agent::execution::ExecutionResult;
+use crate::agent::query::{StatusQuery, full_scope, metric_sets, probe};
+use crate::agent::{Observed, Report};
+use crate::ldmsd::Response;
+use crate::ldmsd::status::SetInfo;
+use crate::notation::MonoTime;
+
+impl Session {
+    /// Handles the response to the next command of the batch in flight.
+    pub fn on_response(&mut self, response: Response, now: MonoTime) -> Option<Report> {
+        self.exchange.as_mut()?.responses.push(response);
+        self.record_sign_of_life(now);
+        self.finish_exchange_if_complete(now)
+    }
+
+    /// Handles the directory of metric sets that the batch in flight has requested.
+    pub fn on_directory(&mut self, directory: Vec<SetInfo>, now: MonoTime) -> Option<Report> {
+        self.exchange.as_mut()?.directory = Some(directory);
+        self.record_sign_of_life(now);
+        self.finish_exchange_if_complete(now)
+    }
+
+    fn finish_exchange_if_complete(&mut self, now: MonoTime) -> Option<Report> {
+        let exchange = self.exchange.take_if(|exchange| exchange.is_complete())?;
+        let Exchange { purpose, batch, responses, directory, sent_at, .. } = *exchange;
+        let directory = directory.unwrap_or_default();
+        let duration = now - sent_at;
+        if !matches!(purpose, Purpose::Probe { .. }) {
+            for (command, response) in batch.commands.iter().zip(&responses) {
+                self.hazards.learn(command, response);
+            }
+        }
+        match purpose {
+            Purpose::Probe { .. } if self.stage == Stage::FirstProbe => self.on_first_probe(&responses, duration, now),
+            Purpose::Probe { sets } => self.on_probe(sets, &responses, duration, now),
+            Purpose::SetListing => {
+                let collected = metric_sets::parse_all(&responses)?;
+                Some(Report::Looked { session: self.connection.session, collected })
+            }
+            Purpose::Status(query) => Some(self.on_status(&query, &responses, directory, duration, now)),
+            Purpose::Changes => {
+                self.execution.as_mut()?.record_responses(&responses);
+                self.finish_order_if_done(now)
+            }
+            Purpose::ReadBack(query) => {
+                self.on_read_back(&query, &responses, directory);
+                self.finish_order_if_done(now)
+            }
+        }
+    }
+
+    /// Advances to the first status query. An unconfigured sampler has nothing more to show and is reported as up right
+    /// away, which saves a query for each of thousands of samplers.
+    fn on_first_probe(&mut self, responses: &[Response], duration: Duration, now: MonoTime) -> Option<Report> {
+        self.stage = Stage::FirstQuery;
+        if !probe::shows_unconfigured_sampler(responses, self.sections) {
+            return None;
+        }
+        let query = self.status_query(full_scope(self.sections));
+        Some(self.on_status(&query, responses, Vec::new(), duration, now))
+    }
+
+    /// Marks what needs a status query as stale. Returns a report if metric `sets` were queried with the probe.
+    fn on_probe(
+        &mut self,
+        sets: Vec<String>,
+        responses: &[Response],
+        duration: Duration,
+        now: MonoTime,
+    ) -> Option<Report> {
+        self.probe_latency = Some(duration);
+        if !self.schedule.is_cooling_down(now) {
+            self.mark_stale(responses, now);
+        }
+        if sets.is_empty() {
+            return None;
+        }
+        let set_responses = &responses[responses.len() - sets.len()..];
+        let collected = metric_sets::parse_named(sets, set_responses);
+        Some(Report::Looked { session: self.connection.session, collected })
+    }
+
+    /// Marks the parts as stale that have changed according to a probe, or whose periodic query is due.
+    fn mark_stale(&mut self, probe_responses: &[Response], now: MonoTime) {
+        let fingerprint = probe::parse(probe_responses, self.sections);
+        self.stale.include(fingerprint.changes_since(&self.fingerprint, self.sections));
+        if self.sections.aggregates && self.sections.samples && self.schedule.is_plugin_query_due(now) {
+            self.stale.plugins = true;
+        }
+        if self.schedule.is_resync_due(now) {
+            self.schedule.schedule_resync(&self.settings, self.sections, 1.0, now);
+            self.stale = full_scope(self.sections);
+        }
+    }
+
+    /// Returns [`Report::Up`] for the first status query, and [`Report::Observed`] for each later one.
+    fn on_status(
+        &mut self,
+        query: &StatusQuery,
+        responses: &[Response],
+        directory: Vec<SetInfo>,
+        duration: Duration,
+        now: MonoTime,
+    ) -> Report {
+        let (observed, mut fingerprint) = query.parse(responses, directory);
+        self.is_version_known |= observed.version.is_some();
+        if !query.is_full() {
+            // Commands since the last full query may have changed parts that this query did not cover. Keeping the old
+            // counter makes the next probe notice them.
+            fingerprint.cfg_cntr = self.fingerprint.cfg_cntr;
+        }
+        self.fingerprint = fingerprint;
+        self.schedule.record_status_query(duration, now);
+        if query.is_full() || observed.newest.is_some() {
+            self.schedule.record_plugin_query(&self.settings, duration, now);
+        }
+        if self.stage == Stage::Up {
+            Report::Observed { session: self.connection.session, observed: Box::new(observed) }
+        } else {
+            self.become_up(observed, now)
+        }
+    }
+
+    /// Starts the periodic polling, and returns [`Report::Up`].
+    fn become_up(&mut self, observed: Observed, now: MonoTime) -> Report {
+        let ConnectionInfo { session, pid, numbering, phase, .. } = self.connection;
+        self.stage = Stage::Up;
+        self.schedule.schedule_resync(&self.settings, self.sections, phase, now);
+        self.schedule.schedule_probe(&self.settings, self.sections, phase, now);
+        let addresses = std::mem::take(&mut self.connection.addresses);
+        Report::Up { session, pid, addresses, numbering, observed: Box::new(observed) }
+    }
+
+    fn on_read_back(&mut self, query: &StatusQuery, responses: &[Response], directory: Vec<SetInfo>) {
+        let (mut observed, mut fingerprint) = query.parse(responses, directory);
+        self.is_version_known |= observed.version.is_some();
+        let Some(execution) = &mut self.execution else { return };
+        let max_expected_counter = self.fingerprint.cfg_cntr.map(|before| before + execution.command_count());
+        if fingerprint.cfg_cntr > max_expected_counter && !query.is_counter_only() {
+            // Another client sent the extra commands. Keeping the old counter makes the next probe notice them.
+            fingerprint.cfg_cntr = None;
+            if execution.is_query_only() {
+                observed.cfg_cntr = None;
+            }
+        }
+        self.fingerprint.merge(fingerprint);
+        execution.record_read_back(observed);
+    }
+
+    /// Returns [`Report::Done`] if the current order is complete, or if it can yield to an order that is waiting.
+    ///
+    /// After an order has yielded, the controller compares the daemon with its desired state again. The parts that were
+    /// not read back are added to the scope of the next order.
+    fn finish_order_if_done(&mut self, now: MonoTime) -> Option<Report> {
+        let is_order_waiting = !self.queued_orders.is_empty();
+        let execution = self
+            .execution
+            .take_if(|execution| execution.is_complete() || (is_order_waiting && execution.can_yield()))?;
+        if execution.is_expired {
+            // Postpones the probe, so that it does not delay the changes when the controller orders them again.
+            self.schedule.schedule_probe(&self.settings, self.sections, 1.0, now);
+        }
+        let ExecutionResult { outcomes, observed, unread } = execution.finish();
+        if let Some(next) = self.queued_orders.front_mut() {
+            next.order.scope.include(unread);
+        }
+        Some(Report::Done { session: self.connection.session, outcomes, observed: Box::new(observed) })
+    }
+}
