@@ -45,6 +45,7 @@ FUNCTIONS = [
     ("a policy that ends its daemon is withheld", "src/controller/daemon/deadly_policies.rs", "lose", "", WORLDS),
     ("a heavy sampler is cut", "src/controller/heavy_samplers.rs", "decide", "false", WORLDS),
     ("who just returned may go again", "src/controller/group/eligibility.rs", "waits_us", "0", WORLDS),
+    ("a new host inherits no backoff", "src/controller/group/eligibility.rs", "forget", "", WORLDS),
     ("homes outlive maestro", "src/controller/checkpoint.rs", "homes", "BTreeMap::new()", WORLDS),
     ("the cost of a loss is counted", "src/controller/lost_samples.rs", "gap_of", "None", WORLDS),
     ("silence is noticed", "src/agent/session/silence.rs", "timeout", "None", WORLDS),

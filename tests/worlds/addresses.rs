@@ -172,12 +172,19 @@ fn a_host_that_aggregators_cannot_reach_after_a_move_is_reported_and_retried_for
 #[test]
 fn a_new_aggregator_does_not_wait_for_what_its_predecessor_has_done() {
     let mut world = calm(1, generated(6, 2, 1));
-    let flapping = name("l1-agg-1");
+    let aggregator = name("l1-agg-1");
+    // After six losses, the old host has a backoff of 40 s.
     for _ in 0..6 {
-        world.kill(&flapping);
+        world.kill(&aggregator);
         world.run_for(5 * SECOND_US);
-        world.restart(&flapping);
+        world.restart(&aggregator);
         world.run_for(5 * SECOND_US);
     }
-    world.configure_at(&flapping, "spare");
+
+    world.configure_at(&aggregator, "spare");
+    world.run_for(20 * SECOND_US);
+
+    let owned = world.owners().values().filter(|owner| **owner == aggregator).count();
+    assert_eq!(owned, 3, "the new host must get its half of the producers without a backoff");
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }

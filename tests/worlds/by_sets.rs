@@ -160,6 +160,7 @@ fn whichever_aggregator_is_lost_its_sets_are_taken_over_and_come_back_without_a_
             world.run_for(60 * SECOND_US);
             assert_eq!(world.faults_of_state(), [""; 0]);
             assert_eq!(world.lost_samples(returned_us), [""; 0]);
+            assert_eq!(world.history.violations, [""; 0]);
         }
     }
 }
@@ -225,6 +226,7 @@ fn a_new_maestro_knows_the_shares_of_an_aggregator_that_is_away() {
     world.restart(&Name::from("l1-agg-2"));
     world.run_for(60 * SECOND_US);
     assert_eq!(world.owners().into_keys().collect::<BTreeSet<_>>(), shares);
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }
 
 #[test]

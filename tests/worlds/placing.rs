@@ -99,10 +99,16 @@ fn the_end_of_a_refusal_is_told_although_the_daemon_has_restarted() {
 #[test]
 fn a_start_that_is_forgotten_is_repeated() {
     let mut world = World::new(1, Imitation::Main, read(TREE));
-    let forgetful = Conditions { forgets_starts: true, ..Conditions::default() };
-    world.set_conditions(&name("agg-2"), forgetful);
+    let aggregator = name("agg-2");
+    world.set_conditions(&aggregator, Conditions { forgets_starts: true, ..Conditions::default() });
     world.start_maestro();
     world.run_for(20 * SECOND_US);
+    assert_eq!(world.collected_on(&aggregator).len(), 0, "the fault must take effect");
+
+    world.set_conditions(&aggregator, Conditions::default());
+    world.run_for(20 * SECOND_US);
+
+    assert_eq!(world.collected_on(&aggregator).len(), 2, "maestro must start the producers again");
 }
 
 #[test]

@@ -102,6 +102,7 @@ fn a_plugin_configured_otherwise_meanwhile_is_made_anew_and_no_other() {
             ["stop", "term", "load", "config", "start"].map(|v| format!("sampler-{number} {v} meminfo1"))
         };
         assert_eq!(sent, (1..=8).flat_map(each).collect(), "{imitation:?}");
+        assert_eq!(world.faults_of_state(), [""; 0]);
     }
 }
 
@@ -150,6 +151,7 @@ fn a_store_configured_otherwise_meanwhile_is_made_anew_with_its_policies() {
     let verbs: BTreeSet<&str> = sent.iter().filter_map(|line| line.split(' ').nth(1)).collect();
     let expected = ["config", "load", "strgp_add", "strgp_del", "strgp_prdcr_add", "strgp_start", "strgp_stop", "term"];
     assert_eq!(verbs, expected.into());
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }
 
 #[test]
@@ -301,6 +303,7 @@ fn an_aggregator_that_was_down_is_rid_of_what_left_when_it_is_back() {
     world.heal(&away);
     world.run_for(30 * SECOND_US);
     assert_eq!(world.producers_on(&away).len(), 7);
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }
 
 #[test]
@@ -348,6 +351,7 @@ fn a_daemon_that_restarted_meanwhile_is_configured_anew() {
         assert!(sampler.iter().any(|line| line.contains(" config ")), "{sent:?}");
         // What no daemon shows as well.
         assert!(top.contains(&"l2-agg auth_add none"), "{sent:?}");
+        assert_eq!(world.faults_of_state(), [""; 0]);
     }
 }
 
@@ -370,6 +374,7 @@ fn notes_that_are_lost_cost_nothing_but_some_commands_that_change_nothing() {
     let sent = sent_at_return(&mut world, |_| {});
     let is_harmless = |line: &String| [" auth_add ", " start ", " config csv1"].iter().any(|verb| line.contains(verb));
     assert!(!sent.is_empty() && sent.iter().all(is_harmless), "{sent:?}");
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }
 
 /// What releases have noted of `checkpoints/cluster.yaml`, as it was in etcd.

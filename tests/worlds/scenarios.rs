@@ -52,6 +52,7 @@ fn the_rest_of_a_large_group_shares_a_lost_aggregators_work_at_once() {
     assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [15, 15, 15, 15]);
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     assert_eq!(stops.count(), 0, "who is collected already stays where it is");
+    assert_eq!(world.history.violations, [""; 0]);
 }
 
 /// How many producers the first-level aggregators have been told to stop since a time.
@@ -91,6 +92,7 @@ fn an_aggregator_that_returns_gets_its_work_back_without_a_lost_sample() {
         let moved = world.history.facts.iter().filter(|(_, fact)| fact.what.contains(" went from "));
         let moved = moved.flat_map(|(_, fact)| &fact.moves).map(|moving| moving.producers.len());
         assert_eq!(moved.sum::<usize>(), 4, "its own four, nobody else");
+        assert_eq!(world.history.violations, [""; 0]);
     }
 }
 
@@ -150,6 +152,9 @@ fn a_hung_aggregator_that_wakes_keeps_nothing_and_stops_nothing_early() {
         // The level above has ended its connection meanwhile.
         let may_stop = ["l1-agg-1", "l2-agg"].map(name);
         assert!(stops.map(|sent| &sent.daemon).all(|daemon| may_stop.contains(daemon)));
+        world.run_for(40 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
     }
 }
 
@@ -178,6 +183,8 @@ fn a_daemon_that_dies_whenever_it_is_configured_is_left_alone_until_the_configur
     world.configure(generated(11, 3, 1));
     world.run_for(SECOND_US);
     assert!(sent_since(&world, told_us) > 0);
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }
 
 #[test]
@@ -195,6 +202,9 @@ fn an_aggregator_that_flaps_moves_its_producers_a_few_times_only() {
     assert!(moves <= 8, "{moves} moves in ten minutes");
     let size = world.controller_size();
     assert!(size < 300_000, "the controller has grown to {size}");
+    world.run_for(400 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    assert_eq!(world.history.violations, [""; 0]);
     assert_eq!(world.end(), [""; 0]);
 }
 
@@ -221,6 +231,9 @@ fn what_a_daemon_refuses_is_told_once_tried_seldom_and_stops_nothing_else() {
         assert!(!others.is_empty() && others.iter().all(|fault| fault.contains("l2-agg")), "{others:?}");
 
         world.accept(&refusing);
+        world.run_for(100 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
     }
 }
 
@@ -378,4 +391,6 @@ fn aggregators_that_come_up_one_after_the_other_share_the_work_at_once() {
     let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
     assert_eq!(of_producer.len(), 8);
     assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [3, 3, 2]);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }

@@ -225,6 +225,7 @@ fn nothing_is_stopped_above_the_only_aggregator_of_a_group() {
         let back_us = world.now_us();
         world.run_for((away_s + BACK_S) * SECOND_US);
         assert_eq!(world.samples_missing(back_us), [""; 0], "{way:?} {away_s} {imitation:?}");
+        assert_eq!(world.faults_of_state(), [""; 0]);
     }
 }
 
@@ -242,6 +243,8 @@ fn a_maestro_that_is_cut_off_costs_nothing() {
         world.run_for(60 * SECOND_US);
         assert_eq!(world.samples_missing(begin_us), [""; 0], "{cut} for {away_s} s");
         assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into(), "{cut} for {away_s} s");
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
     }
 }
 
@@ -263,6 +266,8 @@ fn a_leader_that_loses_its_power_together_with_an_aggregator_costs_the_lease_and
         world.start_instance(leader);
         world.run_for(BACK_S * SECOND_US);
         assert_eq!(world.samples_missing(taken_over_us), [""; 0], "seed {seed}");
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
     }
 }
 
@@ -293,6 +298,7 @@ fn a_default_quota_of_a_daemon_is_left_as_it_is() {
     world.run_for(30 * SECOND_US);
     assert_eq!(world.history.violations, [""; 0]);
     assert_eq!(sent(&world, 0, maestro::ldmsd::Verb::PrdcrDel), [].into());
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }
 
 #[test]

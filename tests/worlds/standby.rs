@@ -151,6 +151,7 @@ fn a_loss_costs_fewer_samples_and_a_return_none() {
             world.run_for(30 * SECOND_US);
             assert_eq!(world.faults_of_state(), [""; 0]);
             assert_eq!(world.lost_samples(returned_us), [""; 0]);
+            assert_eq!(world.history.violations, [""; 0]);
         }
     }
     let [without, with] = costs;
@@ -207,5 +208,8 @@ fn the_option_can_be_taken_back_while_an_aggregator_is_down() {
         assert_eq!(running, 12, "each producer once");
         assert_eq!(world.lost_samples(begin_us - 5 * SECOND_US), [""; 0]);
         world.restart(&name("l1-agg-1"));
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
     }
 }

@@ -274,6 +274,7 @@ fn all_instances_may_end_and_come_back_without_a_move() {
         }
         world.run_for(30 * SECOND_US);
         assert_eq!(moves(&world, begin_us), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
     }
 }
 
@@ -362,4 +363,5 @@ fn an_aggregator_is_lost_and_comes_back_without_a_word_to_the_other_instances() 
     world.restart(&name("l1-agg-2"));
     world.run_for(40 * SECOND_US);
     assert_eq!(world.board().published_bytes, published_bytes);
+    assert_eq!(world.faults_of_state(), [""; 0]);
 }
