@@ -11,6 +11,7 @@ use maestro::placement::Weight;
 use maestro::simulation::daemon::Imitation;
 
 use super::clusters::{TREE, fixture, read, uneven};
+use super::wording::HANDOVER;
 use super::world::{SECOND_US, World};
 
 const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
@@ -241,7 +242,7 @@ fn a_set_that_appears_is_collected_soon_whether_its_producer_is_cut_or_not() {
         assert_eq!(world.sets_below(&group)["another/set"].ready_on.len(), 1, "{sampler}");
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert!(world.history.told("handing over").len() <= 1);
+        assert!(world.history.told(HANDOVER).len() <= 1);
     }
 }
 

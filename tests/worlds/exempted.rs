@@ -26,7 +26,7 @@ fn nobody_misses_a_sampler_that_is_out_of_service_and_it_is_collected_whenever_i
     let sentence = "All 7 producers are collected, 1 sampler is out of service";
     assert_eq!(status.assessment.sentence, sentence);
     assert_eq!(status.samplers.down[0].daemons.len(), 1, "the totals count it");
-    assert_eq!(world.history.told("is down").len(), 0);
+    assert_eq!(world.history.warnings(), [""; 0]);
 
     world.power_on(&sampler);
     world.run_for(20 * SECOND_US);
@@ -106,7 +106,8 @@ fn while_everything_is_paused_nobody_takes_over_and_the_status_says_so() {
     let status = told(&world);
     assert_eq!(status.verdict(0), Verdict::Critical);
     let matters = status.assessment.matters.iter().map(|fact| fact.line()).collect::<String>();
-    assert!(matters.contains("All daemons are paused") && !matters.contains("take over their"), "{matters}");
+    assert!(matters.contains("All daemons are paused"), "{matters}");
+    assert!(matters.contains("Their aggregator is down, and nobody takes over"), "{matters}");
     world.restart(&name("l1-agg-2"));
     world.stop_maestro();
     world.start_maestro();

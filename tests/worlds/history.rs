@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::facts::Fact;
+use maestro::facts::{Fact, Tone};
 use maestro::ldmsd::Command;
 use maestro::notation::Name;
 use maestro::simulation::Sample;
@@ -164,6 +164,12 @@ impl History {
     pub(crate) fn told(&self, words: &str) -> Vec<(u64, String)> {
         let lines = self.facts.iter().map(|(at_us, fact)| (*at_us, fact.line()));
         lines.filter(|(_, line)| line.contains(words)).collect()
+    }
+
+    /// Returns the lines of all warnings and alarms that were reported, whatever their wording.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let facts = self.facts.iter().map(|(_, fact)| fact);
+        facts.filter(|fact| matches!(fact.tone, Tone::Alarm | Tone::Warning)).map(Fact::line).collect()
     }
 
     /// When the last thing happened that an operator or a daemon would have noticed.

@@ -9,6 +9,7 @@ use maestro::status::Verdict;
 use super::clusters::{TREE, read};
 use super::invariants::FOUND;
 use super::scenarios::name;
+use super::wording::{PLUGIN_RECOVERED, PLUGIN_STOPPED};
 use super::world::{SECOND_US, World};
 
 const ALL_VERSIONS: [Imitation; 3] = [Imitation::V45, Imitation::Main, Imitation::V44];
@@ -65,10 +66,11 @@ fn a_hung_plugin_is_reported_and_the_other_plugins_lose_nothing() {
         assert!(world.status().findings[0].doing.contains("restart"), "{:?}", world.status().findings);
         assert_eq!(world.verdict().0, Verdict::Critical);
         assert_only_loadavg_is_missing(&world, begin_us);
-        assert_eq!(world.history.told("samples again"), []);
+        assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
 
         recover(&mut world);
-        assert_eq!((problems(&world), world.history.told("plugin loadavg samples again").len()), (vec![], 1));
+        assert_eq!(problems(&world), [""; 0]);
+        assert_eq!(world.history.told(&format!("plugin loadavg {PLUGIN_RECOVERED}")).len(), 1);
     }
 }
 
@@ -79,7 +81,8 @@ fn a_plugin_in_the_thread_of_a_hung_one_is_not_reported_as_stopped() {
         hang_loadavg(&mut world, Hang::InTransaction);
         world.run_for(120 * SECOND_US);
         assert_eq!(problems(&world), [HANGS, "plugin meminfo is blocked on node-2"], "{imitation:?}");
-        assert_eq!((world.history.told("has stopped"), world.history.told("samples again")), (vec![], vec![]));
+        assert_eq!(world.history.told(PLUGIN_STOPPED), []);
+        assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
     }
 }
 
@@ -113,8 +116,8 @@ fn on_4_5_a_plugin_that_fails_in_its_transaction_is_started_again() {
     let plugins_failing_in_transaction = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { plugins_failing_in_transaction, ..Conditions::default() });
     world.run_for(60 * SECOND_US);
-    assert_eq!(problems(&world), ["plugin loadavg has stopped on node-2"]);
-    assert_eq!(world.history.told("samples again"), []);
+    assert_eq!(problems(&world), [format!("plugin loadavg {PLUGIN_STOPPED} on node-2")]);
+    assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
     recover(&mut world);
     world.run_for(60 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
@@ -172,6 +175,6 @@ fn a_plugin_is_not_said_to_sample_again_because_its_daemon_went_down() {
     world.run_for(30 * SECOND_US);
     world.kill(&name("node-2"));
     world.run_for(20 * SECOND_US);
-    assert_eq!(world.history.told("samples again"), []);
+    assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
     assert_eq!(world.history.told("plugin loadavg was not sampling: about").len(), 1, "the loss is still counted");
 }

@@ -44,4 +44,5 @@ mod standby;
 mod status;
 mod subscriptions;
 mod truth;
+mod wording;
 mod world;

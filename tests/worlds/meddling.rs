@@ -7,6 +7,7 @@ use maestro::simulation::daemon::Imitation;
 use super::clusters::fixture;
 use super::invariants::FOUND;
 use super::scenarios::{calm, name};
+use super::wording::CONFLICT_ENDED;
 use super::world::{SECOND_US, World};
 
 /// Samplers are probed every ten seconds.
@@ -46,18 +47,38 @@ fn a_sampler_plugin_that_somebody_stops_again_and_again_is_started_each_time() {
     assert_eq!(world.history.commands_since(begin_us).count(), 0, "nothing is doubted any more");
 }
 
+/// Changes the interval of a sampler plugin ten times, each time after maestro has had time to notice.
+fn keep_changing_interval(world: &mut World, sampler: &Name) {
+    let stop = Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
+    let start = Command::new(Verb::Start).with(Attribute::Name, "meminfo1").with(Attribute::Interval, "3000000");
+    for _ in 0..10 {
+        world.meddle(sampler, &stop);
+        world.meddle(sampler, &start);
+        world.run_for(NOTICED_US);
+    }
+}
+
+#[test]
+fn a_conflict_is_reported_as_ended_after_a_quiet_period() {
+    let mut world = calm(2, fixture("basic-current"));
+    keep_changing_interval(&mut world, &name("sampler-3"));
+    world.run_for(400 * SECOND_US);
+    assert_eq!(world.history.told(CONFLICT_ENDED), []);
+
+    // The quiet period of 10 minutes starts when the last backoff ends, about 2 minutes after the last change.
+    world.run_for(400 * SECOND_US);
+
+    assert_eq!(world.history.told(CONFLICT_ENDED).len(), 1);
+    world.history.violations.retain(|violation| !violation.contains(FOUND));
+}
+
 #[test]
 fn another_fight_is_told_after_the_first_contested_daemon_has_died() {
     let mut world = calm(2, fixture("basic-current"));
-    let plugin = |verb| Command::new(verb).with(Attribute::Name, "meminfo1");
-    let other_interval = [plugin(Verb::Stop), plugin(Verb::Start).with(Attribute::Interval, "3000000")];
     for (number, sampler) in [(1, name("sampler-3")), (2, name("sampler-4"))] {
-        for _ in 0..10 {
-            other_interval.iter().for_each(|command| world.meddle(&sampler, command));
-            world.run_for(NOTICED_US);
-        }
+        keep_changing_interval(&mut world, &sampler);
         assert_eq!(world.history.told("undoes again and again").len(), number);
-        assert!(world.history.told("nobody undoes any more").is_empty(), "nobody knows that");
+        assert_eq!(world.history.told(CONFLICT_ENDED), [], "a dead daemon does not show that the conflict has ended");
         world.kill(&sampler);
         world.run_for(SECOND_US);
     }

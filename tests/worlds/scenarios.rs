@@ -10,6 +10,7 @@ use maestro::status::Verdict;
 
 use super::clusters::{TREE, fixture, generated, read};
 use super::history::Sent;
+use super::wording::{CRASH_LOOP, HANDOVER};
 use super::world::{SECOND_US, World};
 
 /// A world in which all is well.
@@ -168,7 +169,7 @@ fn a_daemon_that_dies_whenever_it_is_configured_is_left_alone_until_the_configur
         world.restart(&dying);
         world.run_for(SECOND_US);
     }
-    assert_eq!(world.history.told("has died 4 times soon after it was configured").len(), 1);
+    assert_eq!(world.history.told(&format!("has died 4 times {CRASH_LOOP}")).len(), 1);
     let told_us = world.now_us();
     world.run_for(8 * SECOND_US);
     let sent_since = |world: &World, since_us| {
@@ -197,9 +198,9 @@ fn an_aggregator_that_flaps_moves_its_producers_a_few_times_only() {
         world.restart(&flapping);
         world.run_for(9 * SECOND_US);
     }
-    let moves = world.history.told("handing over").len();
+    let moves = world.history.told(HANDOVER).len();
     // Two aggregators hand over at each return, and the first few returns are forgiven.
-    assert!(moves <= 8, "{moves} moves in ten minutes");
+    assert!((1..=8).contains(&moves), "{moves} moves in ten minutes");
     let size = world.controller_size();
     assert!(size < 300_000, "the controller has grown to {size}");
     world.run_for(400 * SECOND_US);

@@ -4,6 +4,7 @@
 //! its sets and refuses those of the new owners until it is told to stop its producer.
 
 use maestro::cluster::Cluster;
+use maestro::facts::Measured;
 use maestro::notation::{Interval, Name};
 use maestro::simulation::daemon::{Conditions, Imitation};
 
@@ -330,8 +331,9 @@ fn an_aggregator_that_is_slow_to_answer_is_not_lost_while_its_samples_come() {
         world.slow.insert(name("l1-agg-1"), slow_us);
         let begin_us = world.now_us();
         world.run_for(60 * SECOND_US);
-        let told = ["others take its", "no producer has to move"].map(|words| world.history.told(words)).concat();
-        assert!(told.is_empty(), "slow by {slow_us} us after {after_s} s: {told:?}");
+        let facts = world.history.facts.iter().map(|(_, fact)| fact);
+        let failovers: Vec<_> = facts.filter(|fact| fact.measured == Some(Measured::Moves("loss"))).collect();
+        assert!(failovers.is_empty(), "slow by {slow_us} us after {after_s} s: {failovers:?}");
         world.slow.clear();
         world.run_for(20 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
