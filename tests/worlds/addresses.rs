@@ -26,6 +26,7 @@ fn a_daemon_at_another_address_gets_all_that_it_should_have() {
             let told = world.history.facts.iter().filter(|(at_us, _)| *at_us >= moved_us).map(|(_, fact)| fact.line());
             let left = format!("{host}:10002 has left the configuration; it is left as it is, running until stopped");
             assert_eq!(told.filter(|line| line.starts_with(&left)).count(), 1, "{case}");
+            world.assert_converges();
         }
     }
 }
@@ -71,6 +72,7 @@ fn a_host_that_gets_another_address_is_collected_again_and_its_producers_are_re_
                 assert_eq!(world.faults_of_state(), [""; 0], "{daemon} on {imitation:?}, move {moves}");
                 assert_eq!(additions(&world, daemon, moved_us).len(), collectors, "{daemon} on {imitation:?}");
             }
+            world.assert_converges();
         }
     }
 }
@@ -81,6 +83,7 @@ fn a_host_that_has_moved_does_not_make_its_aggregator_depend_on_name_servers() {
     world.readdress(&name("node-2"));
     world.run_for(30 * SECOND_US);
     assert_restart_needs_no_name_server(&mut world);
+    world.assert_converges();
 }
 
 /// The aggregator has connected to the new address before maestro notices the move.
@@ -95,6 +98,7 @@ fn a_producer_that_already_has_the_new_address_is_not_re_created_at_a_later_rest
     world.heal(&name("node-2"));
     world.run_for(120 * SECOND_US);
     assert_restart_needs_no_name_server(&mut world);
+    world.assert_converges();
 }
 
 #[test]
@@ -107,6 +111,7 @@ fn a_host_that_has_moved_is_collected_when_the_resolver_cache_of_its_aggregator_
     world.run_for(90 * SECOND_US);
     let missing = world.samples_missing(world.now_us() - 10 * SECOND_US);
     assert_eq!(missing, [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -118,6 +123,7 @@ fn a_host_that_has_moved_is_collected_again_whatever_cache_ip_says() {
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0], "cache_ip: {cache_ip}");
         assert_eq!(additions(&world, "node-2", moved_us).len(), expected_additions, "cache_ip: {cache_ip}");
+        world.assert_converges();
     }
 }
 
@@ -148,6 +154,7 @@ fn a_cache_ip_that_is_not_configured_is_removed_as_soon_as_the_producer_is_not_c
         assert!(added.len() == 3 && added.iter().all(|add| add.get(Attribute::CacheIp).is_none()), "{added:?}");
     }
     assert_restart_needs_no_name_server(&mut world);
+    world.assert_converges();
 }
 
 #[test]
@@ -167,6 +174,7 @@ fn a_host_that_aggregators_cannot_reach_after_a_move_is_reported_and_retried_for
     let begin_us = world.now_us();
     world.run_for(2_000 * SECOND_US);
     assert_eq!(world.sent_since(begin_us), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -187,4 +195,5 @@ fn a_new_aggregator_does_not_wait_for_what_its_predecessor_has_done() {
     let owned = world.owners().values().filter(|owner| **owner == aggregator).count();
     assert_eq!(owned, 3, "the new host must get its half of the producers without a backoff");
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }

@@ -143,7 +143,11 @@ fn only_what_is_too_heavy_for_one_aggregator_is_cut() {
     let balanced: Vec<String> = text.filter(|text| text.contains("balanced by metric sets")).collect();
     assert_eq!(balanced.len(), 1, "{balanced:?}");
     assert!(balanced[0].contains("kB/s ("), "{balanced:?}");
-    assert_eq!(cut_producers(&calm(1, fixture("sets-current"))), BTreeSet::new());
+    world.assert_converges();
+
+    let even_world = calm(1, fixture("sets-current"));
+    assert_eq!(cut_producers(&even_world), BTreeSet::new());
+    even_world.assert_converges();
 }
 
 #[test]
@@ -162,6 +166,7 @@ fn whichever_aggregator_is_lost_its_sets_are_taken_over_and_come_back_without_a_
             assert_eq!(world.faults_of_state(), [""; 0]);
             assert_eq!(world.lost_samples(returned_us), [""; 0]);
             assert_eq!(world.history.violations, [""; 0]);
+            world.assert_converges();
         }
     }
 }
@@ -181,6 +186,7 @@ fn a_new_maestro_finds_what_has_been_cut_with_notes_and_without() {
         for aggregator in AGGREGATORS {
             assert_eq!(world.verbs_sent(aggregator, begin_us), BTreeSet::new(), "{has_notes}");
         }
+        world.assert_converges();
     }
 }
 
@@ -213,6 +219,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
     for aggregator in AGGREGATORS {
         assert_eq!(world.verbs_sent(aggregator, begin_us), BTreeSet::new());
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -228,6 +235,7 @@ fn a_new_maestro_knows_the_shares_of_an_aggregator_that_is_away() {
     world.run_for(60 * SECOND_US);
     assert_eq!(world.owners().into_keys().collect::<BTreeSet<_>>(), shares);
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -243,6 +251,7 @@ fn a_set_that_appears_is_collected_soon_whether_its_producer_is_cut_or_not() {
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert!(world.history.told(HANDOVER).len() <= 1);
+        world.assert_converges();
     }
 }
 
@@ -262,6 +271,7 @@ fn a_producer_that_became_too_heavy_is_cut_without_a_lost_sample() {
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
         assert_eq!(world.lost_samples(begin_us), [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -278,4 +288,5 @@ fn a_group_whose_samplers_are_off_is_not_called_balanced_as_it_is() {
         !told.is_empty() && told.iter().all(|(_, text)| text.contains(all) && text.contains(" of 2 up")),
         "{told:?}"
     );
+    world.assert_converges();
 }

@@ -79,7 +79,7 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<(Loss, S
     let left = world.history.told(" left the configuration; ").into_iter().filter(|(at_us, _)| *at_us >= begin_us);
     outcome.notices = left.map(|(_, line)| line).collect();
     // The edit may have left a policy without anything to store.
-    world.leave_as_it_is();
+    world.skip_convergence_check();
     (foretold, outcome)
 }
 

@@ -41,6 +41,7 @@ fn aggregators_that_two_tops_fetch_from_bear_many_returns_and_drains() {
             assert!(lost.len() == 12 && lost.values().all(|lost| *lost <= 1), "round {round}, {top}: {lost:?}");
         }
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -64,7 +65,7 @@ fn samplers_that_two_groups_fetch_from_bear_other_options_of_all_their_plugins()
         assert!(lost.len() == 24 && lost.values().all(|lost| *lost <= 4), "round {round}: {lost:?}");
     }
     // The policy stores none of these schemas.
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -85,6 +86,7 @@ fn another_permission_deletes_no_set() {
     let verbs: Vec<Verb> = world.history.commands_since(since_us).map(|sent| sent.command.verb).collect();
     assert_eq!(verbs, [Verb::SetSecMod; 12]);
     assert!(world.lost_on(&[name("top")], since_us - SECOND_US).values().all(|lost| *lost == 0));
+    world.assert_converges();
 }
 
 #[test]
@@ -102,4 +104,5 @@ fn other_lines_of_ldmsd_keep_their_connections() {
     let tops: [Name; 2] = ["top", "roof"].map(name);
     let stops = world.history.commands_since(since_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     assert_eq!(stops.filter(|sent| tops.contains(&sent.daemon)).count(), 0);
+    world.assert_converges();
 }

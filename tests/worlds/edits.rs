@@ -34,6 +34,7 @@ fn a_producer_with_another_reconnect_interval_or_quota_is_made_anew_and_no_other
     for verb in [Verb::PrdcrStop, Verb::PrdcrDel, Verb::PrdcrAdd] {
         assert_eq!(touched(verb), [changed.to_string()].into(), "{verb:?}");
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -62,7 +63,7 @@ fn a_producer_that_cannot_be_deleted_goes_on_as_it_is() {
     assert!(tries.count() <= 5);
     let told = world.history.told(" refuses ").len();
     assert_eq!(told, 1);
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -84,6 +85,7 @@ fn a_plugin_and_a_policy_that_leave_the_configuration_leave_the_daemons() {
     assert_eq!(world.plugins_on(&name("sampler-3")), ["meminfo1"]);
     assert_eq!(sent(&world, begin_us, Verb::Start), BTreeSet::new(), "nothing else is touched");
     assert_eq!(sent(&world, begin_us, Verb::StrgpAdd), BTreeSet::new());
+    world.assert_converges();
 }
 
 #[test]
@@ -105,6 +107,7 @@ fn a_store_with_another_configuration_is_loaded_anew_with_its_policies() {
     assert!(index("l2-agg: strgp_del name=csv-meminfo") < index("l2-agg: term name=csv1"));
     assert!(index("l2-agg: term name=csv1") < index("l2-agg: config name=csv1 path=/tmp/other"));
     assert!(index("l2-agg: config name=csv1") < index("l2-agg: strgp_add name=csv-meminfo"));
+    world.assert_converges();
 }
 
 #[test]
@@ -118,4 +121,5 @@ fn a_group_that_leaves_the_configuration_collects_no_more() {
     let top = name("l3-agg");
     assert_eq!(world.producers_on(&top).len(), 0);
     assert_eq!(world.plugins_on(&top), [""; 0]);
+    world.assert_converges();
 }

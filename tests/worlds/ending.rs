@@ -1,6 +1,8 @@
-//! The end of every world: its faults end, it comes to rest, maestro restarts, and no promise has been broken.
+//! The checks that end a world: all faults are cleared, the cluster converges, maestro restarts without changing
+//! anything, and no invariant was violated on the way.
 //!
-//! A test may say what it is about and leave the rest to this: a [`World`] that is dropped ends so.
+//! A test first asserts its own claim, with its own deadline. It then ends its world with [`World::assert_converges`],
+//! [`World::end`] or [`World::skip_convergence_check`].
 
 use maestro::ldmsd::{Numbering, Verb};
 use maestro::notation::Name;
@@ -19,22 +21,33 @@ const CALM_US: u64 = 15 * SECOND_US;
 /// So long a world at rest is watched, before maestro restarts and after it.
 const WATCH_US: u64 = 20 * SECOND_US;
 
+/// Fails a test that forgets to end its world.
 impl Drop for World {
     fn drop(&mut self) {
-        if !self.has_ended && !std::thread::panicking() {
-            let failed = self.end_within(SOON_US);
-            assert!(failed.is_empty(), "the world does not end as it should: {failed:#?}");
-        }
+        assert!(
+            self.has_ended || std::thread::panicking(),
+            "end this world with `assert_converges()`, or with `skip_convergence_check()` if it cannot converge"
+        );
     }
 }
 
 impl World {
-    /// Lets a world be that cannot come to rest, since its cluster is configured wrongly, or that is only looked at.
-    pub(crate) fn leave_as_it_is(&mut self) {
+    /// Clears all faults, and asserts that the world converges within [`SOON_US`] and passes the final checks.
+    #[track_caller]
+    pub(crate) fn assert_converges(mut self) {
+        let failed = self.end_within(SOON_US);
+        assert!(failed.is_empty(), "the world does not end as it should: {failed:#?}");
+    }
+
+    /// Exempts the world from the final checks. Use this for a world that cannot converge, such as a misconfigured
+    /// cluster, or that is only inspected.
+    pub(crate) fn skip_convergence_check(&mut self) {
         self.has_ended = true;
     }
 
-    /// Ends a world that has seen a lot; gives what is not as promised.
+    /// Runs the checks of [`World::assert_converges`] and returns the failures. Allows [`REST_US`], which covers the
+    /// longest backoff after repeated faults.
+    #[must_use]
     pub(crate) fn end(&mut self) -> Vec<String> {
         self.end_within(REST_US)
     }

@@ -35,6 +35,7 @@ fn nobody_misses_a_sampler_that_is_out_of_service_and_it_is_collected_whenever_i
     world.undrain(&sampler);
     world.run_for(30 * SECOND_US);
     assert_ne!(told(&world).verdict(0), Verdict::Ok, "it is missed again");
+    world.assert_converges();
 }
 
 #[test]
@@ -52,6 +53,7 @@ fn a_drain_ends_when_the_sampler_has_been_started_again_and_not_when_its_network
     world.restart(&sampler);
     world.run_for(15 * SECOND_US);
     assert!(!world.is_drained(&sampler));
+    world.assert_converges();
 }
 
 #[test]
@@ -69,6 +71,7 @@ fn what_somebody_does_to_a_paused_daemon_stays_until_the_pause_ends() {
     assert_eq!(world.history.told("which somebody had").len(), 1, "and nothing else");
     world.run_for(10 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -93,6 +96,7 @@ fn others_take_over_from_a_paused_aggregator_and_give_it_nothing() {
     world.end_pauses();
     world.run_for(60 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -117,4 +121,5 @@ fn while_everything_is_paused_nobody_takes_over_and_the_status_says_so() {
     world.end_pauses();
     world.run_for(10 * SECOND_US);
     assert_eq!(running(&mut world, "l1-agg-[1-3]").0.len(), 12);
+    world.assert_converges();
 }

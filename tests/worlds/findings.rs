@@ -54,6 +54,7 @@ fn a_storage_policy_that_stores_nothing_is_told_once_until_the_configuration_cha
     world.run_for(60 * SECOND_US);
     assert_eq!(found(&mut world), [mistyped; 2]);
     world.configure(with_schema("loadavg"));
+    world.assert_converges();
 }
 
 #[test]
@@ -70,6 +71,7 @@ fn levels_that_tick_together_are_told_as_long_as_they_do() {
     world.configure(fixture("basic-current"));
     world.run_for(TOLD_WITHIN_US);
     assert_eq!((found(&mut world).len(), lasting(&world)), (1, 0));
+    world.assert_converges();
 }
 
 #[test]
@@ -83,6 +85,7 @@ fn a_restart_of_all_samplers_is_no_reason_to_doubt_the_configuration() {
     samplers.iter().for_each(|sampler| world.restart(sampler));
     world.run_for(100 * SECOND_US);
     assert_eq!(found(&mut world), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -126,7 +129,7 @@ fn what_somebody_added_by_hand_is_named_once_and_left_alone() {
     }
     world.run_for(TOLD_WITHIN_US);
     assert_eq!(lasting(&world), 1, "the updater `other` is left");
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -148,6 +151,7 @@ fn what_maestros_have_made_is_no_stranger() {
     world.configure(renamed);
     world.run_for(100 * SECOND_US);
     assert_eq!(found(&mut world), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -179,6 +183,7 @@ fn the_names_of_sets_that_a_restart_would_change_are_told_before() {
     world.run_for(60 * SECOND_US);
     assert_eq!(sets(&world, 1), ["sampler-1/meminfo1"], "as it was told");
     assert_eq!((found(&mut world).len(), world.status().findings.len()), (1, 0));
+    world.assert_converges();
 }
 
 #[test]
@@ -202,6 +207,7 @@ fn a_group_is_said_to_be_balanced_when_its_data_arrive() {
                 );
             }
         }
+        world.assert_converges();
     }
 }
 
@@ -217,6 +223,7 @@ fn producers_that_deliver_nothing_do_not_keep_a_group_from_being_balanced() {
                     node-3-10002; 1 of them has no metric sets: node-7-10002";
     assert_eq!(told.iter().map(|(_, line)| line.as_str()).collect::<Vec<_>>(), [expected]);
     assert_eq!(balanced(&world, "l2-agg").len(), 1);
+    world.assert_converges();
 }
 
 #[test]
@@ -234,5 +241,6 @@ fn what_an_ldmsd_does_not_do_with_its_logs_is_told_once() {
         assert_eq!(world.history.told("writes no log file").len(), 1);
         assert_eq!(world.history.told("does not get its `log_levels`").len(), told);
         assert_eq!(world.status().refusals, []);
+        world.assert_converges();
     }
 }

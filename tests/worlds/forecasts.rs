@@ -70,6 +70,7 @@ fn lose_some(mut world: World) -> Vec<String> {
             world.run_for(40 * SECOND_US);
         }
     }
+    world.assert_converges();
     wrong
 }
 
@@ -101,6 +102,7 @@ fn another_configuration_moves_what_was_predicted() {
         assert_eq!(world.owners(), predicted, "{samplers} samplers, {aggregators} aggregators");
         assert!(groups_at_rest(&world));
     }
+    world.assert_converges();
 }
 
 /// Whether nothing more is predicted for a group in which all has happened.

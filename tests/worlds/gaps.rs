@@ -26,6 +26,7 @@ fn the_samples_that_a_lost_aggregator_costs_are_counted() {
             let (lost, count) = world.count_missing(begin_us - SECOND_US);
             let told = format!("{ailment:?}, world {seed}: {counted} counted, {lost} lost of {count} metric sets");
             assert!(counted > 0 && counted.abs_diff(lost) <= SETS, "{told}");
+            world.assert_converges();
         }
     }
 }
@@ -45,5 +46,6 @@ fn what_a_lost_store_costs_is_counted_for_samplers_that_had_just_moved_too() {
         let gaps: Vec<_> = facts.filter_map(|(_, fact)| fact.gap.clone()).collect();
         let samplers = gaps.iter().map(|gap| gap.samplers.len()).max();
         assert_eq!(samplers, Some(8), "world {seed}: {gaps:?}");
+        world.assert_converges();
     }
 }

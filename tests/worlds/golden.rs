@@ -59,7 +59,7 @@ impl Scene {
     fn new(imitation: Imitation, cluster: Cluster) -> Scene {
         let mut world = World::new(1, imitation, cluster);
         // The end of a scene is nothing that users read.
-        world.leave_as_it_is();
+        world.skip_convergence_check();
         Scene { begin_us: world.now_us(), world, seen: String::new(), written: 0 }
     }
 

@@ -71,6 +71,7 @@ fn a_hung_plugin_is_reported_and_the_other_plugins_lose_nothing() {
         recover(&mut world);
         assert_eq!(problems(&world), [""; 0]);
         assert_eq!(world.history.told(&format!("plugin loadavg {PLUGIN_RECOVERED}")).len(), 1);
+        world.assert_converges();
     }
 }
 
@@ -83,6 +84,7 @@ fn a_plugin_in_the_thread_of_a_hung_one_is_not_reported_as_stopped() {
         assert_eq!(problems(&world), [HANGS, "plugin meminfo is blocked on node-2"], "{imitation:?}");
         assert_eq!(world.history.told(PLUGIN_STOPPED), []);
         assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
+        world.assert_converges();
     }
 }
 
@@ -93,6 +95,7 @@ fn a_plugin_that_hangs_in_its_first_sample_is_reported() {
     world.start_maestro();
     world.run_for(40 * SECOND_US);
     assert_eq!(problems(&world), [HANGS, "plugin meminfo is blocked on node-2"]);
+    world.assert_converges();
 }
 
 #[test]
@@ -107,6 +110,7 @@ fn on_4_5_a_plugin_that_hangs_before_its_transaction_gets_no_stop() {
     world.run_for(30 * SECOND_US);
     assert_change_is_withheld(&mut world);
     recover(&mut world);
+    world.assert_converges();
 }
 
 /// Its metric set looks like that of a hung plugin.
@@ -121,6 +125,7 @@ fn on_4_5_a_plugin_that_fails_in_its_transaction_is_started_again() {
     recover(&mut world);
     world.run_for(60 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
+    world.assert_converges();
 }
 
 #[test]
@@ -147,6 +152,7 @@ fn a_configuration_change_waits_until_the_plugin_no_longer_hangs() {
 
             recover(&mut world);
             assert_eq!((stopped(&world), problems(&world)), (6, vec![]), "{new}");
+            world.assert_converges();
         }
     }
 }
@@ -164,6 +170,7 @@ fn a_maestro_that_starts_with_a_changed_configuration_finds_the_hung_plugin_firs
         assert!(problems(&world).contains(&HANGS.to_owned()), "{imitation:?}: {:?}", problems(&world));
         assert_change_is_withheld(&mut world);
         recover(&mut world);
+        world.assert_converges();
     }
 }
 
@@ -177,4 +184,5 @@ fn a_plugin_is_not_said_to_sample_again_because_its_daemon_went_down() {
     world.run_for(20 * SECOND_US);
     assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
     assert_eq!(world.history.told("plugin loadavg was not sampling: about").len(), 1, "the loss is still counted");
+    world.assert_converges();
 }

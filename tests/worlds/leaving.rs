@@ -37,6 +37,7 @@ fn a_node_that_was_taken_out_and_stopped_is_missed_by_nobody_also_after_a_restar
     world.start_maestro();
     world.run_for(30 * SECOND_US);
     assert_eq!(missing(&world), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -54,5 +55,5 @@ fn a_node_that_the_configuration_never_had_is_missed_when_it_vanishes() {
     world.kill(&name("sampler-3"));
     world.run_for(20 * SECOND_US);
     assert_eq!(missing(&world).len(), 1);
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }

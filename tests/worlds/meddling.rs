@@ -45,6 +45,7 @@ fn a_sampler_plugin_that_somebody_stops_again_and_again_is_started_each_time() {
     let begin_us = world.now_us();
     world.run_for(200 * SECOND_US);
     assert_eq!(world.history.commands_since(begin_us).count(), 0, "nothing is doubted any more");
+    world.assert_converges();
 }
 
 /// Changes the interval of a sampler plugin ten times, each time after maestro has had time to notice.
@@ -70,6 +71,7 @@ fn a_conflict_is_reported_as_ended_after_a_quiet_period() {
 
     assert_eq!(world.history.told(CONFLICT_ENDED).len(), 1);
     world.history.violations.retain(|violation| !violation.contains(FOUND));
+    world.assert_converges();
 }
 
 #[test]
@@ -83,6 +85,7 @@ fn another_fight_is_told_after_the_first_contested_daemon_has_died() {
         world.run_for(SECOND_US);
     }
     world.history.violations.retain(|violation| !violation.contains(FOUND));
+    world.assert_converges();
 }
 
 #[test]
@@ -102,4 +105,5 @@ fn a_copy_that_stands_still_because_somebody_has_collected_its_producer_twice_is
     world.run_for(60 * SECOND_US);
     assert_eq!(world.history.told("the fetches hang").len(), 1);
     assert_eq!(world.samples_missing(world.now_us() - 10 * SECOND_US), [""; 0]);
+    world.assert_converges();
 }

@@ -25,6 +25,7 @@ fn producers_go_where_there_is_memory_for_them() {
         world.run_for(60 * SECOND_US);
         assert_eq!(last_balance(&world), after);
         assert_eq!(world.samples_missing(begin_us + 5 * SECOND_US), [""; 0]);
+        world.assert_converges();
     }
 }
 

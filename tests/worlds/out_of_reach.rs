@@ -29,6 +29,7 @@ fn who_is_only_out_of_reach_keeps_its_producers_as_long_as_the_level_above_colle
     world.run_for(60 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
     assert_eq!(world.lost_samples(begin_us), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -39,6 +40,7 @@ fn who_hangs_together_with_others_is_replaced_at_once_if_the_level_above_misses_
     }
     world.run_for(3 * SECOND_US);
     assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
 }
 
 #[test]
@@ -51,6 +53,7 @@ fn who_hangs_together_with_others_is_replaced_after_half_a_minute_if_nobody_can_
     assert!(carried_by_the_third(&mut world) < 12);
     world.run_for(20 * SECOND_US);
     assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
 }
 
 #[test]
@@ -66,6 +69,7 @@ fn who_is_gone_for_the_level_above_as_well_is_replaced_at_once() {
     }
     world.run_for(3 * SECOND_US);
     assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
 }
 
 #[test]
@@ -76,4 +80,5 @@ fn what_is_certainly_lost_is_replaced_at_once_however_many_there_are() {
     }
     world.run_for(SECOND_US);
     assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
 }

@@ -23,6 +23,7 @@ fn the_first_placement_waits_for_an_aggregator_that_may_be_collecting_but_not_fo
     assert_eq!(loads(&mut world, "agg-[1-3]"), [0; 0]);
     world.run_for(3 * SECOND_US);
     assert_eq!(loads(&mut world, "agg-[1-3]"), [3, 3]);
+    world.assert_converges();
 }
 
 #[test]
@@ -37,7 +38,7 @@ fn an_aggregator_collects_as_much_as_its_weight_says() {
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     assert_eq!(stops.count(), 4, "only what it gets moves");
     // Aggregators of other weights have other loads than the end of a world expects.
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -49,7 +50,7 @@ fn sets_that_nobody_fetches_hinder_no_move() {
     world.restart(&name("agg-3"));
     world.run_for(20 * SECOND_US);
     assert_eq!((loads(&mut world, "agg-[1-3]"), world.faults_of_state()), (vec![2, 2, 2], vec![]));
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -64,6 +65,7 @@ fn nothing_counts_as_collected_by_an_aggregator_that_may_be_lost() {
         missing.iter().any(|these| these.why == Why::AggregatorSilent && !these.producers.is_empty()),
         "{missing:?}"
     );
+    world.assert_converges();
 }
 
 #[test]
@@ -78,7 +80,7 @@ fn a_group_whose_aggregators_maestro_does_not_configure_is_none_of_its_business(
     world.run_for(20 * SECOND_US);
     let status = world.status().join(Vec::new(), &world.cluster);
     assert_eq!(status.groups.iter().map(|group| &*group.name).collect::<Vec<_>>(), ["l2-agg"]);
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -94,6 +96,7 @@ fn the_end_of_a_refusal_is_told_although_the_daemon_has_restarted() {
     world.restart(&refusing);
     world.run_for(20 * SECOND_US);
     assert_eq!(world.history.told(" has accepted ").len(), 1);
+    world.assert_converges();
 }
 
 #[test]
@@ -109,6 +112,7 @@ fn a_start_that_is_forgotten_is_repeated() {
     world.run_for(20 * SECOND_US);
 
     assert_eq!(world.collected_on(&aggregator).len(), 2, "maestro must start the producers again");
+    world.assert_converges();
 }
 
 #[test]
@@ -121,6 +125,7 @@ fn a_sampler_that_is_down_is_not_waited_for_after_a_loss() {
     assert_eq!(world.history.told("2 producers of aggregator l1-agg-2 are collected again").len(), 1);
     let lost = world.status().groups[0].aggregators[1].state.clone();
     assert!(matches!(lost, DaemonState::Down { .. }), "{lost:?}");
+    world.assert_converges();
 }
 
 /// 150 samplers below one aggregator that fetches once a minute. Each sampler takes `step_us` longer to answer than the one before.
@@ -132,7 +137,6 @@ fn starting_slowly(step_us: u64) -> World {
     let mut world = World::new(1, Imitation::Main, cluster);
     world.slow = (1..=150).map(|number| (name(&format!("sampler-{number}")), number * step_us)).collect();
     world.start_maestro();
-    world.leave_as_it_is();
     world
 }
 
@@ -142,6 +146,7 @@ fn samplers_that_are_configured_late_do_not_wait_for_the_usual_updater() {
     world.run_for(12 * SECOND_US);
     let producers = world.producers_on(&name("l1-agg-1"));
     assert_eq!(producers.values().filter(|found| found.ready_sets().next().is_some()).count(), 150);
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -152,4 +157,5 @@ fn an_aggregator_connects_to_many_samplers_when_most_are_configured() {
         |verb| world.history.commands_since(0).filter(move |sent| sent.command.verb == verb).map(|sent| sent.at_us);
     let first_us = sent(Verb::PrdcrAdd).min().unwrap();
     assert!(sent(Verb::Start).filter(|at_us| *at_us < first_us).count() >= 50);
+    world.skip_convergence_check();
 }

@@ -40,6 +40,7 @@ fn a_plugin_that_an_error_has_stopped_samples_again_soon() {
     assert_eq!((missing, told(&world)), (vec![], vec![]));
     assert_eq!(world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::Term).count(), 0);
     assert_lost(&world, begin_us);
+    world.assert_converges();
 }
 
 #[test]
@@ -55,6 +56,7 @@ fn a_plugin_that_an_aggregator_samples_with_is_started_again_as_soon() {
     let sets = world.network.daemon(world.host(&aggregator)).unwrap().directory_sets(now_us);
     let own = sets.iter().find(|set| set.instance == "agg-1/loadavg").unwrap();
     assert!(own.sampled_us + 2 * SECOND_US > now_us, "{} s ago", (now_us - own.sampled_us) / SECOND_US);
+    world.assert_converges();
 }
 
 #[test]
@@ -75,6 +77,7 @@ fn a_plugin_that_keeps_failing_is_told_and_loaded_anew_once_only() {
     world.run_for(200 * SECOND_US);
     assert_eq!((told(&world), world.verdict().0), (vec![], Verdict::Ok));
     assert_lost(&world, begin_us);
+    world.assert_converges();
 }
 
 #[test]
@@ -86,6 +89,7 @@ fn a_node_without_the_device_of_a_plugin_is_no_alarm() {
     world.run_for(60 * SECOND_US);
     assert_eq!(told(&world), ["plugin loadavg finds nothing to sample on node-3"]);
     assert_eq!(world.verdict(), (Verdict::Ok, "All 6 producers are collected".to_owned()));
+    world.assert_converges();
 }
 
 #[test]
@@ -107,6 +111,6 @@ fn sets_with_other_metrics_than_the_first_are_said_not_to_be_stored() {
         let (told, verdict) = (told(&world), world.verdict());
         assert!(matches!(&told[..], [what] if what.contains("stored on top")), "{imitation:?}: {told:?}");
         assert!(verdict.0 == Verdict::Critical && verdict.1.ends_with("metric sets are not stored"), "{verdict:?}");
-        world.leave_as_it_is();
+        world.skip_convergence_check();
     }
 }

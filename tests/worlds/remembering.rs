@@ -57,6 +57,7 @@ fn a_restart_sends_nothing_again() {
         for case in ["basic-current", "auth-current", "advertise-current", "streams-current"] {
             let mut world = left_alone(imitation, fixture(case));
             assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]), "{case} on {imitation:?}");
+            world.assert_converges();
         }
     }
 }
@@ -70,6 +71,7 @@ fn after_a_takeover_a_restart_sends_nothing_again() {
     world.run_for(20 * SECOND_US);
     world.stop_maestro();
     assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]));
+    world.assert_converges();
 }
 
 #[test]
@@ -85,6 +87,7 @@ fn a_takeover_of_producers_notes_none_of_them() {
         record.cfg_cntr = before.daemons[&daemon].cfg_cntr;
         assert_eq!(record, before.daemons[&daemon], "{daemon}");
     }
+    world.assert_converges();
 }
 
 fn configure_meminfo_otherwise(cluster: &mut Cluster) {
@@ -103,6 +106,7 @@ fn a_plugin_configured_otherwise_meanwhile_is_made_anew_and_no_other() {
         };
         assert_eq!(sent, (1..=8).flat_map(each).collect(), "{imitation:?}");
         assert_eq!(world.faults_of_state(), [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -128,6 +132,7 @@ fn a_change_outlives_a_maestro_that_ends_at_once() {
     world.start_maestro();
     world.run_for(10 * SECOND_US);
     assert_eq!(reached_over_a_restart(&mut world, 1_000), 8);
+    world.assert_converges();
 }
 
 #[test]
@@ -138,6 +143,7 @@ fn a_change_reaches_a_daemon_that_was_cut_off_over_a_restart() {
     world.cut(&name("sampler-3"), true);
     world.run_for(5 * SECOND_US);
     assert_eq!(reached_over_a_restart(&mut world, 20 * SECOND_US), 8);
+    world.assert_converges();
 }
 
 #[test]
@@ -152,6 +158,7 @@ fn a_store_configured_otherwise_meanwhile_is_made_anew_with_its_policies() {
     let expected = ["config", "load", "strgp_add", "strgp_del", "strgp_prdcr_add", "strgp_start", "strgp_stop", "term"];
     assert_eq!(verbs, expected.into());
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -170,6 +177,7 @@ fn an_authentication_domain_with_other_options_and_another_environment_reach_the
         assert!(sent.iter().any(|sent| sent.trim_end() == line), "no {line:?} in {sent:#?}");
     }
     assert!(sent.iter().all(|line| !line.contains("naive1") && !line.contains("plugin")), "{sent:#?}");
+    world.assert_converges();
 }
 
 /// Others permissions for a producer, a storage policy and an updater.
@@ -209,6 +217,7 @@ fn permissions_that_changed_meanwhile_reach_what_they_are_of_and_nothing_else() 
         assert_eq!(world.faults_of_state(), [""; 0]);
         world.stop_maestro();
         assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]), "the next one knows");
+        world.assert_converges();
     }
 }
 
@@ -229,6 +238,7 @@ fn permissions_that_change_reach_what_they_are_of_and_nothing_else() {
     let begin_us = world.now_us();
     world.run_for(20 * SECOND_US);
     assert_eq!(sent_since(&world, begin_us), lines(&[]));
+    world.assert_converges();
 }
 
 #[test]
@@ -256,6 +266,7 @@ fn a_variable_that_left_the_environment_is_told_of_and_one_that_came_is_sent() {
     world.stop_maestro();
     sent_at_return(&mut world, |_| {});
     assert_eq!(told(&world).len(), 1, "it has restarted without the variable");
+    world.assert_converges();
 }
 
 #[test]
@@ -283,6 +294,7 @@ fn what_left_the_configuration_meanwhile_leaves_the_daemons() {
     for gone in ["sampler-3", "node-3-10002", "csv-loadavg"] {
         assert!(!noted.contains(gone), "{gone} in {noted}");
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -304,6 +316,7 @@ fn an_aggregator_that_was_down_is_rid_of_what_left_when_it_is_back() {
     world.run_for(30 * SECOND_US);
     assert_eq!(world.producers_on(&away).len(), 7);
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -317,6 +330,7 @@ fn a_group_that_left_meanwhile_leaves_its_aggregators_empty() {
     assert_eq!(world.producers_on(&top).len(), 0);
     assert_eq!(world.plugins_on(&top), [""; 0]);
     assert!(world.entries.producers.keys().all(|(group, _)| *group != top), "{:?}", world.entries.producers);
+    world.assert_converges();
 }
 
 #[test]
@@ -333,7 +347,7 @@ fn advertisers_and_listeners_that_left_meanwhile_are_stopped() {
     let of = |verb: Verb| sent.iter().filter(|line| line.split(' ').nth(1) == Some(&verb.to_string())).count();
     assert!(of(Verb::AdvertiserStop) > 0 && of(Verb::PrdcrListenStop) == 3, "{sent:?}");
     // What came by itself stays on the aggregators.
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -352,6 +366,7 @@ fn a_daemon_that_restarted_meanwhile_is_configured_anew() {
         // What no daemon shows as well.
         assert!(top.contains(&"l2-agg auth_add none"), "{sent:?}");
         assert_eq!(world.faults_of_state(), [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -365,6 +380,7 @@ fn a_sampler_that_somebody_stopped_meanwhile_is_started() {
         sent.contains("sampler-2 start meminfo1") && sent.iter().all(|line| line.starts_with("sampler-2 ")),
         "{sent:?}"
     );
+    world.assert_converges();
 }
 
 #[test]
@@ -375,6 +391,7 @@ fn notes_that_are_lost_cost_nothing_but_some_commands_that_change_nothing() {
     let is_harmless = |line: &String| [" auth_add ", " start ", " config csv1"].iter().any(|verb| line.contains(verb));
     assert!(!sent.is_empty() && sent.iter().all(is_harmless), "{sent:?}");
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 /// What releases have noted of `checkpoints/cluster.yaml`, as it was in etcd.
@@ -408,11 +425,15 @@ fn left_by(noted: &str) -> World {
 #[test]
 fn the_first_run_after_an_upgrade_changes_nothing_and_prunes_what_has_left() {
     for (release, noted) in NOTED {
-        let mut sent = sent_at_return(&mut left_by(noted), |_| {});
+        let mut world = left_by(noted);
+        let mut sent = sent_at_return(&mut world, |_| {});
         // What advertises itself is called after its host, which was another one then.
         sent.retain(|line| !line.contains(" prdcr_subscribe "));
         assert_eq!(sent, lines(&[]), "{release}");
-        let mut sent = sent_at_return(&mut left_by(noted), |cluster| {
+        world.assert_converges();
+
+        let mut world = left_by(noted);
+        let mut sent = sent_at_return(&mut world, |cluster| {
             cluster.groups.get_mut(&name("top")).unwrap().stores.remove(&name("load"));
             cluster
                 .samplers
@@ -426,5 +447,6 @@ fn the_first_run_after_an_upgrade_changes_nothing_and_prunes_what_has_left() {
         let of_samplers = samplers.iter().flat_map(|one| ["stop", "term"].map(|verb| format!("{one} {verb} loadavg")));
         let of_top = ["strgp_stop", "strgp_del"].map(|verb| format!("top {verb} load"));
         assert_eq!(sent, of_samplers.chain(of_top).collect(), "{release}");
+        world.assert_converges();
     }
 }

@@ -54,6 +54,7 @@ fn the_rest_of_a_large_group_shares_a_lost_aggregators_work_at_once() {
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     assert_eq!(stops.count(), 0, "who is collected already stays where it is");
     assert_eq!(world.history.violations, [""; 0]);
+    world.assert_converges();
 }
 
 /// How many producers the first-level aggregators have been told to stop since a time.
@@ -77,6 +78,7 @@ fn aggregators_and_samplers_come_and_go_in_the_configuration_without_a_lost_samp
         assert_eq!(world.lost_samples(begin_us + 5 * SECOND_US), [""; 0]);
         assert_eq!(stopped_since(&world, begin_us), moving, "{samplers} samplers, {aggregators} aggregators");
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -94,6 +96,7 @@ fn an_aggregator_that_returns_gets_its_work_back_without_a_lost_sample() {
         let moved = moved.flat_map(|(_, fact)| &fact.moves).map(|moving| moving.producers.len());
         assert_eq!(moved.sum::<usize>(), 4, "its own four, nobody else");
         assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -118,6 +121,7 @@ fn work_comes_home_when_the_level_above_has_connected_there_again() {
         above += 1;
     }
     assert_eq!(above, 12);
+    world.assert_converges();
 }
 
 #[test]
@@ -137,6 +141,7 @@ fn a_storing_aggregator_that_restarts_during_a_hand_over_below_it_keeps_every_se
         world.run_for(40 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0], "after {quarters}/4 s");
         assert_eq!(world.verdict().0, Verdict::Ok, "after {quarters}/4 s");
+        world.assert_converges();
     }
 }
 
@@ -156,6 +161,7 @@ fn a_hung_aggregator_that_wakes_keeps_nothing_and_stops_nothing_early() {
         world.run_for(40 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -186,6 +192,7 @@ fn a_daemon_that_dies_whenever_it_is_configured_is_left_alone_until_the_configur
     assert!(sent_since(&world, told_us) > 0);
     world.run_for(60 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -235,6 +242,7 @@ fn what_a_daemon_refuses_is_told_once_tried_seldom_and_stops_nothing_else() {
         world.run_for(100 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -299,6 +307,7 @@ fn an_address_that_a_daemon_cannot_listen_on_is_not_said_to_work_before_it_does(
     assert_eq!(told(&world), [first[0].clone(), format!("{daemon} has accepted listener sock:{port}")]);
     let is_tried = |sent: &&Sent| sent.daemon == daemon && sent.command.verb == Verb::Listen;
     assert_eq!(world.history.commands_since(begin_us).filter(is_tried).count(), 1);
+    world.assert_converges();
 }
 
 /// The names that a verb has been sent with since then, by daemon.
@@ -371,6 +380,7 @@ fn daemons_that_advertise_themselves_are_shared_out_taken_over_and_come_home() {
         let sent = world.history.commands_since(begin_us);
         let moved = sent.filter(|sent| matches!(sent.command.verb, Verb::PrdcrStop | Verb::PrdcrStartRegex));
         assert_eq!(moved.count(), 0);
+        world.assert_converges();
     }
 }
 
@@ -394,4 +404,5 @@ fn aggregators_that_come_up_one_after_the_other_share_the_work_at_once() {
     assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [3, 3, 2]);
     world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }

@@ -53,6 +53,7 @@ fn fail_each(mut world: World, number: u64, way: Ailment, aggregators: &[&str]) 
     failed.extend(world.samples_lost_on_the_way(begin_us));
     failed.extend(world.faults_of_state());
     failed.append(&mut world.history.violations);
+    world.assert_converges();
     failed.into_iter().map(|fault| format!("{way:?} for {away_s} s, {imitation:?}: {fault}")).collect()
 }
 
@@ -184,6 +185,7 @@ fn try_returns(cluster: &Cluster, soon_us: impl Fn(Ailment, u64) -> u64 + Sync) 
         world.start_instances(if number < TRIALS { 1 } else { 3 });
         world.run_for(30 * SECOND_US);
         let begin_us = world.now_us();
+        let mut failed = Vec::new();
         for sampler in ["sampler-2", "sampler-5"].map(name) {
             world.ails(&sampler, way);
             world.run_for(away_s * SECOND_US);
@@ -191,15 +193,15 @@ fn try_returns(cluster: &Cluster, soon_us: impl Fn(Ailment, u64) -> u64 + Sync) 
             world.run_for(soon_us(way, away_s));
             let back_us = world.now_us();
             world.run_for(20 * SECOND_US);
-            let missing = world.samples_missing(back_us);
-            if !missing.is_empty() {
-                return missing;
-            }
+            failed.extend(world.samples_missing(back_us));
         }
         let stops = sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop);
         let of_others = stops.into_iter().filter(|(_, name)| !name.contains("node-2") && !name.contains("node-5"));
-        let told = of_others.map(|(daemon, name)| format!("{daemon} stops {name}"));
-        told.chain(world.faults_of_state()).chain(std::mem::take(&mut world.history.violations)).collect()
+        failed.extend(of_others.map(|(daemon, name)| format!("{daemon} stops {name}")));
+        failed.extend(world.faults_of_state());
+        failed.append(&mut world.history.violations);
+        world.assert_converges();
+        failed
     });
 }
 
@@ -227,6 +229,7 @@ fn nothing_is_stopped_above_the_only_aggregator_of_a_group() {
         world.run_for((away_s + BACK_S) * SECOND_US);
         assert_eq!(world.samples_missing(back_us), [""; 0], "{way:?} {away_s} {imitation:?}");
         assert_eq!(world.faults_of_state(), [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -246,6 +249,7 @@ fn a_maestro_that_is_cut_off_costs_nothing() {
         assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into(), "{cut} for {away_s} s");
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -269,6 +273,7 @@ fn a_leader_that_loses_its_power_together_with_an_aggregator_costs_the_lease_and
         assert_eq!(world.samples_missing(taken_over_us), [""; 0], "seed {seed}");
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -288,6 +293,7 @@ fn listeners_on_one_port_of_two_hosts_are_each_made_once() {
     assert_eq!(world.history.violations, [""; 0]);
     let listens = world.history.commands.iter().filter(|sent| sent.command.verb == maestro::ldmsd::Verb::Listen);
     assert_eq!(listens.count(), 2);
+    world.assert_converges();
 }
 
 #[test]
@@ -300,6 +306,7 @@ fn a_default_quota_of_a_daemon_is_left_as_it_is() {
     assert_eq!(world.history.violations, [""; 0]);
     assert_eq!(sent(&world, 0, maestro::ldmsd::Verb::PrdcrDel), [].into());
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -338,5 +345,6 @@ fn an_aggregator_that_is_slow_to_answer_is_not_lost_while_its_samples_come() {
         world.run_for(20 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into());
+        world.assert_converges();
     }
 }

@@ -152,6 +152,7 @@ fn a_loss_costs_fewer_samples_and_a_return_none() {
             assert_eq!(world.faults_of_state(), [""; 0]);
             assert_eq!(world.lost_samples(returned_us), [""; 0]);
             assert_eq!(world.history.violations, [""; 0]);
+            world.assert_converges();
         }
     }
     let [without, with] = costs;
@@ -174,6 +175,7 @@ fn a_restart_of_maestro_with_an_aggregator_down_moves_neither_owners_nor_standby
             matches!(sent.command.verb, Verb::PrdcrStop | Verb::PrdcrStartRegex | Verb::UpdtrAdd | Verb::UpdtrDel)
         });
         assert_eq!(moved.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect::<Vec<_>>(), [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -186,6 +188,7 @@ fn a_new_maestro_leaves_an_aggregator_alone_where_nothing_stands_by() {
     world.run_for(20 * SECOND_US);
     let changed = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::UpdtrAdd);
     assert_eq!(changed.count(), 0);
+    world.assert_converges();
 }
 
 #[test]
@@ -211,5 +214,6 @@ fn the_option_can_be_taken_back_while_an_aggregator_is_down() {
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
     }
 }

@@ -36,6 +36,7 @@ fn a_lost_aggregator_is_told_and_its_producers_are_collected_by_others() {
     assert!(status.is_complete(), "{status:#?}");
     let told = &status.groups[0].aggregators[0];
     assert!(matches!(told.state, DaemonState::Down { .. }) && told.producers.is_empty(), "{told:?}");
+    world.assert_converges();
 }
 
 #[test]
@@ -50,6 +51,7 @@ fn nothing_is_missing_while_an_aggregator_gets_its_producers_back() {
         assert!(world.status().is_complete(), "after {} s: {:#?}", world.seconds(), world.status().groups);
     }
     assert!(!world.status().groups[0].aggregators[0].producers.is_empty());
+    world.assert_converges();
 }
 
 #[test]
@@ -59,6 +61,7 @@ fn daemons_that_have_advertised_themselves_are_not_missing() {
         world.start_maestro();
         world.run_for(15 * SECOND_US);
         assert!(world.status().is_complete(), "seed {seed}: {:#?}", world.status().groups);
+        world.assert_converges();
     }
 }
 
@@ -76,6 +79,7 @@ fn the_samples_of_a_sampler_that_is_down_are_missing() {
         world.restart(&sampler);
         world.run_for(10 * SECOND_US);
         assert_eq!(uncollected(&world), []);
+        world.assert_converges();
     }
 }
 
@@ -91,7 +95,7 @@ fn a_sampler_that_the_configuration_has_no_plugins_for_is_missing_only_when_it_i
     world.run_for(5 * SECOND_US);
     let missing = uncollected(&world);
     assert!(matches!(&missing[..], [Uncollected { why: Why::DaemonDown { .. }, .. }]), "{missing:?}");
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -108,6 +112,7 @@ fn a_connected_sampler_whose_samples_stay_away_is_told() {
     let status = world.status();
     let stalest = status.groups[0].aggregators.iter().filter_map(|aggregator| aggregator.stalest.as_ref());
     assert!(stalest.map(|stalest| stalest.age_ms).max() > Some(20_000));
+    world.assert_converges();
 }
 
 #[test]
@@ -119,6 +124,7 @@ fn what_samples_seldom_is_not_late() {
         world.run_for(10 * SECOND_US);
         assert_eq!(uncollected(&world), [], "after {} s", world.seconds());
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -136,6 +142,7 @@ fn a_daemon_that_keeps_the_name_of_a_set_for_nobody_is_told_to_be_restarted() {
     world.restart(&name("top"));
     world.run_for(30 * SECOND_US);
     assert!(world.status().findings.is_empty(), "{:?}", world.status().findings);
+    world.assert_converges();
 }
 
 /// How many seconds pass until the status is complete, or is not any more.
@@ -167,6 +174,7 @@ fn a_node_that_loses_its_power_is_missed_soon_and_not_missed_any_more_soon_after
         }
         let forgotten_s = seconds_until(&mut world, true);
         assert!(noticed_s <= 10 && forgotten_s <= 5, "seed {seed}: {noticed_s} s, {forgotten_s} s");
+        world.assert_converges();
     }
 }
 
@@ -178,6 +186,7 @@ fn samples_are_asked_for_at_next_to_no_cost() {
     let aggregators = world.status().groups[0].aggregators.clone();
     assert!(aggregators.iter().all(|aggregator| aggregator.newest.is_some()));
     assert_eq!(world.history.commands_since(begin_us).count(), 0, "questions only");
+    world.assert_converges();
 }
 
 /// For how many seconds something wrong has been told of a producer.
@@ -216,6 +225,7 @@ fn what_is_told_is_true(seed: u64) -> Vec<String> {
     let mut world = calm(seed, fixture(["basic-current", "three-levels-current"][seed as usize % 2]));
     let daemons: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
     let mut mistakes = BTreeMap::new();
+    let mut failed = Vec::new();
     for _ in 0..200 {
         if world.random(0..20) == 0 {
             let daemon = daemons[world.random(0..daemons.len() as u64) as usize].clone();
@@ -228,10 +238,12 @@ fn what_is_told_is_true(seed: u64) -> Vec<String> {
         }
         world.run_for(SECOND_US);
         if let Some(mistake) = compare(&world, &mut mistakes) {
-            return vec![mistake];
+            failed.push(mistake);
+            break;
         }
     }
-    Vec::new()
+    world.assert_converges();
+    failed
 }
 
 #[test]
@@ -261,7 +273,7 @@ plugins: {{ meminfo: {{ interval: 1s }} }}
 #[test]
 fn daemons_that_nobody_takes_are_told_with_what_keeps_them_out() {
     let mut world = advertising("regex: \"compute.*\", ", "to: \"agg-[1-2]\"");
-    world.leave_as_it_is();
+    world.skip_convergence_check();
     let told = "agg-[1-2] has no advertisement of theirs, or no `prdcr_listen` takes them: it has `regex: compute.*`. \
                 Another host may have the same name: `hostname` tells.";
     assert_eq!(uncollected(&world)[0].cause, told);
@@ -275,7 +287,7 @@ fn daemons_that_know_only_the_lost_aggregator_are_told_so() {
     world.run_for(30 * SECOND_US);
     let cause = &uncollected(&world)[0].cause;
     assert!(cause.contains("name all of the group in `advertise`"), "{cause}");
-    world.leave_as_it_is();
+    world.skip_convergence_check();
 }
 
 #[test]
@@ -291,6 +303,7 @@ fn an_aggregator_whose_samplers_come_back_together_is_not_missed_above() {
         world.run_for(SECOND_US / 2);
         assert_eq!(world.status().groups[1].uncollected, [], "{half_seconds} half seconds after their return");
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -305,4 +318,5 @@ fn what_a_lost_aggregator_had_is_not_collected_since_its_loss_at_the_earliest() 
         since_ms.extend(uncollected(&world).iter().map(|these| these.since_ms));
     }
     assert!(since_ms.iter().min().is_some_and(|first| *first >= lost_ms), "{since_ms:?} with a loss at {lost_ms}");
+    world.assert_converges();
 }

@@ -46,6 +46,7 @@ fn a_subscription_is_in_force_again_after_a_daemon_came_back_without_its_service
         world.start_maestro();
         world.run_for(20 * SECOND_US);
         assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), BTreeSet::new(), "a new maestro leaves connections alone");
+        world.assert_converges();
     }
     assert!((1..8).contains(&reconnected), "only one that connected too early connects again: {reconnected} of 8");
 }
@@ -94,6 +95,7 @@ fn a_subscription_that_is_new_since_the_last_maestro_comes_into_force() {
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     assert_eq!(world.history.commands_since(begin_us).count(), 0, "the next maestro has nothing to do");
+    world.assert_converges();
 }
 
 #[test]
@@ -125,6 +127,7 @@ fn subscriptions_that_a_daemon_counts_are_taken_for_nobody_elses_commands() {
         world.run_for(20 * SECOND_US);
         let sent = to_samplers(&world);
         assert!(sent.iter().any(|line| line.starts_with("start name=meminfo1")), "somebody else is noticed: {sent:?}");
+        world.assert_converges();
     }
 }
 
@@ -147,6 +150,7 @@ fn what_is_subscribed_to_no_more_is_told_of_once() {
     world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
     assert_eq!(told(&world), first);
+    world.assert_converges();
 }
 
 #[test]
@@ -168,4 +172,5 @@ fn a_subscription_that_is_new_in_the_configuration_comes_into_force() {
     });
     world.run_for(20 * SECOND_US);
     assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), BTreeSet::new());
+    world.assert_converges();
 }

@@ -60,7 +60,7 @@ fn converges_in_all(past: &Past, imitation: Imitation) -> Result<(), TestCaseErr
 
 fn made_right(past: &Past, imitation: Imitation, within_us: u64) -> Result<World, TestCaseError> {
     let mut world = past.live(imitation);
-    world.leave_as_it_is();
+    world.skip_convergence_check();
     let before = made_by_others(&mut world);
     for _ in 0..=MOVES {
         world.run_for(MOVE_US);

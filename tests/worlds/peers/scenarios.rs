@@ -70,6 +70,7 @@ fn the_leader_has_all_aggregators_and_each_instance_a_block_of_samplers() {
         all.extend(mine);
     }
     assert_eq!(all.len(), 12);
+    world.assert_converges();
 }
 
 #[test]
@@ -89,6 +90,7 @@ fn another_leader_sends_nothing_whichever_way_the_last_one_went() {
         let sent = world.history.commands_since(begin_us).map(|s| format!("{}: {}", s.daemon, s.command));
         assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "who gets a daemon knows what it was sent");
         at_home_and_nothing_lost(&mut world, begin_us);
+        world.assert_converges();
     }
 }
 
@@ -112,6 +114,7 @@ fn a_leader_that_sleeps_finds_another_when_it_wakes_and_sends_nothing_in_between
         world.restart(&name("l1-agg-2"));
         world.run_for(40 * SECOND_US);
         at_home_and_nothing_lost(&mut world, woken_us);
+        world.assert_converges();
     }
 }
 
@@ -129,6 +132,7 @@ fn whichever_instance_has_the_lost_aggregator_the_others_take_over_within_half_a
         world.restart(&name(aggregator));
         world.run_for(30 * SECOND_US);
         at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
     }
 }
 
@@ -145,6 +149,7 @@ fn a_leader_and_an_aggregator_that_fall_together_cost_the_lease_and_no_more() {
         let returned_us = world.now_us();
         world.run_for(30 * SECOND_US);
         at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
     }
 }
 
@@ -176,6 +181,7 @@ fn without_quorum_nothing_is_sent_whatever_happens_to_the_daemons() {
         let returned_us = world.now_us();
         world.run_for(40 * SECOND_US);
         at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
     }
 }
 
@@ -197,6 +203,7 @@ fn who_is_cut_off_from_the_others_sends_nothing_once_another_may_lead() {
         let returned_us = world.now_us();
         world.run_for(40 * SECOND_US);
         at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
     }
 }
 
@@ -223,6 +230,7 @@ fn a_leader_that_reaches_no_aggregator_gives_up_leading_and_nothing_moves() {
         assert_eq!(leader(&mut world), first, "it has been alive for longest");
         assert_eq!(moves(&world, seeing_us), [""; 0]);
         at_home_and_nothing_lost(&mut world, seeing_us);
+        world.assert_converges();
     }
 }
 
@@ -239,6 +247,7 @@ fn a_leader_that_reaches_no_aggregator_leads_until_the_others_can_know() {
     world.run_for(5 * SECOND_US);
     assert_ne!(leader(&mut world), first);
     assert_eq!(moves(&world, begin_us), [""; 0]);
+    world.assert_converges();
 }
 
 #[test]
@@ -254,6 +263,7 @@ fn a_takeover_waits_for_no_answer_of_the_board() {
     let returned_us = world.now_us();
     world.run_for(40 * SECOND_US);
     at_home_and_nothing_lost(&mut world, returned_us);
+    world.assert_converges();
 }
 
 #[test]
@@ -275,6 +285,7 @@ fn all_instances_may_end_and_come_back_without_a_move() {
         world.run_for(30 * SECOND_US);
         assert_eq!(moves(&world, begin_us), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
     }
 }
 
@@ -310,6 +321,7 @@ fn a_subscription_to_a_sampler_of_another_instance_is_in_force_again_after_its_r
         world.run_for(100 * SECOND_US);
         let sent = world.history.commands_since(begin_us).map(|s| format!("{}: {}", s.daemon, s.command));
         assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "at rest nothing is sent");
+        world.assert_converges();
     }
 }
 
@@ -332,6 +344,7 @@ fn no_alarm_is_raised_by_samplers_that_end_and_come_back() {
         world.restart(&sampler);
         assert_eq!(run(&mut world, 20).0, Verdict::Ok);
     }
+    world.assert_converges();
 }
 
 #[test]
@@ -349,6 +362,7 @@ fn an_aggregator_that_leaves_the_configuration_hands_over_what_it_collects() {
     world.run_for(30 * SECOND_US);
     assert_eq!(world.collected_on(&leaving), BTreeSet::new());
     at_home_and_nothing_lost(&mut world, begin_us);
+    world.assert_converges();
 }
 
 #[test]
@@ -364,4 +378,5 @@ fn an_aggregator_is_lost_and_comes_back_without_a_word_to_the_other_instances() 
     world.run_for(40 * SECOND_US);
     assert_eq!(world.board().published_bytes, published_bytes);
     assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
 }
