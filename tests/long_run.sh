@@ -9,6 +9,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tests/prerequisites.sh
 need_all
+need_munge
 
 rounds="${1:-0}"
 seed="${2:-$((RANDOM << 15 | RANDOM))}"

@@ -23,6 +23,7 @@ check() {
 step="finding or installing what is needed"
 . tests/prerequisites.sh
 need_all
+need_munge
 need chromium chromium
 need promtool prometheus
 need jq jq
@@ -55,6 +56,14 @@ nice -n 19 cargo test --locked --test worlds >"$log" 2>&1 &
 background=$!
 set +m
 check cargo test --locked --lib --bins --test '[!w]*'
+if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
+    # Every test that needs an ldmsd has "real" in its path.
+    selection=(--ignored real)
+    if [[ "$("$MAESTRO_TEST_LDMSD" -V)" == *"LDMSD Version: 4.4."* ]]; then selection+=(--skip since_4_5); fi
+    check cargo test --locked --test daemons --test files --test guide -- "${selection[@]}"
+else
+    echo "run.sh: the tests that need an ldmsd were not run: MAESTRO_TEST_LDMSD is not set"
+fi
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 check cargo test --locked --doc
 check cargo test --locked --bench '[!s]*' --example '*'

@@ -3,7 +3,7 @@
 //! - `replay` and `status_replies`: conversations with real daemons, recorded, and what maestro makes of them.
 //! - `client`: the client against a peer that does what the test wants. `munge`: the same with credentials.
 //! - `simulated`: the simulated daemon, held against the recordings, measurements and hazards of real ones.
-//! - `real`: the client against a real ldmsd, where there is one.
+//! - `real`: the client against a real ldmsd. These tests are ignored by default.
 //! - `request`: the program `ldmsd_request`.
 //! - `local`: the daemons of this machine, with a script in the place of ldmsd.
 

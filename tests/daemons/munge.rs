@@ -1,4 +1,4 @@
-//! Authentication by MUNGE, over loopback, with a munged of the test's own. Skipped where there is none.
+//! Authentication by MUNGE, over loopback, with a private munged. These tests fail if munge is not installed.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
@@ -50,7 +50,7 @@ fn options(port: u16, method: AuthMethod) -> ConnectOptions {
 
 #[tokio::test]
 async fn both_sides_know_each_other_by_munge() {
-    let Some(munged) = Munged::start().await else { return };
+    let munged = Munged::start().await;
     let (listener, port) = listen().await;
     let served = tokio::spawn(serve_one(listener, method(&munged.socket())));
     let client = Client::connect(options(port, method(&munged.socket()))).await.unwrap();
@@ -63,7 +63,8 @@ async fn both_sides_know_each_other_by_munge() {
 
 #[tokio::test]
 async fn a_daemon_with_another_key_is_found_out() {
-    let (Some(ours), Some(theirs)) = (Munged::start().await, Munged::start().await) else { return };
+    let ours = Munged::start().await;
+    let theirs = Munged::start().await;
     let (listener, port) = listen().await;
     let served = tokio::spawn(serve_one(listener, method(&theirs.socket())));
     let error = Client::connect(options(port, method(&ours.socket()))).await.unwrap_err();
@@ -75,7 +76,7 @@ async fn a_daemon_with_another_key_is_found_out() {
 
 #[tokio::test]
 async fn without_munged_the_daemon_is_not_even_asked() {
-    let Some(munged) = Munged::start().await else { return };
+    let munged = Munged::start().await;
     let nowhere = munged.socket().with_file_name("nobody-listens-here");
     let (listener, port) = listen().await;
     let text = Client::connect(options(port, method(&nowhere))).await.unwrap_err().to_string();

@@ -1,7 +1,7 @@
-//! The client against a real ldmsd, of whatever line; skipped unless `MAESTRO_TEST_LDMSD` names one:
+//! The client against a real ldmsd, of any supported version. These tests are ignored by default. To run them:
 //!
 //! ```text
-//! MAESTRO_TEST_LDMSD=/opt/ovis/sbin/ldmsd cargo test --test daemons real:: -- --nocapture
+//! MAESTRO_TEST_LDMSD=/opt/ovis/sbin/ldmsd cargo test --test daemons real:: -- --ignored --nocapture
 //! ```
 
 use std::collections::BTreeMap;
@@ -48,11 +48,11 @@ async fn connected(daemon: &RealDaemon, method: AuthMethod) -> Client {
     .await
 }
 
-/// A daemon without authentication, with a client.
-async fn open_daemon() -> Option<(RealDaemon, Client)> {
-    let daemon = RealDaemon::start(&real_ldmsd()?, &["-a", "none"]);
+/// Starts a daemon without authentication, and connects a client to it.
+async fn open_daemon() -> (RealDaemon, Client) {
+    let daemon = RealDaemon::start(&real_ldmsd(), &["-a", "none"]);
     let client = connected(&daemon, AuthMethod::None).await;
-    Some((daemon, client))
+    (daemon, client)
 }
 
 async fn answer(client: &mut Client, line: &str) -> Response {
@@ -79,8 +79,9 @@ fn secret(dir: &Path, name: &str, word: &str) -> PathBuf {
 }
 
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn the_line_is_recognised_when_connecting() {
-    let Some((mut daemon, mut client)) = open_daemon().await else { return };
+    let (mut daemon, mut client) = open_daemon().await;
     let version = answer(&mut client, "version").await;
     let version = DaemonVersion::parse(&version.text()).ldmsd.expect("a version");
     eprintln!("tested against ldmsd {version}, numbering {:?}, process {:?}", client.numbering(), client.peer_pid());
@@ -92,8 +93,9 @@ async fn the_line_is_recognised_when_connecting() {
 }
 
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn naive_is_believed() {
-    let Some(program) = real_ldmsd() else { return };
+    let program = real_ldmsd();
     let daemon = RealDaemon::start(&program, &["-a", "naive", "-A", "uid=0", "-A", "gid=0"]);
     let mut root = connected(&daemon, method("naive", &[("uid", "0"), ("gid", "0")])).await;
     expect(&mut root, 0, "load name=meminfo").await;
@@ -107,8 +109,9 @@ async fn naive_is_believed() {
 }
 
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn ovis_takes_the_right_secret() {
-    let Some(program) = real_ldmsd() else { return };
+    let program = real_ldmsd();
     let dir = tempfile::tempdir().unwrap();
     let right = secret(dir.path(), "right", "correct-horse-battery");
     let wrong = secret(dir.path(), "wrong", "battery-staple-correct");
@@ -123,15 +126,18 @@ async fn ovis_takes_the_right_secret() {
 }
 
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn munge_vouches_for_both() {
-    let Some(program) = real_ldmsd() else { return };
-    let (Some(munged), Some(other)) = (Munged::start().await, Munged::start().await) else { return };
-    let (socket, other) = (munged.socket().display().to_string(), other.socket().display().to_string());
+    let program = real_ldmsd();
+    let munged = Munged::start().await;
+    let other_munged = Munged::start().await;
+    let socket = munged.socket().display().to_string();
+    let other_socket = other_munged.socket().display().to_string();
     let mut daemon = RealDaemon::start(&program, &["-a", "munge", "-A", &format!("socket={socket}")]);
     let mut client = connected(&daemon, method("munge", &[("socket", &socket)])).await;
     // The daemon's own user is privileged.
     expect(&mut client, 0, "load name=meminfo").await;
-    let error = connect(&daemon, method("munge", &[("socket", &other)])).await.unwrap_err().to_string();
+    let error = connect(&daemon, method("munge", &[("socket", &other_socket)])).await.unwrap_err().to_string();
     assert!(error.contains("munge"), "{error}");
     expect(&mut client, 0, "daemon_status").await;
     assert!(daemon.is_running());
@@ -139,9 +145,10 @@ async fn munge_vouches_for_both() {
 
 /// Every command that maestro sends, in an order in which it might, with its answers read.
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn every_command_of_maestro_does_what_it_should() {
-    let Some((mut sampler, mut to_sampler)) = open_daemon().await else { return };
-    let Some((mut aggregator, mut to_aggregator)) = open_daemon().await else { return };
+    let (mut sampler, mut to_sampler) = open_daemon().await;
+    let (mut aggregator, mut to_aggregator) = open_daemon().await;
     let is_old = to_sampler.numbering() == Numbering::V44;
 
     for client in [&mut to_sampler, &mut to_aggregator] {
@@ -311,9 +318,10 @@ async fn stops_sampling(client: &mut Client) {
 }
 
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn ten_thousand_producers_are_added_and_told() {
     const COUNT: usize = 10_000;
-    let Some((mut daemon, mut client)) = open_daemon().await else { return };
+    let (mut daemon, mut client) = open_daemon().await;
     let add = |number: usize| {
         command(&format!("prdcr_add name=n{number:05} type=active xprt=sock host=127.0.0.1 port=1 reconnect=20000000"))
     };
@@ -336,15 +344,13 @@ async fn ten_thousand_producers_are_added_and_told() {
     assert!(daemon.is_running());
 }
 
-/// A directory that takes several messages. Only lines that know instances of a plugin can be made to have one.
+/// A directory this large needs many instances of one plugin, and LDMS 4.4 allows only one.
 #[tokio::test]
-async fn a_directory_of_several_messages_is_read_whole() {
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD to version 4.5 or later"]
+async fn a_directory_of_several_messages_is_read_whole_since_4_5() {
     const COUNT: usize = 5_000;
-    let Some((mut daemon, mut client)) = open_daemon().await else { return };
-    if client.numbering() == Numbering::V44 {
-        eprintln!("skipped: a 4.4 daemon has one instance a plugin");
-        return;
-    }
+    let (mut daemon, mut client) = open_daemon().await;
+    assert_ne!(client.numbering(), Numbering::V44, "this test needs LDMS 4.5 or later: pass `--skip since_4_5`");
     let instance = |number: usize| {
         let load = format!("load name=m{number} plugin=meminfo");
         let config = format!("config name=m{number} producer=n{number} instance=n{number}/meminfo");
@@ -364,8 +370,9 @@ async fn a_directory_of_several_messages_is_read_whole() {
 
 /// Requests longer than a record, and answers to what a daemon does not know or accept.
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn long_requests_and_refusals_are_answered() {
-    let Some((mut daemon, mut client)) = open_daemon().await else { return };
+    let (mut daemon, mut client) = open_daemon().await;
     let long = "x".repeat(3 << 20);
     let greeting = Command::new(Verb::Greeting).with(Attribute::Name, &long);
     let echo = client.request(greeting).await.unwrap();

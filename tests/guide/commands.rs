@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use maestro::simulation::site::example;
+use maestro::simulation::site::{example, real_ldmsd};
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 
 use crate::root;
@@ -16,6 +16,15 @@ const ELSEWHERE: [&str; 7] = ["apt ", "dnf ", "cp /etc", "systemctl ", "cargo ",
 
 /// The path of stored data. Only real daemons write them: simulated ones have no metrics.
 const DATA: &str = "/tmp/ldms/";
+
+/// Which program a page starts when it calls `ldmsd`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ldmsd {
+    /// The simulator. Commands that read stored data are left out.
+    Simulated,
+    /// The program that `MAESTRO_TEST_LDMSD` names.
+    Real,
+}
 
 /// The shell commands of a Markdown text.
 fn blocks(markdown: &str) -> Vec<String> {
@@ -35,12 +44,17 @@ fn blocks(markdown: &str) -> Vec<String> {
     blocks
 }
 
-/// Runs the `sh` blocks of a guide page between `before` and `after`, which can call the functions of `machine.sh`.
+/// Runs the `sh` blocks of a guide page against simulated daemons.
 fn paste(page: &str, before: &str, after: &str) {
+    paste_with(Ldmsd::Simulated, page, before, after);
+}
+
+/// Runs the `sh` blocks of a guide page between `before` and `after`, which can call the functions of `machine.sh`.
+fn paste_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
     let blocks = blocks(&fs::read_to_string(root().join(format!("src/guide/{page}.md"))).unwrap());
     assert!(!blocks.is_empty(), "{page} has no commands");
     let mut script = format!(". {}/tests/guide/machine.sh\n{before}\nset -v\n", root().display());
-    let has_data = std::env::var_os("MAESTRO_TEST_LDMSD").is_some();
+    let has_data = ldmsd == Ldmsd::Real;
     for line in blocks.iter().flat_map(|block| block.lines()).filter(|line| has_data || !line.contains(DATA)) {
         // It may show a WARNING.
         let shows = if line == "maestro_ctrl status" { " || [ $? = 1 ]" } else { "" };
@@ -54,15 +68,29 @@ fn paste(page: &str, before: &str, after: &str) {
     machine.args(["180", "unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]);
     machine.args(["--mount-proc", "bash", "-e", "page.sh"]).current_dir(directory.path());
     machine.env("PROJECT", root()).env("PROGRAMS", Path::new(env!("CARGO_BIN_EXE_maestro")).parent().unwrap());
+    match ldmsd {
+        Ldmsd::Simulated => machine.env_remove("MAESTRO_TEST_LDMSD"),
+        Ldmsd::Real => machine.env("MAESTRO_TEST_LDMSD", real_ldmsd()),
+    };
     assert!(example("ldmsd_sim").exists(), "build the examples first: cargo build --examples");
     let output = machine.output().expect("util-linux has unshare");
     let told = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
     assert!(output.status.success(), "{page}: {}\n{told}", output.status);
 }
 
+fn paste_quick_start(ldmsd: Ldmsd) {
+    paste_with(ldmsd, "quick_start", "nothing", "until_collected; kill $(jobs -p)");
+}
+
 #[test]
 fn quick_start() {
-    paste("quick_start", "nothing", "until_collected; kill $(jobs -p)");
+    paste_quick_start(Ldmsd::Simulated);
+}
+
+#[test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
+fn quick_start_with_real_daemons() {
+    paste_quick_start(Ldmsd::Real);
 }
 
 #[test]
@@ -76,15 +104,25 @@ fn configuration_changes() {
     paste("configuration_changes", changed, "until_collected");
 }
 
-#[test]
-fn migrate_from_files() {
+fn paste_migrate_from_files(ldmsd: Ldmsd) {
     let files = "maestro_ctrl --ldms_config orion.yaml --generate-config-path . && rm *.yaml";
     let hosts = r#"pdsh() { for f in *.conf; do echo "${f%.conf}: ldmsd -x sock:411 -c /etc/ldms/$f"; done; }"#;
     // The hosts of `--live` do not exist here, so a local daemon stands in for them.
     let live = r#"ldmsd -x sock:411:127.0.0.1 -m 16M &
         until (: </dev/tcp/127.0.0.1/411) 2>/dev/null; do sleep 0.1; done
         maestro_ctrl() { command maestro_ctrl "${@/#agg-*:411/127.0.0.1:411}"; }"#;
-    paste("migrate_from_files", &format!("{files}\n{hosts}\n{live}"), "");
+    paste_with(ldmsd, "migrate_from_files", &format!("{files}\n{hosts}\n{live}"), "");
+}
+
+#[test]
+fn migrate_from_files() {
+    paste_migrate_from_files(Ldmsd::Simulated);
+}
+
+#[test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
+fn migrate_from_files_with_real_daemons() {
+    paste_migrate_from_files(Ldmsd::Real);
 }
 
 #[test]

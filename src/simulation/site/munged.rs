@@ -1,4 +1,4 @@
-//! An authentication service of one's own: munged with a private key and socket. It knows nothing of the host's.
+//! A private munged for tests, with its own key and socket. It is independent of the host's munged.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -8,21 +8,26 @@ use std::time::Duration;
 
 use super::{Process, eventually};
 
+/// Where packages and source builds install munged. The `PATH` of an ordinary user lacks the `sbin` directories.
+const PROGRAM_PATHS: [&str; 3] = ["/usr/sbin/munged", "/usr/bin/munged", "/usr/local/sbin/munged"];
+
+/// A running munged. Dropping it stops the process.
 pub struct Munged {
     _process: Process,
     dir: tempfile::TempDir,
 }
 
 impl Munged {
-    /// Starts one, or tells that there is none to start: MUNGE is optional.
-    pub async fn start() -> Option<Munged> {
-        let program = ["/usr/sbin/munged", "/usr/bin/munged", "/usr/local/sbin/munged"]
+    /// Starts a munged with a random key, and waits until it listens.
+    ///
+    /// # Panics
+    ///
+    /// Panics if munged is not installed.
+    pub async fn start() -> Munged {
+        let program = PROGRAM_PATHS
             .iter()
-            .find(|path| fs::metadata(path).is_ok());
-        let Some(program) = program else {
-            eprintln!("skipped: this test needs munged (Debian: apt-get install munge)");
-            return None;
-        };
+            .find(|path| fs::metadata(path).is_ok())
+            .expect("this test needs munged (Debian: apt-get install munge)");
         let dir = tempfile::tempdir().expect("a directory for munged");
         // munged insists that everybody can get at its socket.
         fs::set_permissions(dir.path(), Permissions::from_mode(0o755)).expect("permissions for munged");
@@ -42,7 +47,7 @@ impl Munged {
         let munged = Munged { _process: process, dir };
         let connectable = || std::os::unix::net::UnixStream::connect(munged.socket()).ok();
         eventually("munged listens", Duration::from_secs(20), async || connectable()).await;
-        Some(munged)
+        munged
     }
 
     pub fn socket(&self) -> PathBuf {

@@ -13,13 +13,15 @@ pub struct RealDaemon {
     dir: tempfile::TempDir,
 }
 
-/// The program to test against; tells that the test is skipped where there is none.
-pub fn real_ldmsd() -> Option<PathBuf> {
-    let program = env::var_os("MAESTRO_TEST_LDMSD").map(PathBuf::from);
-    if program.is_none() {
-        eprintln!("skipped: set MAESTRO_TEST_LDMSD to the ldmsd to test against, such as /opt/ovis/sbin/ldmsd");
-    }
-    program
+/// Returns the path of the ldmsd to test against. Tests that call this function are marked `#[ignore]`.
+///
+/// # Panics
+///
+/// Panics if `MAESTRO_TEST_LDMSD` is not set.
+pub fn real_ldmsd() -> PathBuf {
+    env::var_os("MAESTRO_TEST_LDMSD")
+        .expect("this test needs an ldmsd: set MAESTRO_TEST_LDMSD to its path, such as /opt/ovis/sbin/ldmsd")
+        .into()
 }
 
 impl RealDaemon {

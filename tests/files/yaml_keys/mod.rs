@@ -38,8 +38,7 @@ stores:
 /// An edit of the cluster, and the command that a daemon has then, and had not before.
 ///
 /// The fate of the command on a real daemon is checked by `each_command_does_on_a_real_daemon_what_its_case_says`
-/// (`MAESTRO_TEST_LDMSD=/opt/ovis/sbin/ldmsd cargo test --test files yaml_keys`) on each line of development, sent and as a
-/// file:
+/// (in `real_daemon.rs`) on each LDMS version, both sent and as a file:
 ///
 /// - `shown`: it carries it out, and what it says of itself is another than without it.
 /// - `taken`: it carries it out, and does not tell of it.

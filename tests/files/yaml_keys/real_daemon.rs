@@ -1,5 +1,10 @@
-//! The commands of each case, sent to a real ldmsd and given to one as its configuration file; skipped unless
-//! `MAESTRO_TEST_LDMSD` names one.
+//! The commands of each case, sent to a real ldmsd and given to one as its configuration file.
+//!
+//! The test is ignored by default. To run it:
+//!
+//! ```text
+//! MAESTRO_TEST_LDMSD=/opt/ovis/sbin/ldmsd cargo test --test files real_daemon -- --ignored
+//! ```
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -37,8 +42,9 @@ enum Line {
 }
 
 #[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn each_command_does_on_a_real_daemon_what_its_case_says() {
-    let Some(program) = real_ldmsd() else { return };
+    let program = real_ldmsd();
     let site = Site { program, network: LoopbackNetwork::reserve(), dir: tempfile::tempdir().unwrap() };
     site.write_files();
     let line = site.line().await;
