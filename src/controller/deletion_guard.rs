@@ -344,7 +344,7 @@ mod tests {
     /// Returns an outcome that deletes the nine sets of the producer `x`.
     fn deletion() -> ReconcileOutcome {
         let change = Change::visible(Subject::ProducerStopped(name("x")), vec![Command::new(Verb::PrdcrStop).into()]);
-        let order = Order { session: 1, changes: [change].into(), scope: Scope::default(), within_us: None };
+        let order = Order { session: 1, changes: [change].into(), scope: Scope::default(), within: None };
         ReconcileOutcome { order: Some(order), ..ReconcileOutcome::default() }
     }
 

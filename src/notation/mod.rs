@@ -2,7 +2,7 @@
 //! regular expressions, addresses, modes of updaters.
 //!
 //! Nothing here knows of LDMS daemons or of YAML; each module parses one notation and prints it back. `secrets` tells
-//! which options must not be printed, and `patience` how long to wait before something is tried again.
+//! which options must not be printed, `time` has the types for points in time, and `backoff` computes retry delays.
 
 pub mod address;
 pub mod alternation;
@@ -14,7 +14,6 @@ pub mod interval;
 mod mistake;
 pub mod name;
 pub mod name_set;
-pub mod patience;
 pub mod permission;
 pub mod portion;
 pub mod printable;
@@ -35,7 +34,6 @@ pub use interval::Interval;
 pub use mistake::Mistake;
 pub use name::Name;
 pub use name_set::NameSet;
-pub use patience::Patience;
 pub use permission::Permission;
 pub use portion::Portion;
 pub use printable::{excerpt, printable};

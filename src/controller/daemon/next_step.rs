@@ -12,7 +12,7 @@ use super::questions::scope_of;
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::agent::{Order, Scope};
 use crate::arrival::PluginStats;
-use crate::notation::time::{MonoTime, Now, earlier, micros};
+use crate::notation::time::{MonoTime, Now, earlier};
 
 use crate::controller::update_schedule::{
     DELETION_WINDOW, TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe, until_next_tick,
@@ -159,8 +159,8 @@ impl Reconciler {
         self.tell_of_removals(&changes, orders);
         (self.view.in_sync, self.is_undoing) = (false, is_undoing);
         let scope = scope_of(&changes, config, &self.observed);
-        let within_us = changes.iter().any(deletes_sets).then_some(micros(DELETION_WINDOW));
-        orders.order = Some(Order { session: self.session, changes: changes.into(), scope, within_us });
+        let within = changes.iter().any(deletes_sets).then_some(DELETION_WINDOW);
+        orders.order = Some(Order { session: self.session, changes: changes.into(), scope, within });
     }
 
     /// How many metric sets of the daemon go with these changes; rather too many where it has not told of them yet.
@@ -273,7 +273,7 @@ impl Reconciler {
         };
         orders.requeue_by(earlier(self.poll_sets_at, self.read_counter_at));
         if let Some(scope) = scope {
-            orders.order = Some(Order { session: self.session, changes: Arc::default(), scope, within_us: None });
+            orders.order = Some(Order { session: self.session, changes: Arc::default(), scope, within: None });
         }
     }
 
