@@ -148,7 +148,7 @@ impl Execution {
             if !steps[step].succeeded(response.code, &text, self.loaded_plugin.contains(&change)) {
                 self.outcomes[change] = Outcome::Refused { step, code: response.code, text: excerpt(text.trim()) };
             } else if is_last_step && !response.is_ok() {
-                self.outcomes[change] = Outcome::Needless;
+                self.outcomes[change] = Outcome::AlreadyApplied;
             }
         }
     }

@@ -72,12 +72,12 @@ mod tests {
     use super::*;
 
     fn envelope(session: u64) -> Envelope {
-        let message = Message::Look { session, stores: false };
+        let message = Message::ListSets { session, stores: false };
         Envelope { message, lease: LeaseCheck::unlimited(), pending_changes: None }
     }
 
     fn session_of(envelope: Envelope) -> Option<u64> {
-        if let Message::Look { session, .. } = envelope.message { Some(session) } else { None }
+        if let Message::ListSets { session, .. } = envelope.message { Some(session) } else { None }
     }
 
     #[tokio::test]

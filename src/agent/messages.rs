@@ -18,17 +18,17 @@ use crate::ldmsd::Numbering;
 #[derive(Debug, Clone)]
 pub enum Message {
     /// Observe these sections from now on, starting with a full status query on the current connection.
-    Attend(Sections),
-    /// Query an aggregator for the state of some metric sets. The result is a [`Report::Looked`].
-    Sample {
+    SetSections(Sections),
+    /// Query an aggregator for the state of some metric sets. The result is a [`Report::Sets`].
+    QuerySets {
         session: u64,
         /// The names of the metric sets.
         sets: Vec<String>,
         /// Whether to query immediately instead of with the next scheduled probe.
         is_urgent: bool,
     },
-    /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Looked`].
-    Look {
+    /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Sets`].
+    ListSets {
         session: u64,
         /// Whether to query the progress of the storage policies too. With 3,000 sets, that takes the aggregator 0.3 s.
         stores: bool,
@@ -67,8 +67,8 @@ pub enum Report {
     },
     /// The result of a status query that no order asked for: the daemon may have changed, or a resync was due.
     Observed { session: u64, observed: Box<Observed> },
-    /// The metric sets that an aggregator collects, as requested by [`Message::Sample`] or [`Message::Look`].
-    Looked { session: u64, collected: Collected },
+    /// The metric sets that an aggregator collects, as requested by [`Message::QuerySets`] or [`Message::ListSets`].
+    Sets { session: u64, collected: Collected },
     /// An [`Order`] is finished. Orders finish in the sequence in which they were given.
     Done {
         session: u64,
@@ -98,11 +98,11 @@ impl Report {
 pub enum Silence {
     /// A response has been outstanding for a second. A healthy aggregator responds within milliseconds unless it is
     /// busy.
-    Begins,
+    Late,
     /// The response has missed its deadline. The agent stays connected for a while, in case the daemon is only slow.
     Overdue(DownReason),
     /// The late response has arrived.
-    Ends,
+    Recovered,
 }
 
 /// The result of one change.
@@ -111,7 +111,7 @@ pub enum Outcome {
     /// Every command succeeded.
     Applied,
     /// The daemon responded that it was already in the desired state.
-    Needless,
+    AlreadyApplied,
     /// A command was refused. The fields describe the first refused command of the change.
     Refused {
         /// The index of the command in the change.
@@ -145,7 +145,7 @@ impl DownReason {
     }
 
     /// Returns whether the daemon merely fails to respond, so that it may still be running out of maestro's reach.
-    pub fn is_silence(&self) -> bool {
+    pub fn may_be_alive(&self) -> bool {
         matches!(self, DownReason::Unreachable(_) | DownReason::Silent(_))
     }
 }

@@ -70,9 +70,9 @@ pub struct Session {
     schedule: PollSchedule,
     /// The parts of the daemon that may have changed, and must be queried again.
     stale: Scope,
-    /// The metric sets of the last [`Message::Sample`]. They are queried with the next probe, so they delay nothing.
+    /// The metric sets of the last [`Message::QuerySets`]. They are queried with the next probe, so they delay nothing.
     requested_sets: Vec<String>,
-    /// The [`Message::Look`] that has not been sent yet.
+    /// The [`Message::ListSets`] that has not been sent yet.
     requested_listing: Option<SetListing>,
     queued_orders: VecDeque<QueuedOrder>,
     /// The order that is being carried out.
@@ -136,24 +136,24 @@ impl Session {
     pub fn on_message(&mut self, message: Message, lease: LeaseCheck, now: MonoTime) {
         let current = self.connection.session;
         match message {
-            Message::Attend(sections) => {
+            Message::SetSections(sections) => {
                 self.sections = sections;
                 self.stale = full_scope(sections);
             }
-            Message::Sample { session, sets, is_urgent } if session == current => {
+            Message::QuerySets { session, sets, is_urgent } if session == current => {
                 self.requested_sets = sets;
                 if is_urgent {
                     self.schedule.probe_immediately();
                 }
             }
-            Message::Look { session, stores } => {
+            Message::ListSets { session, stores } => {
                 self.requested_listing = (session == current).then_some(SetListing { include_stores: stores });
             }
             Message::Order(order) if order.session == current => {
                 self.queued_orders.push_back(QueuedOrder { order, lease, queued_at: now });
             }
             // Meant for a previous connection.
-            Message::Sample { .. } | Message::Order(_) => {}
+            Message::QuerySets { .. } | Message::Order(_) => {}
         }
     }
 

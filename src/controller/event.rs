@@ -26,12 +26,12 @@ pub enum Event {
     /// [`Event::CheckpointRead`] precedes this event if daemons come from another instance.
     Sharded(Shard),
     /// Another instance has published its view of a daemon.
-    Reported { daemon: Name, source: SourceView },
+    PeerReport { daemon: Name, source: SourceView },
     /// All drains and pauses that operators have commanded. Sent on each change, and before the first configuration so
     /// that a restart of maestro assigns nothing to drained aggregators.
     Exempted(Exemptions),
     /// The complete list of aggregators whose disks are full.
-    StoringNothing(NameSet),
+    FullDisks(NameSet),
     /// The deadline from [`super::Controller::next_wake`] has passed.
     Wake,
 }
@@ -41,15 +41,15 @@ pub enum Action {
     /// Start an agent that connects to a daemon, observes it and probes it. Replaces the daemon's previous agent.
     Connect(Shared<Target>),
     /// Send a message to the agent of a daemon.
-    Tell { daemon: Name, message: Message },
+    Send { daemon: Name, message: Message },
     /// Stop the agent of a daemon.
     Forget(Name),
     /// Update the checkpoint. The write may be delayed.
     WriteCheckpoint(CheckpointWrite),
     /// Report a one-time event to operators.
-    Happened(Fact),
+    Emit(Fact),
     /// Replace all current conditions, by key. New conditions are reported to operators.
-    Lasting(BTreeMap<String, Fact>),
+    SetConditions(BTreeMap<String, Fact>),
     /// Publish the state of a daemon for the other instances. `None` withdraws the publication.
     Publish { daemon: Name, source: Option<SourceView> },
 }

@@ -48,7 +48,7 @@ impl ReplacedAggregators {
             // After a hang, the aggregator collects its former producers until it is told to stop.
             Health::Up => self.names.contains(aggregator) && planner.has_leftovers(aggregator),
             // A crash closes the downstream connection too, so no stale copies remain.
-            Health::Down if !view.source.down.as_ref().is_some_and(DownReason::is_silence) => false,
+            Health::Down if !view.source.down.as_ref().is_some_and(DownReason::may_be_alive) => false,
             Health::Down | Health::Unknown => !planner.has_work(aggregator),
         }
     }

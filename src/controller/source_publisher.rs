@@ -48,7 +48,7 @@ impl SourcePublisher {
         let has_subscribers = collecting_groups.any(|group| !group.subscriptions.is_empty());
         let is_weighed = is_weighed(state, daemon);
         // When an unresponsive sampler returns, its aggregators may have to reconnect.
-        let is_unresponsive = source.down.as_ref().is_some_and(DownReason::is_silence);
+        let is_unresponsive = source.down.as_ref().is_some_and(DownReason::may_be_alive);
         let may_need_reconnect =
             !state.is_aggregator(daemon) && (is_unresponsive || self.published.contains_key(daemon));
         // A listening aggregator publishes its disconnected advertisers, even if there are none.

@@ -36,13 +36,13 @@ fn done(daemon: Name, session: u64, outcomes: Vec<Outcome>, observed: Observed) 
 
 fn changes(action: &Action) -> &[Change] {
     match action {
-        Action::Tell { message: Message::Order(order), .. } => &order.changes,
+        Action::Send { message: Message::Order(order), .. } => &order.changes,
         _ => &[],
     }
 }
 
 fn count_events(actions: &[Action], words: &str) -> usize {
-    let has_words = |action: &&Action| matches!(action, Action::Happened(fact) if fact.line().contains(words));
+    let has_words = |action: &&Action| matches!(action, Action::Emit(fact) if fact.line().contains(words));
     actions.iter().filter(has_words).count()
 }
 
@@ -117,7 +117,7 @@ fn permanently_rejected_advertiser_is_restarted_with_backoff() {
     let mut controller = Controller::new(Settings::default());
     let disconnected_advertisers = [sampler.clone()].into_iter().collect();
     let mut events = vec![
-        Event::Reported {
+        Event::PeerReport {
             daemon: aggregator,
             source: SourceView { disconnected_advertisers, ..SourceView::default() },
         },
@@ -130,7 +130,7 @@ fn permanently_rejected_advertiser_is_restarted_with_backoff() {
     while now < at(300).mono {
         let event = events.pop().unwrap_or(Event::Wake);
         for action in controller.handle(event, Now::from_micros(now.as_micros(), now.as_micros())) {
-            let Action::Tell { message: Message::Order(order), .. } = action else { continue };
+            let Action::Send { message: Message::Order(order), .. } = action else { continue };
             for command in order.changes.iter().flat_map(|change| &change.steps).map(|step| &step.command) {
                 let state = match command.verb {
                     Verb::AdvertiserStart => ProducerState::Connected,

@@ -52,10 +52,10 @@
 //!
 //! First, maestro decides whether `agg-2` has failed:
 //!
-//! 1. [`Session::on_timeout`] detects that `agg-2` has not responded for a second, and reports [`Silence::Begins`].
+//! 1. [`Session::on_timeout`] detects that `agg-2` has not responded for a second, and reports [`Silence::Late`].
 //!    **⇒** The loop passes the report to [`Controller::hear`], which records it.
 //! 2. In the same call, [`Controller::review_silences`] queries `top` for the age of its samples from `agg-2`. It repeats
-//!    the query every 0.15 s. **⇒** Each response from `top` arrives as a [`Report::Looked`].
+//!    the query every 0.15 s. **⇒** Each response from `top` arrives as a [`Report::Sets`].
 //! 3. `hear` passes the response to [`Controller::take_collected`], which records it in the [`Copies`] of `top`. [`flow`]
 //!    derives a [`Flow`] from that record. The `Flow` counts how many consecutive responses showed the same unfinished
 //!    update from `agg-2`.
@@ -165,7 +165,7 @@
 //! [`Reconciler::due`]: ../../controller/daemon/struct.Reconciler.html#method.due
 //! [`Reconciler::reconcile`]: ../../controller/daemon/struct.Reconciler.html#method.reconcile
 //! [`Reconciler::take_in`]: ../../controller/daemon/struct.Reconciler.html#method.take_in
-//! [`Report::Looked`]: crate::agent::Report::Looked
+//! [`Report::Sets`]: crate::agent::Report::Looked
 //! [`Report::Up`]: crate::agent::Report::Up
 //! [`Report`]: crate::agent::Report
 //! [`Running::act`]: ../../runtime/struct.Running.html#method.act
@@ -173,7 +173,7 @@
 //! [`Session::on_response`]: crate::agent::Session::on_response
 //! [`Session::next_batch`]: crate::agent::Session::next_batch
 //! [`Session::on_timeout`]: crate::agent::Session::on_timeout
-//! [`Silence::Begins`]: crate::agent::Silence::Begins
+//! [`Silence::Late`]: crate::agent::Silence::Begins
 //! [`Silences::take_lost`]: ../../controller/lost_or_out_of_reach/struct.Silences.html#method.take_lost
 //! [`Status::join`]: crate::status::Status::join
 //! [`Status::verdict`]: crate::status::Status::verdict

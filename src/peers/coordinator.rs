@@ -182,7 +182,7 @@ impl Coordinator {
     /// gone, what is known of the sampler stays until the sampler's next member tells something else.
     pub fn hear_of_sampler(&self, daemon: Name, source: Option<SourceView>) -> Option<Event> {
         let source = source.filter(|_| !self.daemons.contains(&daemon))?;
-        Some(Event::Reported { daemon, source })
+        Some(Event::PeerReport { daemon, source })
     }
 
     /// The statement of this instance about itself, for the others.

@@ -32,7 +32,7 @@ impl Reachability {
     /// Takes note of a daemon that was reached or was not.
     pub(super) fn note(&mut self, daemon: &Name, event: &Report) {
         match event {
-            Report::Up { .. } | Report::Silence(Silence::Ends) => {
+            Report::Up { .. } | Report::Silence(Silence::Recovered) => {
                 self.unreachable.remove(daemon);
                 if self.given_up.contains(daemon) {
                     self.reach();

@@ -69,7 +69,7 @@ impl VirtualAgent {
     }
 
     pub fn tell(&mut self, message: Message, lease: LeaseCheck, now_us: u64) {
-        if let Message::Attend(sections) = &message {
+        if let Message::SetSections(sections) = &message {
             self.target.sections = *sections;
         }
         if let Some(session) = &mut self.session {
@@ -152,7 +152,7 @@ impl VirtualAgent {
             _ => {}
         }
         let has_ended = self.session.as_mut().is_some_and(Session::take_end_of_silence);
-        [has_ended.then_some(Report::Silence(Silence::Ends)), report].into_iter().flatten()
+        [has_ended.then_some(Report::Silence(Silence::Recovered)), report].into_iter().flatten()
     }
 }
 

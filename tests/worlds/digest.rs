@@ -39,7 +39,7 @@ impl Digest {
             self.action(action);
         }
         // The status is expensive, so it is sampled only when there is something to report.
-        if actions.iter().any(|action| matches!(action, Action::Happened(_) | Action::Lasting(_))) {
+        if actions.iter().any(|action| matches!(action, Action::Emit(_) | Action::SetConditions(_))) {
             self.json(&controller.status(now));
             self.json(&controller.placement(now));
         }
@@ -57,13 +57,13 @@ impl Digest {
         match action {
             Action::Connect(target) => self.json(&("connect", &target.daemon, &target.host, target.port)),
             Action::Forget(daemon) => self.json(&("forget", daemon)),
-            Action::Tell { daemon, message } => {
+            Action::Send { daemon, message } => {
                 self.text(daemon);
                 self.message(message);
             }
             Action::WriteCheckpoint(write) => self.checkpoint(write),
-            Action::Happened(fact) => self.fact(fact),
-            Action::Lasting(facts) => {
+            Action::Emit(fact) => self.fact(fact),
+            Action::SetConditions(facts) => {
                 self.text("conditions");
                 for fact in facts.values() {
                     self.fact(fact);
@@ -75,9 +75,9 @@ impl Digest {
 
     fn message(&mut self, message: &Message) {
         match message {
-            Message::Attend(_) => self.text("sections"),
-            Message::Sample { sets, is_urgent, .. } => self.json(&("some sets", sets, is_urgent)),
-            Message::Look { stores, .. } => self.json(&("all sets", stores)),
+            Message::SetSections(_) => self.text("sections"),
+            Message::QuerySets { sets, is_urgent, .. } => self.json(&("some sets", sets, is_urgent)),
+            Message::ListSets { stores, .. } => self.json(&("all sets", stores)),
             Message::Order(order) => {
                 self.json(&("commands", order.within.map(maestro::notation::time::micros)));
                 for step in order.changes.iter().flat_map(|change| &change.steps) {

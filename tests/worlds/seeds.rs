@@ -103,8 +103,8 @@ pub(crate) fn world(seed: u64) -> World {
     };
     let mut world = World::new(seed, imitation, cluster);
     // What is done in portions must come to the same, however small these are.
-    world.settings.daemons_at_once = [256, 3][seed as usize / 2 % 2];
-    world.settings.handed_over_at_once = [500, 2][seed as usize / 4 % 2];
+    world.settings.max_daemons_per_step = [256, 3][seed as usize / 2 % 2];
+    world.settings.max_handovers = [500, 2][seed as usize / 4 % 2];
     // In some worlds a few daemons are busy with other things, and answer late.
     if (seed / 5).is_multiple_of(3) {
         let daemons: Vec<Name> = world.cluster.daemons.keys().cloned().collect();

@@ -41,7 +41,7 @@ impl Session {
             Purpose::Probe { sets } => self.on_probe(sets, &responses, duration, now),
             Purpose::SetListing => {
                 let collected = metric_sets::parse_all(&responses)?;
-                Some(Report::Looked { session: self.connection.session, collected })
+                Some(Report::Sets { session: self.connection.session, collected })
             }
             Purpose::Status(query) => Some(self.on_status(&query, &responses, directory, duration, now)),
             Purpose::Changes => {
@@ -83,7 +83,7 @@ impl Session {
         }
         let set_responses = &responses[responses.len() - sets.len()..];
         let collected = metric_sets::parse_named(sets, set_responses);
-        Some(Report::Looked { session: self.connection.session, collected })
+        Some(Report::Sets { session: self.connection.session, collected })
     }
 
     /// Marks the parts as stale that have changed according to a probe, or whose periodic query is due.

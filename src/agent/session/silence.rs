@@ -16,7 +16,7 @@ use crate::notation::MonoTime;
 /// CPU time, the response may have arrived without being read.
 const GRACE_PERIOD: Duration = Duration::from_millis(250);
 
-/// How long an aggregator may take to respond before [`Silence::Begins`]. The controller then queries other daemons to
+/// How long an aggregator may take to respond before [`Silence::Late`]. The controller then queries other daemons to
 /// find out whether the aggregator still works.
 const SILENCE_THRESHOLD: Duration = Duration::from_secs(1);
 
@@ -24,7 +24,7 @@ const SILENCE_THRESHOLD: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Responsiveness {
     OnTime,
-    /// [`Silence::Begins`] has been reported.
+    /// [`Silence::Late`] has been reported.
     Late,
     /// [`Silence::Overdue`] has been reported.
     Overdue,
@@ -39,11 +39,11 @@ impl Session {
     ///
     /// | Time | Setting | Report |
     /// |---|---|---|
-    /// | 1 s | | [`Silence::Begins`] |
+    /// | 1 s | | [`Silence::Late`] |
     /// | 3 s, or 15 s for a slow command | `probe_deadline` or `timeout` | [`Silence::Overdue`] |
     /// | 15 s | `timeout` | [`Report::Down`] with [`DownReason::Silent`] |
     ///
-    /// A response before the last step leads to [`Silence::Ends`]; see [`Session::take_end_of_silence`]. After
+    /// A response before the last step leads to [`Silence::Recovered`]; see [`Session::take_end_of_silence`]. After
     /// `Report::Down`, the agent closes the connection and reconnects with backoff. While the aggregator still hangs,
     /// each attempt ends in another `Report::Down`, usually with [`DownReason::hangs`].
     ///
@@ -62,7 +62,7 @@ impl Session {
             (Stage::FirstProbe, _) => return Some(Report::down(DownReason::Unreachable(text))),
             (Stage::Up, Responsiveness::OnTime) if self.sections.aggregates => {
                 self.responsiveness = Responsiveness::Late;
-                Silence::Begins
+                Silence::Late
             }
             (Stage::Up, Responsiveness::Late) => {
                 self.responsiveness = Responsiveness::Overdue;
@@ -75,7 +75,7 @@ impl Session {
         Some(Report::Silence(silence))
     }
 
-    /// Returns `true` once after a late response has arrived. The caller must then report [`Silence::Ends`], ahead of
+    /// Returns `true` once after a late response has arrived. The caller must then report [`Silence::Recovered`], ahead of
     /// any report that the response itself has caused.
     pub fn take_end_of_silence(&mut self) -> bool {
         std::mem::take(&mut self.has_silence_ended)

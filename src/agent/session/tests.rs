@@ -162,7 +162,7 @@ fn slow_but_steady_daemon_does_not_time_out() {
         fixture.send_batch();
         fixture.now += 5 * SECOND / 2;
         let report = fixture.session.on_timeout(fixture.now);
-        assert!(matches!(report, None | Some(Report::Silence(Silence::Begins))), "{report:?}");
+        assert!(matches!(report, None | Some(Report::Silence(Silence::Late))), "{report:?}");
         if let Some(report) = fixture.respond_once() {
             break report;
         }
@@ -188,7 +188,7 @@ fn reports_until_down(mut fixture: Fixture) -> Vec<(u64, Report)> {
 fn hung_aggregator_is_reported_as_late_then_overdue_then_down() {
     let reports = reports_until_down(Fixture::up());
     let reason = |seconds| DownReason::Silent(format!("no answer to daemon_status within {seconds}s"));
-    assert!(matches!(&reports[0], (2, Report::Silence(Silence::Begins))), "{reports:?}");
+    assert!(matches!(&reports[0], (2, Report::Silence(Silence::Late))), "{reports:?}");
     assert!(
         matches!(&reports[1], (4, Report::Silence(Silence::Overdue(actual))) if *actual == reason(3)),
         "{reports:?}"
@@ -239,7 +239,7 @@ fn suspended_process_does_not_blame_the_daemon() {
     fixture.now += 60 * SECOND;
     assert!(fixture.session.on_timeout(fixture.now).is_none());
     fixture.now = fixture.session.next_deadline().unwrap();
-    assert!(matches!(fixture.session.on_timeout(fixture.now), Some(Report::Silence(Silence::Begins))));
+    assert!(matches!(fixture.session.on_timeout(fixture.now), Some(Report::Silence(Silence::Late))));
 }
 
 /// Returns whether the outstanding response may take 14 s without being overdue.
@@ -247,7 +247,7 @@ fn is_awaited_for_14_s(fixture: &mut Fixture) -> bool {
     let end = fixture.now + 14 * SECOND;
     while fixture.now < end {
         fixture.now = fixture.session.next_deadline().unwrap().min(end);
-        if !matches!(fixture.session.on_timeout(fixture.now), None | Some(Report::Silence(Silence::Begins))) {
+        if !matches!(fixture.session.on_timeout(fixture.now), None | Some(Report::Silence(Silence::Late))) {
             return false;
         }
     }

@@ -39,10 +39,10 @@ impl Reconciler {
             Report::Up { observed, .. } | Report::Observed { observed, .. } | Report::Done { observed, .. } => {
                 read(observed, own);
             }
-            Report::Looked { collected: Collected { stored: Some(stored), .. }, .. } => {
+            Report::Sets { collected: Collected { stored: Some(stored), .. }, .. } => {
                 keep_own(stored, own);
             }
-            Report::Looked { .. } | Report::Silence(_) | Report::Down { .. } => {}
+            Report::Sets { .. } | Report::Silence(_) | Report::Down { .. } => {}
         }
         news
     }

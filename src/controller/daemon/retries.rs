@@ -161,7 +161,7 @@ impl Retries {
         let before = self.attempts.remove(&change.subject).map(|before| *before);
         let same_again = before.as_ref().filter(|attempt| attempt.is_followed_by(change));
         let (code, refused) = match &outcome {
-            Outcome::Applied | Outcome::Needless => (0, None),
+            Outcome::Applied | Outcome::AlreadyApplied => (0, None),
             Outcome::Refused { step, code, .. } => {
                 last_applied.refuse(change, *step);
                 (*code, change.steps.get(*step).map(|step| &step.command))
@@ -203,7 +203,7 @@ impl Retries {
             _ => {}
         }
         let fact = match outcome {
-            Outcome::Applied | Outcome::Needless => {
+            Outcome::Applied | Outcome::AlreadyApplied => {
                 if let Some(entry) = change.remember.clone() {
                     last_applied.enter(entry);
                 }

@@ -147,8 +147,9 @@ impl Controller {
         match self.state.daemons.get_mut(name) {
             Some(reconciler) if *reconciler.target() == target => {}
             // The connection is kept, so that an aggregator keeps its producers.
-            Some(reconciler) if reconciler.target().differs_in_less_sections(&target) => {
-                self.actions.push(Action::Tell { daemon: name.clone(), message: Message::Attend(target.sections) });
+            Some(reconciler) if reconciler.target().can_reuse_connection_for(&target) => {
+                self.actions
+                    .push(Action::Send { daemon: name.clone(), message: Message::SetSections(target.sections) });
                 reconciler.set_target(target);
             }
             _ => self.connect(name, target),

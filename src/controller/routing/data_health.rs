@@ -30,8 +30,8 @@ impl Controller {
         match self.arrival_monitor.poll(&self.state, now) {
             Some(Survey::Started(requests)) => {
                 for SurveyRequest { aggregator, session, include_stores } in requests {
-                    let message = Message::Look { session, stores: include_stores };
-                    self.actions.push(Action::Tell { daemon: aggregator, message });
+                    let message = Message::ListSets { session, stores: include_stores };
+                    self.actions.push(Action::Send { daemon: aggregator, message });
                 }
             }
             Some(Survey::Finished(evaluation)) => self.apply_evaluation(evaluation, now),
@@ -85,7 +85,7 @@ impl Controller {
 
     pub(in crate::controller) fn poll_conditions(&mut self, now: Now) {
         if let Some(conditions) = self.conditions.poll(&self.state, self.arrival_monitor.alerts(), now) {
-            self.actions.push(Action::Lasting(conditions));
+            self.actions.push(Action::SetConditions(conditions));
         }
     }
 }

@@ -33,8 +33,8 @@ impl Controller {
         let sets: Vec<String> = producers.iter().flat_map(|producer| reconciler.watched_sets(producer)).collect();
         if !sets.is_empty() {
             let message =
-                Message::Sample { session: reconciler.session(), sets, is_urgent: urgency == Urgency::Immediately };
-            self.actions.push(Action::Tell { daemon: aggregator.clone(), message });
+                Message::QuerySets { session: reconciler.session(), sets, is_urgent: urgency == Urgency::Immediately };
+            self.actions.push(Action::Send { daemon: aggregator.clone(), message });
         }
     }
 

@@ -22,19 +22,19 @@ impl Controller {
     pub(super) fn on_silence(&mut self, daemon: &Name, silence: Silence, now: Now) {
         let is_watched = FailureDetector::watches(&self.state.site, &self.state.daemons, daemon);
         match silence {
-            Silence::Begins if is_watched => self.failure_detector.on_late_reply(daemon, now.mono),
+            Silence::Late if is_watched => self.failure_detector.on_late_reply(daemon, now.mono),
             Silence::Overdue(reason) if is_watched => {
                 let timeout = Timeout { reason, kind: FailureKind::Other, is_connected: true };
                 self.failure_detector.on_timeout(&self.state.site, &self.state.daemons, daemon, timeout, now.mono);
             }
-            Silence::Begins | Silence::Overdue(_) => {}
-            Silence::Ends => self.clear_suspicion(daemon),
+            Silence::Late | Silence::Overdue(_) => {}
+            Silence::Recovered => self.clear_suspicion(daemon),
         }
     }
 
     /// Handles the loss of a connection, or a failed attempt to connect. A timeout of an aggregator needs a verdict.
     pub(super) fn on_disconnected(&mut self, daemon: &Name, reason: DownReason, kind: FailureKind, now: Now) {
-        if reason.is_silence() && FailureDetector::watches(&self.state.site, &self.state.daemons, daemon) {
+        if reason.may_be_alive() && FailureDetector::watches(&self.state.site, &self.state.daemons, daemon) {
             let timeout = Timeout { reason, kind, is_connected: false };
             self.failure_detector.on_timeout(&self.state.site, &self.state.daemons, daemon, timeout, now.mono);
         } else {

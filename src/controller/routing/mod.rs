@@ -43,7 +43,7 @@ use plan_inputs;
 impl Controller {
     /// Reports events to operators.
     fn emit(&mut self, events: impl IntoIterator<Item = Fact>) {
-        self.actions.extend(events.into_iter().map(Action::Happened));
+        self.actions.extend(events.into_iter().map(Action::Emit));
     }
 
     pub(super) fn plan_inputs(&self) -> PlanInputs<'_> {

@@ -49,7 +49,7 @@ impl Controller {
         {
             self.crash_loops.on_changes_sent(daemon, &order.changes, now.mono);
             let message = Message::Order(reconciler.dispatch(order));
-            self.actions.push(Action::Tell { daemon: daemon.clone(), message });
+            self.actions.push(Action::Send { daemon: daemon.clone(), message });
         }
         self.scheduler.on_reconciled(daemon, outcome.requeue_at, now.mono);
         if let Some(findings) = outcome.findings {

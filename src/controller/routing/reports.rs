@@ -30,7 +30,7 @@ impl Controller {
                 let outcome = reconciler.on_order_done(session, outcomes, *observed, has_subscribers, now);
                 self.apply_observation(daemon, outcome, now);
             }
-            Report::Looked { session, collected } => self.on_sets_listed(daemon, session, collected, now),
+            Report::Sets { session, collected } => self.on_sets_listed(daemon, session, collected, now),
             Report::Silence(silence) => self.on_silence(daemon, silence, now),
             Report::Down { reason, kind } => self.on_disconnected(daemon, reason, kind, now),
         }

@@ -102,14 +102,14 @@ impl World {
             Action::Forget(daemon) => {
                 self.agents.remove(&daemon);
             }
-            Action::Tell { daemon, message } => {
+            Action::Send { daemon, message } => {
                 if let agent::Message::Order(order) = &message
                     && !order.changes.is_empty()
                 {
                     self.check_order(&daemon);
                     self.check_stops(&daemon, &order.changes);
                 }
-                let waits_for_probe = matches!(message, agent::Message::Sample { is_urgent: false, .. });
+                let waits_for_probe = matches!(message, agent::Message::QuerySets { is_urgent: false, .. });
                 let now_us = self.now_us();
                 if let Some(agent) = self.agents.get_mut(&daemon) {
                     agent.take(message, now_us);
@@ -119,8 +119,8 @@ impl World {
                 }
             }
             Action::WriteCheckpoint(write) => self.note(write),
-            Action::Happened(fact) => self.take_fact(fact),
-            Action::Lasting(all) => {
+            Action::Emit(fact) => self.take_fact(fact),
+            Action::SetConditions(all) => {
                 let before = std::mem::replace(&mut self.facts, all.clone());
                 all.into_iter().filter(|(key, _)| !before.contains_key(key)).for_each(|(_, fact)| self.take_fact(fact));
             }

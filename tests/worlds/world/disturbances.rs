@@ -195,7 +195,7 @@ impl World {
     /// The disks are full on which an aggregator stores.
     pub(crate) fn fill_disk(&mut self, aggregator: &Name) {
         self.disturb(aggregator, "has a full disk");
-        self.handle(Event::StoringNothing([aggregator.clone()].into_iter().collect()));
+        self.handle(Event::FullDisks([aggregator.clone()].into_iter().collect()));
     }
 
     /// Somebody else gives a daemon a command.
@@ -268,7 +268,7 @@ impl World {
             self.undrain(daemon);
         }
         self.end_pauses();
-        self.handle(Event::StoringNothing(Default::default()));
+        self.handle(Event::FullDisks(Default::default()));
         if self.board.is_some() {
             self.end_peer_faults();
         } else if self.controller.is_none() {
