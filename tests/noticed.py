@@ -28,28 +28,30 @@ COPY = ROOT / "target/noticed/source"
 WORLDS = ["worlds", "lib"]
 RULES = ["src/controller", "src/agent", "src/arrival"]
 LONGEST_SECONDS = 900
+# The release profile would optimize the whole program again for each test binary.
+PROFILE = ["--config", "profile.dev.package.maestro.opt-level=1", "--config", "profile.dev.package.maestro.debug=false"]
 
 # What is no longer so; the function, and what it returns then; who should notice.
 FUNCTIONS = [
-    ("who is out of reach may still work", "src/controller/lost_or_out_of_reach.rs", "sign", "Some(Sign::Lost)", WORLDS),
-    ("a lost aggregator is found out by the level above", "src/controller/lost_or_out_of_reach.rs", "sign", "None", WORLDS),
-    ("dead connections are renewed", "src/controller/dead_connections.rs", "review_connections", "", WORLDS),
-    ("deletions spare daemons that lose count", "src/controller/deletions.rs", "wear", "None", WORLDS),
-    ("who fails again and again rests", "src/controller/crash_loops.rs", "lose", "", WORLDS),
-    ("who cannot store does not collect", "src/controller/unable_stores.rs", "review_stores", "", WORLDS),
-    ("stops fall far from ticks", "src/controller/calendar.rs", "best_in_us", "0", WORLDS),
+    ("who is out of reach may still work", "src/controller/failure_detector.rs", "evidence", "Some(Evidence::Failed)", WORLDS),
+    ("a lost aggregator is found out by the level above", "src/controller/failure_detector.rs", "evidence", "None", WORLDS),
+    ("dead connections are renewed", "src/controller/connection_repair.rs", "diagnose", "Verdict::Cleared", WORLDS),
+    ("deletions spare daemons that lose count", "src/controller/deletion_guard.rs", "wear", "None", WORLDS),
+    ("who fails again and again rests", "src/controller/crash_loops.rs", "on_down", "", WORLDS),
+    ("who cannot store does not collect", "src/controller/store_failover.rs", "poll", "None", WORLDS),
+    ("stops fall far from ticks", "src/controller/update_schedule.rs", "until_best_handover", "Duration::ZERO", WORLDS),
     ("handovers wait for the first update", "src/controller/group/handover.rs", "first_updated_after_us", "0", WORLDS),
     ("who takes over is updated faster at first", "src/controller/daemon/boosts.rs", "at", "Vec::new()", WORLDS),
     ("who changes what maestro set gets a truce", "src/controller/daemon/meddling.rs", "waits_until_us", "None", WORLDS),
     ("what is refused is tried less and less often", "src/controller/daemon/retries.rs", "postponed_to_us", "None", WORLDS),
     ("a policy that ends its daemon is withheld", "src/controller/daemon/deadly_policies.rs", "lose", "", WORLDS),
-    ("a heavy sampler is cut", "src/controller/heavy_samplers.rs", "decide", "false", WORLDS),
+    ("a heavy sampler is cut", "src/controller/producer_splits.rs", "split_heavy", "false", WORLDS),
     ("who just returned may go again", "src/controller/group/eligibility.rs", "waits_us", "0", WORLDS),
     ("a new host inherits no backoff", "src/controller/group/eligibility.rs", "forget", "", WORLDS),
     ("homes outlive maestro", "src/controller/checkpoint.rs", "homes", "BTreeMap::new()", WORLDS),
-    ("the cost of a loss is counted", "src/controller/lost_samples.rs", "gap_of", "None", WORLDS),
-    ("silence is noticed", "src/agent/session/silence.rs", "timeout", "None", WORLDS),
-    ("a suspended instance sends nothing", "src/agent/messages.rs", "is_valid", "true", WORLDS),
+    ("the cost of a loss is counted", "src/controller/gap_tracker.rs", "on_takeover", "None", WORLDS),
+    ("silence is noticed", "src/agent/session/silence.rs", "on_timeout", "None", WORLDS),
+    ("a suspended instance sends nothing", "src/agent/lease.rs", "is_valid", "true", WORLDS),
     ("a majority has to be alive", "src/peers/role.rs", "majority", "members.min(1)", WORLDS),
     ("who reaches no daemon gets none", "src/peers/role.rs", "able",
      "configured(members, live).into_iter().map(|member| member.name.clone()).collect()", WORLDS),
@@ -179,11 +181,11 @@ def change_numbers(changes):
 def build(targets):
     """Builds the tests; returns the program of each."""
     selected = [word for target in targets for word in (["--lib"] if target == "lib" else ["--test", target])]
-    command = ["cargo", "test", "--release", "--no-run", "--locked", "--message-format=json", *selected]
+    command = ["cargo", "test", *PROFILE, "--no-run", "--locked", "--message-format=json", *selected]
     env = {**os.environ, "CARGO_TARGET_DIR": str(COPY.parent / "build")}
     built = subprocess.run(command, cwd=COPY, env=env, stdout=subprocess.PIPE, text=True)
     # Tests of the programs start simulated daemons.
-    examples = [] if set(targets) <= set(WORLDS) else ["cargo", "build", "--release", "--locked", "--examples"]
+    examples = [] if set(targets) <= set(WORLDS) else ["cargo", "build", *PROFILE, "--locked", "--examples"]
     if built.returncode or (examples and subprocess.run(examples, cwd=COPY, env=env).returncode):
         sys.exit("noticed.py: the changed program cannot be built")
     messages = [json.loads(line) for line in built.stdout.splitlines() if line.startswith("{")]

@@ -64,6 +64,9 @@ if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
 else
     echo "run.sh: the tests that need an ldmsd were not run: MAESTRO_TEST_LDMSD is not set"
 fi
+if unshare --user --time true 2>/dev/null; then
+    check cargo test --locked --lib -- --ignored store::etcd::moment
+fi
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 check cargo test --locked --doc
 check cargo test --locked --bench '[!s]*' --example '*'

@@ -327,7 +327,7 @@ mod tests {
             panic!("no survey at {second} s")
         };
         assert_eq!(requests.len(), 1);
-        let mut response = listing(&[("s-1/meminfo", "s-1-ep")], second);
+        let mut response = listing(&[("s-1/meminfo", "s-1-ep")], 0);
         response.sets[0].state = set_state;
         state.daemons.get_mut(&name("a-1")).unwrap().record_collected(response, at(second));
         monitor.on_response(state, &name("a-1"), at(second)).unwrap()

@@ -150,7 +150,9 @@ mod tests {
 
     #[test]
     fn samples_between_the_failure_and_the_takeover_are_counted_once() {
-        let state = collecting();
+        let mut state = collecting();
+        // The configuration gives the interval of a sampler that another instance manages.
+        state.daemons.release(&name("s-1"), &state.site);
         let mut copies = SetCopies::default();
         copies.record(listing(&[("s-1/meminfo", "s-1-ep")], 100), at(100).mono);
         let mut tracker = GapTracker::default();

@@ -45,6 +45,7 @@ mod tests {
     /// A machine cannot be sent to sleep for a test. But a time namespace can set the clock that goes on ahead of the
     /// one that stands still, as a sleep does.
     #[test]
+    #[ignore = "needs time namespaces; tests/run.sh runs it where the system allows them"]
     fn the_time_that_a_machine_has_slept_counts() {
         const SLEPT: Duration = Duration::from_secs(1_000_000);
         if std::env::var_os("HAS_SLEPT").is_some() {
@@ -55,14 +56,13 @@ mod tests {
         let woken = Command::new("unshare")
             .args(["--user", "--time", "--boottime", &SLEPT.as_secs().to_string()])
             .arg(std::env::current_exe().unwrap())
-            .args(["--exact", &name, "--nocapture"])
+            .args(["--exact", &name, "--nocapture", "--ignored"])
             .env("HAS_SLEPT", "yes")
             .output()
             .unwrap();
         let output = String::from_utf8_lossy(&woken.stdout);
         let Some((_, woken_at)) = output.split_once("woken at ") else {
-            println!("not tried, because this system allows no time namespaces: {woken:?}");
-            return;
+            panic!("this system allows no time namespaces: {woken:?}");
         };
         let woken_at: u64 = woken_at.split_whitespace().next().unwrap().parse().unwrap();
         assert!(woken_at >= SLEPT.as_secs(), "{woken_at}");
