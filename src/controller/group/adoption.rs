@@ -1,60 +1,81 @@
-//! Makes the first plan of a group take over what its aggregators do, so that a restart of maestro moves nothing.
+//! Bases the first plan of a group on what its aggregators already collect, so that a restart of maestro moves nothing.
 
 use std::collections::BTreeMap;
 
-use super::state::{GroupState, is_cut};
+use super::standbys;
+use super::state::{GroupState, is_split};
 use crate::controller::plan::PlanContext;
 use crate::notation::Name;
 use crate::placement::{Aggregator, blocks_by};
 
-/// Takes over which aggregator collects which producer, and where producers stand by.
+/// An aggregator on which a producer is started.
+struct Location<'a> {
+    aggregator: &'a Name,
+    /// The producer only stands by there.
+    is_idle: bool,
+}
+
+/// Sets the owners and standbys from the producers that are running.
 ///
-/// The checkpoint says where a producer belongs. Without a checkpoint, it depends on the aggregator that has the
-/// producer's block in an even distribution. If that aggregator collects its fair number of producers, the producer
-/// belongs where it runs. Otherwise that aggregator was away, and the producer belongs to it. A group that is balanced
-/// by metric sets has no blocks, and the balancer assumes that each producer belongs where it runs.
-pub(super) fn adopt(state: &mut GroupState, c: PlanContext<'_>, keeps_standbys: bool) {
-    let mut running: BTreeMap<&Name, Vec<(&Name, bool)>> = BTreeMap::new();
-    for (aggregator, view) in c.up() {
-        for (producer, found) in view.producers.iter().filter(|(_, found)| found.is_started) {
-            running.entry(producer).or_default().push((aggregator, found.is_idle));
+/// The homes come from the checkpoint. Without a checkpoint they are inferred, except in a group that is balanced by
+/// metric sets: there the balancer assumes that each producer's home is where it runs.
+pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
+    let has_standbys = standbys::are_enabled(context);
+    for (producer, locations) in started_producers(context) {
+        let Some((producer, _)) = context.group.producers.get_key_value(producer) else { continue };
+        if is_split(context.group, producer) {
+            continue;
         }
-    }
-    for (producer, on) in &running {
-        // A producer that has been cut has no owner: its shares have.
-        let configured = c.group.producers.get_key_value(*producer).filter(|(name, _)| !is_cut(c.group, name));
-        let Some((producer, _)) = configured else { continue };
+        // Prefer an aggregator that collects the producer, and among those its home.
         let home = state.homes.get(producer);
-        // Of several aggregators, one that collects the producer is the best, and among equals the producer's home.
-        let best = on.iter().min_by_key(|(aggregator, is_idle)| (*is_idle, home != Some(*aggregator)));
-        if let Some((owner, _)) = best {
-            state.owners.insert(producer.clone(), (*owner).clone());
-        }
-        let idle = on.iter().find(|(aggregator, is_idle)| *is_idle && state.owners.get(producer) != Some(*aggregator));
-        if let Some((standby, _)) = idle.filter(|_| keeps_standbys) {
-            state.standbys.insert(producer.clone(), (*standby).clone());
+        let best = locations.iter().min_by_key(|location| (location.is_idle, home != Some(location.aggregator)));
+        let Some(owner) = best.map(|location| location.aggregator) else { continue };
+        state.owners.insert(producer.clone(), owner.clone());
+        if has_standbys
+            && let Some(standby) = locations.iter().find(|location| location.is_idle && location.aggregator != owner)
+        {
+            state.standbys.insert(producer.clone(), standby.aggregator.clone());
         }
     }
-    if state.homes.is_empty() && !state.owners.is_empty() && !c.is_weighed {
-        state.homes = homes_from_what_runs(&state.owners, c);
+    if state.homes.is_empty() && !state.owners.is_empty() && !context.is_weighed {
+        state.homes = infer_homes(&state.owners, context);
     }
 }
 
-fn homes_from_what_runs(owners: &BTreeMap<Name, Name>, c: PlanContext<'_>) -> BTreeMap<Name, Name> {
-    let producers: Vec<Name> = c.group.producers.keys().cloned().collect();
-    let weight = |aggregator: &Name| c.site.cluster.workload_of(aggregator).weight.percent();
-    let together: u64 = c.group.aggregators.iter().map(|aggregator| u64::from(weight(aggregator))).sum();
+/// Returns where each producer is started.
+fn started_producers(context: PlanContext<'_>) -> BTreeMap<&Name, Vec<Location<'_>>> {
+    let mut started: BTreeMap<&Name, Vec<Location<'_>>> = BTreeMap::new();
+    for (aggregator, daemon) in context.up() {
+        for (producer, view) in daemon.producers.iter().filter(|(_, view)| view.is_started) {
+            started.entry(producer).or_default().push(Location { aggregator, is_idle: view.is_idle });
+        }
+    }
+    started
+}
+
+/// Infers the homes from the owners, by comparing them with an even distribution in blocks.
+///
+/// If the aggregator of a producer's block collects its fair number of producers, the producer's home is where it runs.
+/// Otherwise that aggregator must have been down, and it is the producer's home.
+fn infer_homes(owners: &BTreeMap<Name, Name>, context: PlanContext<'_>) -> BTreeMap<Name, Name> {
+    let aggregators = &context.group.aggregators;
+    let producers: Vec<Name> = context.group.producers.keys().cloned().collect();
+    let weight = |aggregator: &Name| context.site.cluster.workload_of(aggregator).weight.percent();
+    let total_weight: u64 = aggregators.iter().map(|aggregator| u64::from(weight(aggregator))).sum();
     let mut loads: BTreeMap<&Name, u64> = BTreeMap::new();
     for owner in owners.values() {
         *loads.entry(owner).or_default() += 1;
     }
-    let fair = |aggregator: &Name| producers.len() as u64 * u64::from(weight(aggregator)) / together.max(1);
-    let has_its_share = |aggregator: &Name| loads.get(aggregator).is_some_and(|load| *load >= fair(aggregator));
-    let usual = |name: &Name| Aggregator::of(weight(name), true);
-    let blocks = blocks_by(&producers, &c.group.aggregators, usual).into_iter();
-    let home = |(producer, block): (Name, Name)| match owners.get(&producer).filter(|_| has_its_share(&block)) {
-        Some(owner) => (producer, owner.clone()),
-        None => (producer, block),
-    };
-    blocks.map(home).collect()
+    let fair_load = |aggregator: &Name| producers.len() as u64 * u64::from(weight(aggregator)) / total_weight.max(1);
+    let has_fair_load = |aggregator: &Name| loads.get(aggregator).is_some_and(|load| *load >= fair_load(aggregator));
+
+    let mut homes = blocks_by(&producers, aggregators, |aggregator| Aggregator::of(weight(aggregator), true));
+    for (producer, home) in &mut homes {
+        if let Some(owner) = owners.get(producer)
+            && has_fair_load(home)
+        {
+            *home = owner.clone();
+        }
+    }
+    homes
 }

@@ -1,113 +1,157 @@
-//! Says what the plan of a group gives to each of its aggregators.
+//! Turns the state of a group into one [`Assignment`] per aggregator: the producers to start, keep and stop.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::state::GroupState;
+use super::standbys;
+use super::state::{GroupState, HandoverKey};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, Health, ProducerView};
 use crate::desired::Assignment;
-use crate::notation::Name;
-use crate::notation::time::MonoTime;
+use crate::notation::{MonoTime, Name};
 
-/// In groups of up to so many aggregators, each aggregator has all producers, running or not, as in the Python program.
-/// In larger groups, a producer is added only where it runs or stands by. Otherwise every aggregator would have
-/// thousands of producers that it does not need.
-const HAS_ALL_UP_TO: usize = 3;
-/// How long the start of producers waits for their daemons to be configured. A subscription needs the services of these
-/// daemons switched on before the connection is made.
-const SERVICES_FIRST: Duration = Duration::from_secs(3);
+/// In a group of up to this size, every producer is added to every aggregator, running or not, as in the Python
+/// maestro. In a larger group, a producer is added only where it runs or stands by. Otherwise every aggregator would
+/// have thousands of producers that it does not need.
+const MAX_AGGREGATORS_WITH_ALL_PRODUCERS: usize = 3;
+/// How long after the first placement a group with subscriptions waits for its sources to be configured.
+const SERVICES_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) fn assignments(
+/// The assignment of each aggregator.
+pub(super) type Assignments = BTreeMap<Name, Assignment>;
+
+/// Returns the assignments of all aggregators of the group.
+pub(super) fn build(
     state: &GroupState,
-    c: PlanContext<'_>,
-    keeps_standbys: bool,
+    context: PlanContext<'_>,
     placed_at: MonoTime,
-    changes: &mut PlanOutcome,
-) -> BTreeMap<Name, Assignment> {
-    let has_shares = c.group.producers.values().any(|producer| producer.share.is_some());
-    let stands_by_somewhere = || {
-        let mut found = c.up().flat_map(|(_, view)| view.producers.values());
-        found.any(|found| found.is_idle)
+    outcome: &mut PlanOutcome,
+) -> Assignments {
+    let mut assignments = empty_assignments(state, context);
+    add_owned(&mut assignments, state, context, placed_at, outcome);
+    add_handovers(&mut assignments, state, context);
+    if standbys::are_enabled(context) {
+        add_standbys(&mut assignments, state);
+    }
+    stop_disconnected(&mut assignments, context);
+    assignments
+}
+
+/// Returns assignments that contain only what is the same for the whole group.
+fn empty_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignments {
+    let has_shares = context.group.producers.values().any(|producer| producer.share.is_some());
+    // Standbys that are no longer wanted must be gone before the updaters may match all producers again.
+    let has_leftover_standbys = || {
+        !state.standbys.is_empty()
+            && context.up().flat_map(|(_, view)| view.producers.values()).any(|view| view.is_idle)
     };
-    // Standbys that are no longer wanted have to go before the updaters may be for all producers again.
-    let names_producers = keeps_standbys || has_shares || (!state.standbys.is_empty() && stands_by_somewhere());
-    let new = || Assignment {
+    let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();
+    let empty = || Assignment {
         advertised: state.advertised.keys().cloned().collect(),
-        has_all: c.group.aggregators.len() <= HAS_ALL_UP_TO,
+        has_all: context.group.aggregators.len() <= MAX_AGGREGATORS_WITH_ALL_PRODUCERS,
         names_producers,
         ..Assignment::default()
     };
-    let mut all: BTreeMap<Name, Assignment> = c.group.aggregators.iter().map(|name| (name.clone(), new())).collect();
-    let services_deadline = placed_at + SERVICES_FIRST;
-    let waits_for_services = !c.group.subscriptions.is_empty() && c.now.mono < services_deadline;
+    context.group.aggregators.iter().map(|aggregator| (aggregator.clone(), empty())).collect()
+}
+
+/// Starts each producer on its owner, unless it has to wait.
+fn add_owned(
+    assignments: &mut Assignments,
+    state: &GroupState,
+    context: PlanContext<'_>,
+    placed_at: MonoTime,
+    outcome: &mut PlanOutcome,
+) {
+    let services_deadline = placed_at + SERVICES_TIMEOUT;
+    let waits_for_services = !context.group.subscriptions.is_empty() && context.now.mono < services_deadline;
     if waits_for_services {
-        changes.requeue_by(services_deadline);
+        outcome.requeue_by(services_deadline);
     }
     for (producer, owner) in &state.owners {
-        let Some(assignment) = all.get_mut(owner) else { continue };
-        if is_stopped_until_back(c, producer, owner) {
+        let Some(assignment) = assignments.get_mut(owner) else { continue };
+        if is_stopped_until_back(context, producer, owner) {
             assignment.stopped.insert(producer.clone());
-        } else if is_beside_its_whole(state, c, producer, owner) {
+        } else if is_blocked_by_whole_producer(state, context, producer, owner) {
             assignment.standbys.insert(producer.clone());
-        } else if waits_for_services && !has_services(c, producer) {
-            // The producer may already run because of an earlier maestro. In that case it goes on.
+        } else if waits_for_services && !are_services_ready(context, producer) {
+            // If an earlier instance has already started the producer, it keeps running.
             assignment.kept.insert(producer.clone());
         } else {
             assignment.started.insert(producer.clone());
         }
     }
-    for ((producer, from), handover) in &state.handovers {
-        if let Some(assignment) = all.get_mut(from) {
-            let list = if handover.is_stopping { &mut assignment.stopped } else { &mut assignment.kept };
-            list.insert(producer.clone());
+}
+
+/// Keeps or stops each moving producer on its previous owner, and has both owners queried about it.
+fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: PlanContext<'_>) {
+    for (HandoverKey { producer, from }, handover) in &state.handovers {
+        if let Some(assignment) = assignments.get_mut(from) {
+            if handover.is_stopping {
+                assignment.stopped.insert(producer.clone());
+            } else {
+                assignment.kept.insert(producer.clone());
+            }
             assignment.awaited.insert(producer.clone());
         }
-        for (successor, owner) in state.successors(c.group, producer) {
-            if let Some(assignment) = all.get_mut(owner) {
+        for (successor, owner) in state.successors(context.group, producer) {
+            if let Some(assignment) = assignments.get_mut(owner) {
                 assignment.awaited.insert(successor.clone());
             }
         }
     }
-    for (producer, standby) in state.standbys.iter().filter(|_| keeps_standbys) {
-        // A producer that was collected on this aggregator is stopped there first.
-        if !state.handovers.contains_key(&(producer.clone(), standby.clone()))
-            && let Some(assignment) = all.get_mut(standby)
+}
+
+fn add_standbys(assignments: &mut Assignments, state: &GroupState) {
+    for (producer, standby) in &state.standbys {
+        // An aggregator that has been collecting the producer must stop it first.
+        if !state.handovers.contains_key(&HandoverKey::new(producer, standby))
+            && let Some(assignment) = assignments.get_mut(standby)
         {
             assignment.standbys.insert(producer.clone());
         }
     }
-    let released = c.disconnections.keys().flat_map(|daemon| c.site.relations.collected_by(daemon));
-    for (_, producer) in released.filter(|(group, _)| group == c.name) {
-        for Assignment { started, kept, stopped, .. } in all.values_mut() {
-            if started.remove(producer) | kept.remove(producer) {
-                stopped.insert(producer.clone());
+}
+
+/// Stops the producers for the daemons from which all aggregators must currently stay disconnected.
+fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
+    let disconnected = context.disconnections.keys().flat_map(|daemon| context.site.relations.collected_by(daemon));
+    for (_, producer) in disconnected.filter(|(group, _)| group == context.name) {
+        for assignment in assignments.values_mut() {
+            let was_started = assignment.started.remove(producer);
+            let was_kept = assignment.kept.remove(producer);
+            if was_started || was_kept {
+                assignment.stopped.insert(producer.clone());
             }
         }
     }
-    all
 }
 
-/// Whether a producer is an aggregator that does not answer and whose work others have taken over, and has to be stopped
-/// until it answers. As long as its connection exists, `owner` keeps the copies of its sets and refuses those of the
-/// others. A new connection to a silent host can be neither used nor ended.
-fn is_stopped_until_back(c: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
-    let is_replaced = !c.replaced.is_empty()
-        && c.group.producers.get(producer).is_some_and(|producer| c.replaced.contains(&producer.daemon));
-    let is_stuck = |found: &ProducerView| found.state() == CollectionState::Stuck { is_confirmed: true };
-    is_replaced && c.views.running(owner, producer).is_none_or(is_stuck)
+/// Returns whether `producer` stands for a hung upstream aggregator that has been replaced, and must stay stopped until
+/// that aggregator responds again.
+///
+/// While the connection exists, `owner` keeps its stale copies of the metric sets and rejects the copies from the
+/// aggregators that have taken over. A running producer is stopped only when its fetch is confirmed to be stuck. A
+/// stopped producer stays stopped, because a new connection to an unresponsive host can be neither used nor closed.
+pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
+    let is_replaced = !context.replaced.is_empty()
+        && context.group.producers.get(producer).is_some_and(|producer| context.replaced.contains(&producer.daemon));
+    let is_stuck = |view: &ProducerView| view.state() == CollectionState::Stuck { is_confirmed: true };
+    is_replaced && context.views.running(owner, producer).is_none_or(is_stuck)
 }
 
-/// Whether a share has to wait because its whole producer still runs on the same aggregator: a daemon has each set only
-/// once.
-fn is_beside_its_whole(state: &GroupState, c: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
+/// Returns whether a share must wait because its whole producer still runs on the same aggregator. A daemon has each
+/// set only once.
+fn is_blocked_by_whole_producer(state: &GroupState, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
     !state.handovers.is_empty()
-        && c.share(producer).is_some_and(|share| state.handovers.contains_key(&(share.of.clone(), owner.clone())))
+        && context
+            .share(producer)
+            .is_some_and(|share| state.handovers.contains_key(&HandoverKey::new(&share.of, owner)))
 }
 
-/// Whether a producer may be started although the group has subscriptions. A subscription takes effect when the
-/// connection is made, and only if the services are on by then ([`crate::ldmsd::operations::subscriptions`]). So the
-/// producer's own daemon is configured first, unless it is down.
-fn has_services(c: PlanContext<'_>, producer: &Name) -> bool {
-    c.source(producer).is_none_or(|view| view.source.is_configured || view.health == Health::Down)
+/// Returns whether a group with subscriptions may start a producer. A subscription takes effect when the connection is
+/// made, and only if the source's services are enabled by then ([`crate::ldmsd::operations::subscriptions`]). The
+/// source is therefore configured first, unless it is down.
+fn are_services_ready(context: PlanContext<'_>, producer: &Name) -> bool {
+    context.source(producer).is_none_or(|view| view.source.is_configured || view.health == Health::Down)
 }

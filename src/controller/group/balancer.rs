@@ -1,4 +1,4 @@
-//! Decides which aggregator of a group should collect each producer.
+//! Chooses the owner of each producer, by translating between the planner's state and [`crate::placement`].
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -7,118 +7,127 @@ use super::state::GroupState;
 use super::{GroupPlanner, advertised};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
-use crate::notation::Name;
-use crate::notation::time::Now;
+use crate::notation::{Name, Now};
 use crate::placement::{Band, Load, Situation, Unit, Weight};
 
-/// Metric sets are balanced only when every sampler that is up has told of its own, or so long after the first
-/// placement. Before that, each sampler that tells its weight would move sets to and fro.
-const COMPLETE_AFTER: Duration = Duration::from_secs(60);
-/// While some samplers have not told of their sets, the group is planned again after this time.
-const TRY_AGAIN: Duration = Duration::from_secs(1);
-/// With a band as wide as this, only producers without an aggregator are placed.
+/// Metric sets are balanced only when every sampler that is up has reported its own, or this long after the first
+/// placement. Before that, each report would move sets back and forth.
+const WEIGHTS_TIMEOUT: Duration = Duration::from_secs(60);
+/// How often the group is planned while it waits for weights.
+const WEIGHTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A band so wide that only producers without an aggregator are placed.
 const NO_BALANCING: Band = Band { percent: 10_000 };
 
 impl GroupPlanner {
-    /// All that decides who should collect what.
-    pub(in crate::controller) fn situation(&self, c: PlanContext<'_>) -> Situation {
-        let (names, candidates) = (units_of(c), self.eligibility.candidates(c));
-        let is_complete = |placed_at| c.now.mono >= placed_at + COMPLETE_AFTER || are_sets_known(c);
-        let is_balanced = !c.is_weighed || self.placed_at.is_some_and(is_complete);
+    /// Returns the input of the placement algorithm.
+    pub(in crate::controller) fn situation(&self, context: PlanContext<'_>) -> Situation {
+        let producers = placeable_producers(context);
+        let candidates = self.eligibility.candidates(context);
+        let has_weights = |placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT || are_weights_known(context);
+        let may_balance = !context.is_weighed || self.placed_at.is_some_and(has_weights);
         Situation {
-            units: units(&self.state, c, &names),
-            producers: names.into_iter().cloned().collect(),
-            is_weighed: c.is_weighed,
-            band: if is_balanced { c.settings.band } else { NO_BALANCING },
-            advertised: advertised::placeable(&self.state, c, &candidates),
+            units: units(&self.state, context, &producers),
+            producers: producers.into_iter().cloned().collect(),
+            is_weighed: context.is_weighed,
+            band: if may_balance { context.settings.band } else { NO_BALANCING },
+            advertised: advertised::placeable(&self.state, context, &candidates),
             is_placed: self.is_placed(),
             candidates,
         }
     }
 }
 
-/// Says which aggregator should collect each producer that is advertised or moves, and notes where the configured belong.
-pub(super) fn target(
+/// Runs the placement algorithm, and records the homes. Returns the owner that it has chosen for each advertised
+/// producer, and for each configured producer that should move.
+pub(super) fn choose_owners(
     state: &mut GroupState,
     situation: &Situation,
     now: Now,
-    changes: &mut PlanOutcome,
+    outcome: &mut PlanOutcome,
 ) -> BTreeMap<Name, Name> {
     if situation.band == NO_BALANCING {
-        changes.requeue_by(now.mono + TRY_AGAIN);
+        outcome.requeue_by(now.mono + WEIGHTS_POLL_INTERVAL);
     }
     let placement = situation.place();
-    for ((name, unit), home) in situation.producers.iter().zip(&situation.units).zip(&placement.homes) {
+    let configured = || situation.producers.iter().zip(&situation.units);
+    for ((producer, unit), home) in configured().zip(&placement.homes) {
         if unit.home != *home
             && let Some(home) = situation.name_of(*home)
         {
-            state.homes.insert(name.clone(), home.clone());
-            changes.homes_changed = true;
+            state.homes.insert(producer.clone(), home.clone());
+            outcome.homes_changed = true;
         }
     }
-    let advertised = situation.advertised.keys().zip(situation.place_advertised(&placement));
-    let configured = situation.producers.iter().zip(&situation.units).zip(placement.owners);
-    let moved = configured.filter(|((_, unit), owner)| unit.owner != *owner).map(|((name, _), owner)| (name, owner));
-    moved
-        .chain(advertised)
-        .filter_map(|(name, owner)| Some((name.clone(), situation.name_of(owner)?.clone())))
-        .collect()
-}
-
-/// Says where each producer stands by: on the aggregator that would take it over.
-pub(super) fn standbys(situation: &Situation) -> BTreeMap<Name, Name> {
-    let placed = situation.producers.iter().zip(situation.standbys());
-    placed.filter_map(|(name, standby)| Some((name.clone(), situation.name_of(standby)?.clone()))).collect()
-}
-
-/// The load of some producers together.
-pub(super) fn load_of<'a>(c: PlanContext<'_>, producers: impl IntoIterator<Item = &'a Name>) -> Load {
-    let known = producers.into_iter().filter_map(|name| c.views.load_of(c.group.producers.get(name)?));
-    known.fold(Load::default(), Load::and)
-}
-
-/// Whether the sets of all samplers of the group are known, except for samplers that are down or have no view.
-pub(super) fn are_sets_known(c: PlanContext<'_>) -> bool {
-    c.group.producers.values().all(|producer| match c.views.of(&producer.daemon) {
-        None => true,
-        Some(view) => view.source.sets.is_some() || view.health == Health::Down,
-    })
-}
-
-/// The producers to place: all but those that have been cut into shares.
-pub(super) fn units_of<'a>(c: PlanContext<'a>) -> Vec<&'a Name> {
-    let cut: BTreeSet<&Name> =
-        c.group.producers.values().filter_map(|producer| Some(&producer.share.as_ref()?.of)).collect();
-    c.group.producers.keys().filter(|name| !cut.contains(name)).collect()
-}
-
-fn units(state: &GroupState, c: PlanContext<'_>, names: &[&Name]) -> Vec<Unit> {
-    let numbers: HashMap<&Name, u16> = c.group.aggregators.iter().zip(0..).collect();
-    let numbers_in = |placed| aggregators_of(names, placed).map(|aggregator| numbers.get(aggregator?).copied());
-    let placed = numbers_in(&state.homes).zip(numbers_in(&state.owners)).zip(numbers_in(&state.standbys));
-    let weighed = weights(c, names).into_iter().zip(placed);
-    weighed.map(|(weight, ((home, owner), standby))| Unit { weight, home, owner, standby }).collect()
-}
-
-/// The aggregators of many producers. Both lists are sorted, and walking through both is much faster than a search for
-/// each producer.
-fn aggregators_of<'m>(producers: &[&Name], placed: &'m BTreeMap<Name, Name>) -> impl Iterator<Item = Option<&'m Name>> {
-    let mut placed = placed.iter().peekable();
-    producers.iter().map(move |producer| {
-        while placed.next_if(|(before, _)| *before < *producer).is_some() {}
-        placed.next_if(|(found, _)| found == producer).map(|(_, aggregator)| aggregator)
-    })
-}
-
-/// The weight of each producer: the same for all, or what its metric sets weigh. A sampler of which nothing is known
-/// weighs as much as the others do on average, so that many samplers that are down do not all end on one aggregator.
-fn weights(c: PlanContext<'_>, names: &[&Name]) -> Vec<Weight> {
-    if !c.is_weighed {
-        return vec![Weight::unit(); names.len()];
+    let mut new_owners = BTreeMap::new();
+    for ((producer, unit), owner) in configured().zip(&placement.owners) {
+        if unit.owner != *owner
+            && let Some(owner) = situation.name_of(*owner)
+        {
+            new_owners.insert(producer.clone(), owner.clone());
+        }
     }
-    let weight = |name: &&Name| Some(c.views.load_of(c.group.producers.get(*name)?)?.weight);
-    let known: Vec<Option<Weight>> = names.iter().map(weight).collect();
-    let told: Vec<Weight> = known.iter().flatten().copied().collect();
-    let average = if told.is_empty() { Weight::unit() } else { Weight::average(&told) };
-    known.into_iter().map(|weight| weight.unwrap_or(average)).collect()
+    for (producer, owner) in situation.advertised.keys().zip(situation.place_advertised(&placement)) {
+        if let Some(owner) = situation.name_of(owner) {
+            new_owners.insert(producer.clone(), owner.clone());
+        }
+    }
+    new_owners
+}
+
+/// Returns the total load of those `producers` whose load is known.
+pub(super) fn load_of<'a>(context: PlanContext<'_>, producers: impl IntoIterator<Item = &'a Name>) -> Load {
+    let loads = producers.into_iter().filter_map(|name| context.views.load_of(context.group.producers.get(name)?));
+    loads.fold(Load::default(), Load::and)
+}
+
+/// Returns whether the balancer has all the weights that it needs. A group that is balanced by metric sets needs those
+/// of every sampler, except samplers that are down or have no view.
+pub(super) fn are_weights_known(context: PlanContext<'_>) -> bool {
+    let mut samplers = context.group.producers.values().filter_map(|producer| context.views.of(&producer.daemon));
+    !context.is_weighed || samplers.all(|view| view.source.sets.is_some() || view.health == Health::Down)
+}
+
+/// Returns the configured producers that need an owner, in order: all except those that have been split into shares.
+pub(super) fn placeable_producers(context: PlanContext<'_>) -> Vec<&Name> {
+    let split: BTreeSet<&Name> =
+        context.group.producers.values().filter_map(|producer| Some(&producer.share.as_ref()?.of)).collect();
+    context.group.producers.keys().filter(|name| !split.contains(name)).collect()
+}
+
+/// Returns the weight and the current aggregators of each producer. Aggregators are given by their index in the group.
+fn units(state: &GroupState, context: PlanContext<'_>, producers: &[&Name]) -> Vec<Unit> {
+    let indices: HashMap<&Name, u16> = context.group.aggregators.iter().zip(0..).collect();
+    let indices_in = |map| look_up_sorted(producers, map).map(|aggregator| indices.get(aggregator?).copied());
+    let mut homes = indices_in(&state.homes);
+    let mut owners = indices_in(&state.owners);
+    let mut standbys = indices_in(&state.standbys);
+    let unit = |weight| Unit {
+        weight,
+        home: homes.next().flatten(),
+        owner: owners.next().flatten(),
+        standby: standbys.next().flatten(),
+    };
+    weights(context, producers).into_iter().map(unit).collect()
+}
+
+/// Looks up each of the sorted `keys` in `map`. Walking through both in step is much faster than a search for each key.
+fn look_up_sorted<'m>(keys: &[&Name], map: &'m BTreeMap<Name, Name>) -> impl Iterator<Item = Option<&'m Name>> {
+    let mut entries = map.iter().peekable();
+    keys.iter().map(move |wanted| {
+        while entries.next_if(|(key, _)| *key < *wanted).is_some() {}
+        entries.next_if(|(key, _)| key == wanted).map(|(_, value)| value)
+    })
+}
+
+/// Returns the weight of each producer: that of its metric sets, or the same for all. A sampler with unknown sets gets
+/// the average weight, so that many samplers that are down do not all end up on one aggregator.
+fn weights(context: PlanContext<'_>, producers: &[&Name]) -> Vec<Weight> {
+    if !context.is_weighed {
+        return vec![Weight::unit(); producers.len()];
+    }
+    let weight = |name: &&Name| Some(context.views.load_of(context.group.producers.get(*name)?)?.weight);
+    let weights: Vec<Option<Weight>> = producers.iter().map(weight).collect();
+    let known: Vec<Weight> = weights.iter().flatten().copied().collect();
+    let average = if known.is_empty() { Weight::unit() } else { Weight::average(&known) };
+    weights.into_iter().map(|weight| weight.unwrap_or(average)).collect()
 }

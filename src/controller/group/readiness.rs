@@ -1,161 +1,187 @@
-//! Finds out whether the data of a group arrive. The operator is told that a group is balanced when its producers are
-//! collected, not when commands have been accepted; and when the producers of a lost aggregator are collected again.
+//! Reports that a group is balanced. The report waits until the metric sets arrive, not only until the aggregators have
+//! accepted their commands.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::handover::first_update_delay;
+use super::eligibility::Eligibility;
+use super::handover_progress::first_update_delay;
 use super::state::GroupState;
-use crate::cluster::{Producer, ProducerKind};
-use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
+use super::{balancer, format_loads};
+use crate::cluster::ProducerKind;
+use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::desired::Assignment;
-use crate::facts::{Fact, Measured};
-use crate::notation::time::MonoTime;
-use crate::notation::words::{NAMES_WIDTH, are, fitted, many};
-use crate::notation::{Name, NameSet};
+use crate::facts::Fact;
+use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::notation::{MonoTime, Name, NameSet};
 
-/// If nothing more has arrived for so long, the group counts as balanced without the rest.
-const PATIENCE: Duration = Duration::from_secs(15);
-/// After this time, the operator is told what is still not collected.
-const LATE: Duration = Duration::from_secs(60);
+/// If no more producers have become ready for this long, the group is reported as balanced without the rest.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The wait for the metric sets of a group that is at rest.
+/// Decides when a group is reported as balanced, once after each change.
 #[derive(Debug, Default)]
-pub(super) struct Arrival {
-    /// The least that was yet to come, and since when it has not been less.
-    least: Option<(usize, MonoTime)>,
+pub(super) struct Readiness {
+    is_reported: bool,
+    /// The progress of the wait for metric sets; `None` unless the group is settled and waiting.
+    progress: Option<Progress>,
 }
 
-impl Arrival {
-    /// Until when the group waits for its metric sets, as an error. If they have been fetched, or nothing more is expected,
-    /// says which producers deliver none: `; 2 of them are not connected: node-[3,7]-ep`.
-    pub(super) fn review(&mut self, state: &GroupState, c: PlanContext<'_>) -> Result<String, MonoTime> {
-        let (mut not_connected, mut without_sets) = (NameSet::default(), NameSet::default());
-        // Metric sets that the groups below still wait for cannot arrive in this group.
-        let mut to_come = usize::from(!c.is_upstream_ready);
-        let mut ready_at = MonoTime::ORIGIN;
+#[derive(Debug, Clone, Copy)]
+struct Progress {
+    /// The lowest number of pending producers so far.
+    pending: usize,
+    /// When that number was reached.
+    since: MonoTime,
+}
+
+impl Readiness {
+    pub(super) fn is_reported(&self) -> bool {
+        self.is_reported
+    }
+
+    /// Records that the group has changed, so that it is reported again when it is next balanced.
+    pub(super) fn invalidate(&mut self) {
+        self.is_reported = false;
+    }
+
+    /// Reports the group as balanced if it has settled and its metric sets arrive. That also completes the return of
+    /// the aggregators that are up. `outcome` must already contain the new assignments.
+    pub(super) fn poll(
+        &mut self,
+        state: &mut GroupState,
+        eligibility: &Eligibility,
+        context: PlanContext<'_>,
+        outcome: &mut PlanOutcome,
+    ) {
+        if self.is_reported || !outcome.assignments.is_empty() || !is_settled(state, eligibility, context) {
+            self.progress = None;
+            return;
+        }
+        let delivery = Delivery::of(state, context);
+        let timeout_at = self.record_progress(delivery.pending, context.now.mono) + PROGRESS_TIMEOUT;
+        let report_at = if delivery.pending > 0 {
+            timeout_at
+        } else {
+            timeout_at.min(delivery.last_ready_at + first_update_delay(context))
+        };
+        if context.now.mono < report_at {
+            outcome.awaits_sets = true;
+            outcome.requeue_by(report_at);
+            return;
+        }
+        self.is_reported = true;
+        state.returned.retain(|aggregator| !context.views.is_up(aggregator));
+        outcome.facts.push(Fact::news(describe_balance(state, context) + &delivery.describe_missing()));
+    }
+
+    /// Records the number of pending producers, and returns when it last reached a new low.
+    fn record_progress(&mut self, pending: usize, now: MonoTime) -> MonoTime {
+        let progress = match self.progress {
+            Some(best) if best.pending <= pending => best,
+            _ => Progress { pending, since: now },
+        };
+        self.progress = Some(progress);
+        progress.since
+    }
+}
+
+/// Returns whether no producer is moving or about to move, and the aggregators that are up match their desired state.
+fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContext<'_>) -> bool {
+    state.handovers.is_empty()
+        && !state.owners.is_empty()
+        && balancer::are_weights_known(context)
+        && context.up().next().is_some()
+        && context
+            .up()
+            .all(|(aggregator, view)| view.in_sync && eligibility.is_schedulable(aggregator, context.now.mono))
+}
+
+/// A summary of which producers deliver metric sets to their owners.
+#[derive(Default)]
+struct Delivery {
+    /// The number of producers that are still expected to become ready, plus one while an upstream group is not ready.
+    pending: usize,
+    /// When the last producer became ready; the origin of the clock if none is ready.
+    last_ready_at: MonoTime,
+    not_connected: NameSet,
+    without_sets: NameSet,
+}
+
+impl Delivery {
+    fn of(state: &GroupState, context: PlanContext<'_>) -> Delivery {
+        // Metric sets for which an upstream group is still waiting cannot arrive here.
+        let mut delivery = Delivery { pending: usize::from(!context.is_upstream_ready), ..Delivery::default() };
         for (producer, owner) in &state.owners {
-            let found = c.views.running(owner, producer);
-            let collecting = found.map_or(CollectionState::Stopped, ProducerView::state);
-            if let Some(found) = found.filter(|_| collecting.is_ready()) {
-                ready_at = found.ready_since.max(ready_at);
-                continue;
+            let view = context.views.running(owner, producer);
+            let collection = view.map_or(CollectionState::Stopped, ProducerView::state);
+            if let Some(view) = view
+                && collection.is_ready()
+            {
+                delivery.last_ready_at = delivery.last_ready_at.max(view.ready_since);
+            } else if collection != CollectionState::StandsBy && should_deliver(context, producer) {
+                delivery.record_missing(context, producer, collection);
             }
-            if collecting == CollectionState::StandsBy || !should_deliver(c, producer) {
-                continue;
-            }
-            to_come += usize::from(!c.is_down(producer));
-            match collecting {
-                CollectionState::NoSets => &mut without_sets,
-                // The updaters may leave out all sets of this producer.
-                CollectionState::NotReady => continue,
-                _ => &mut not_connected,
-            }
-            .insert(producer.clone());
         }
-        let now = c.now.mono;
-        let (least, since) = self.least.filter(|(least, _)| *least <= to_come).unwrap_or((to_come, now));
-        self.least = Some((least, since));
-        let given_up = since + PATIENCE;
-        let until = if to_come > 0 { given_up } else { given_up.min(ready_at + first_update_delay(c)) };
-        if now < until {
-            return Err(until);
+        delivery
+    }
+
+    fn record_missing(&mut self, context: PlanContext<'_>, producer: &Name, collection: CollectionState) {
+        if !context.is_down(producer) {
+            self.pending += 1;
         }
-        let absent = [
-            (not_connected, ["is not connected", "are not connected"]),
-            (without_sets, ["has no metric sets", "have no metric sets"]),
-        ];
-        let told = absent.iter().filter(|(names, _)| !names.is_empty()).map(|(names, [one, many])| {
-            let fault = if names.len() == 1 { one } else { many };
-            format!("; {} of them {fault}: {}", names.len(), fitted(names, Some(NAMES_WIDTH)))
+        match collection {
+            // The updaters may deliberately exclude all sets of this producer.
+            CollectionState::NotReady => {}
+            CollectionState::NoSets => {
+                self.without_sets.insert(producer.clone());
+            }
+            _ => {
+                self.not_connected.insert(producer.clone());
+            }
+        }
+    }
+
+    /// Describes the producers that deliver nothing: `; 2 of them are not connected: node-[3,7]-ep`.
+    fn describe_missing(&self) -> String {
+        describe_fault(&self.not_connected, "is not connected", "are not connected")
+            + &describe_fault(&self.without_sets, "has no metric sets", "have no metric sets")
+    }
+}
+
+fn describe_fault(producers: &NameSet, singular: &str, plural: &str) -> String {
+    if producers.is_empty() {
+        return String::new();
+    }
+    let fault = if producers.len() == 1 { singular } else { plural };
+    format!("; {} of them {fault}: {}", producers.len(), fitted(producers, Some(NAMES_WIDTH)))
+}
+
+/// Describes the load of each aggregator that is up.
+fn describe_balance(state: &GroupState, context: PlanContext<'_>) -> String {
+    let group = context.name;
+    let aggregators = context.up().map(|(name, _)| name);
+    if !context.is_weighed {
+        let counts = aggregators.map(|name| (name, state.owned_by(name).count()));
+        format!("{group} is balanced: {}", format_loads(counts))
+    } else if state.owners.keys().any(|producer| context.is_down(producer)) {
+        let counts = aggregators.map(|name| {
+            let up = state.owned_by(name).filter(|producer| !context.is_down(producer)).count();
+            (name, format!("{up} of {} up", state.owned_by(name).count()))
         });
-        Ok(told.collect())
+        format!("{group} is balanced by metric sets for when all samplers are up: {}", format_loads(counts))
+    } else {
+        let loads = aggregators.map(|name| (name, balancer::load_of(context, state.owned_by(name))));
+        format!("{group} is balanced by metric sets: {}", format_loads(loads))
     }
 }
 
-/// Whether a producer should have metric sets. An aggregator only connects to a bridge, and collects nothing from it.
-/// One that advertises itself may be unknown to the configuration.
-fn should_deliver(c: PlanContext<'_>, producer: &Name) -> bool {
-    c.group.producers.get(producer).is_none_or(|Producer { daemon, kind, .. }| {
-        let aggregator = c.views.of(daemon).filter(|_| c.site.relations.group_of(daemon).is_some());
-        let has_collected =
-            || aggregator.is_some_and(|view| view.producers.values().any(|found| found.state().has_sets()));
-        *kind != ProducerKind::Bridge && (c.site.should_sample(daemon) || has_collected())
-    })
-}
-
-/// The producers of a lost aggregator, until others collect all of them.
-#[derive(Debug)]
-pub(super) struct Takeover {
-    pub(super) aggregator: Name,
-    pub(super) lost_at: MonoTime,
-    pub(super) producers: BTreeSet<Name>,
-    /// The operator has been told that some are still not collected.
-    is_late: bool,
-}
-
-impl Takeover {
-    /// An aggregator has been lost. This has to be called before its producers get other owners.
-    pub(super) fn begin(state: &GroupState, c: PlanContext<'_>, aggregator: &Name) -> Takeover {
-        let handed_over = state.handed_over_by(c.group, aggregator).map(|(producer, _)| producer);
-        let collected = state.owned_by(aggregator).chain(handed_over);
-        // Nobody knows what those deliver that only advertise themselves.
-        let is_configured = |producer: &Name| c.group.producers.contains_key(producer);
-        let producers =
-            collected.filter(|producer| is_configured(producer) && should_deliver(c, producer)).cloned().collect();
-        Takeover { aggregator: aggregator.clone(), lost_at: c.now.mono, producers, is_late: false }
-    }
-
-    /// Tells the operator how far the takeover is, if that is news. Says whether it goes on.
-    pub(super) fn review(&mut self, state: &GroupState, c: PlanContext<'_>, changes: &mut PlanOutcome) -> bool {
-        self.producers.retain(|producer| state.owners.contains_key(producer) && !c.is_down(producer));
-        let (mut ready_at, mut missing) = (BTreeMap::new(), BTreeSet::new());
-        for producer in &self.producers {
-            let found = state.owners.get(producer).and_then(|owner| c.views.running(owner, producer));
-            match found.filter(|found| found.state().is_ready()) {
-                Some(found) => drop(ready_at.insert(producer.clone(), found.ready_since)),
-                None => drop(missing.insert(producer.clone())),
-            }
-        }
-        let elapsed = c.now.mono - self.lost_at;
-        let whose = format!("{} of aggregator {}", many(self.producers.len(), "producer"), self.aggregator);
-        let after = format!("{} after its loss", seconds(elapsed));
-        if missing.is_empty() {
-            let fact = Fact::news(format!("{whose} {} collected again, {after}", are(self.producers.len())));
-            let fact = fact.of([&self.aggregator]).measured(Measured::Takeover(elapsed));
-            let aggregator = self.aggregator.clone();
-            let taken_over = CompletedTakeover { aggregator, ready_at, fact };
-            changes.taken_over.extend((!self.producers.is_empty()).then_some(taken_over));
-            return false;
-        }
-        if self.is_late {
-            return true;
-        }
-        if elapsed < LATE {
-            changes.requeue_by(self.lost_at + LATE);
-            return true;
-        }
-        self.is_late = true;
-        let what = format!("{} of {whose} {} still not collected, {after}", missing.len(), are(missing.len()));
-        let fact = Fact::warning(what).because("the log of the aggregators that took over may say why");
-        changes.facts.push(Fact { uncollected: missing.into_iter().collect(), ..fact.of([&self.aggregator]) });
-        true
-    }
-
-    /// Has the new owners asked about the producers. The list stays the same until all are there, because each change of
-    /// an assignment has a daemon looked at.
-    pub(super) fn await_producers(&self, state: &GroupState, assignments: &mut BTreeMap<Name, Assignment>) {
-        for producer in self.producers.iter().filter(|_| !self.is_late) {
-            if let Some(assignment) = state.owners.get(producer).and_then(|owner| assignments.get_mut(owner)) {
-                assignment.awaited.insert(producer.clone());
-            }
-        }
-    }
-}
-
-/// `0.9 s`
-fn seconds(duration: Duration) -> String {
-    let tenths = duration.as_micros().div_ceil(100_000);
-    format!("{}.{} s", tenths / 10, tenths % 10)
+/// Returns whether a producer should have metric sets. An aggregator only connects to a bridge, and collects nothing
+/// from it. An advertised producer, which may be unknown to the configuration, is assumed to have sets.
+pub(super) fn should_deliver(context: PlanContext<'_>, producer: &Name) -> bool {
+    let Some(producer) = context.group.producers.get(producer) else { return true };
+    let daemon = &producer.daemon;
+    let is_aggregator_with_sets = || {
+        context.site.relations.group_of(daemon).is_some()
+            && context.views.of(daemon).is_some_and(|view| view.producers.values().any(|view| view.state().has_sets()))
+    };
+    producer.kind != ProducerKind::Bridge && (context.site.should_sample(daemon) || is_aggregator_with_sets())
 }

@@ -1,100 +1,115 @@
-//! The memory of a group's planner from one plan to the next.
+//! The state that a group's planner keeps from one plan to the next.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{AggregatorGroup, Producer, share_name};
 use crate::facts::Moving;
-use crate::notation::time::{MonoTime, Now};
-use crate::notation::{Name, NameSet};
+use crate::notation::{MonoTime, Name, NameSet, Now};
 
-/// Which aggregator of a group collects which producer, and which hand-overs are under way.
+/// Which aggregator of a group collects which producer, and which handovers are in progress.
 #[derive(Debug, Default)]
 pub(super) struct GroupState {
     /// The aggregator that should collect each producer from now on.
     pub(super) owners: BTreeMap<Name, Name>,
-    /// The aggregator that each configured producer belongs to when none is away.
+    /// The preferred aggregator of each configured producer.
     pub(super) homes: BTreeMap<Name, Name>,
-    /// Producers that still run on another aggregator than their owner, by the producer and that other aggregator.
-    pub(super) handovers: BTreeMap<(Name, Name), Handover>,
-    /// The aggregator that each producer stands by on.
+    /// The producers that still run on an aggregator other than their owner.
+    pub(super) handovers: BTreeMap<HandoverKey, Handover>,
+    /// The aggregator on which each producer stands by.
     pub(super) standbys: BTreeMap<Name, Name>,
-    /// Producers that could not be moved, and until when they stay where they are.
+    /// The producers whose handover has failed, and until when they stay where they are.
     pub(super) pinned: BTreeMap<Name, MonoTime>,
-    /// Producers that advertised themselves, and since when they have been seen.
+    /// The producers that have advertised themselves, and when each was first seen.
     pub(super) advertised: BTreeMap<Name, MonoTime>,
-    /// The daemons that these stand for, each with its producer, as far as that is known.
+    /// The advertised producer of each daemon that has been identified.
     pub(super) advertisers: BTreeMap<Name, Name>,
-    /// Aggregators that have come back, or are no longer drained, and may not have all their work yet.
+    /// The aggregators that are back from an outage or a drain, and may not have all their producers yet.
     pub(super) returned: BTreeSet<Name>,
-    /// Producers that have just moved, and until when the levels above may fetch their sets quickly.
+    /// The producers that have just moved, and until when temporary updaters may be fetching their sets downstream.
     pub(super) boosted: BTreeMap<Name, MonoTime>,
-    /// Samples of all have come since the group was placed.
+    /// Whether every producer has delivered a sample since the group was placed.
     pub(super) has_delivered: bool,
 }
 
-/// A producer that still runs on an aggregator which is not its owner.
+/// Identifies a handover. A producer that runs on several aggregators has several handovers, which sort next to each
+/// other.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct HandoverKey {
+    pub(super) producer: Name,
+    /// The aggregator that must give up the producer.
+    pub(super) from: Name,
+}
+
+impl HandoverKey {
+    pub(super) fn new(producer: &Name, from: &Name) -> HandoverKey {
+        HandoverKey { producer: producer.clone(), from: from.clone() }
+    }
+}
+
+/// The state of a producer that still runs on an aggregator other than its owner.
 #[derive(Debug)]
 pub(super) struct Handover {
-    /// Since when its owner should take over.
+    /// When the current owner was asked to take over.
     pub(super) since: MonoTime,
-    /// The plan has decided on the move, so the operator is told of it. `false` for a misplaced producer.
+    /// The planner chose this move, so it is reported to operators. `false` for a misplaced producer.
     pub(super) is_planned: bool,
-    /// The new owner fetches its sets quickly at first.
+    /// The new owner first fetches the sets with a temporary fast updater.
     pub(super) is_boosted: bool,
-    /// The owner has taken over, and the producer is being stopped on the former aggregator. The hand-over stays on the
-    /// list until that has happened. Otherwise a producer whose stop fails would be taken for a misplaced one.
+    /// The owner has taken over, and the previous aggregator is stopping the producer. The handover is kept until the
+    /// stop succeeds. Otherwise a producer whose stop fails would be mistaken for a misplaced one.
     pub(super) is_stopping: bool,
 }
 
 impl Handover {
-    pub(super) fn since(now: Now) -> Handover {
+    pub(super) fn unplanned(now: Now) -> Handover {
         Handover { since: now.mono, is_planned: false, is_boosted: false, is_stopping: false }
     }
 }
 
 impl GroupState {
-    /// Forgets producers that the configuration no longer has or that have been cut into shares, and aggregators that
-    /// have left the group.
-    pub(super) fn keep(&mut self, group: &AggregatorGroup) {
+    /// Forgets the producers that have been removed or split, and the aggregators that have left the group.
+    pub(super) fn retain_configured(&mut self, group: &AggregatorGroup) {
         let GroupState { owners, homes, handovers, standbys, pinned, advertised, returned, .. } = self;
         let is_member = |aggregator: &Name| group.aggregators.binary_search(aggregator).is_ok();
-        let is_configured = |name: &Name| group.producers.contains_key(name);
-        let has_home = |name: &Name| is_configured(name) && !is_cut(group, name);
-        let is_placed = |name: &Name| has_home(name) || advertised.contains_key(name);
+        let is_configured = |producer: &Name| group.producers.contains_key(producer);
+        let exists = |producer: &Name| is_configured(producer) || advertised.contains_key(producer);
+        let needs_home = |producer: &Name| is_configured(producer) && !is_split(group, producer);
+        let needs_owner = |producer: &Name| needs_home(producer) || advertised.contains_key(producer);
         returned.retain(is_member);
-        owners.retain(|name, owner| is_placed(name) && is_member(owner));
-        homes.retain(|name, home| has_home(name) && is_member(home));
-        standbys.retain(|name, standby| is_placed(name) && is_member(standby));
-        handovers.retain(|(name, from), _| (is_configured(name) || advertised.contains_key(name)) && is_member(from));
-        pinned.retain(|name, _| is_configured(name));
+        owners.retain(|producer, owner| needs_owner(producer) && is_member(owner));
+        homes.retain(|producer, home| needs_home(producer) && is_member(home));
+        standbys.retain(|producer, standby| needs_owner(producer) && is_member(standby));
+        handovers.retain(|key, _| exists(&key.producer) && is_member(&key.from));
+        pinned.retain(|producer, _| is_configured(producer));
     }
 
-    /// The producers that an aggregator should collect.
+    /// Returns the producers that an aggregator should collect.
     pub(super) fn owned_by(&self, aggregator: &Name) -> impl Iterator<Item = &Name> {
         self.owners.iter().filter(move |(_, owner)| *owner == aggregator).map(|(producer, _)| producer)
     }
 
-    /// How many producers an aggregator collects or has yet to hand over.
-    pub(super) fn left_on(&self, aggregator: &Name) -> usize {
-        let handed_over = self.handovers.keys().filter(|(_, from)| from == aggregator).map(|(producer, _)| producer);
-        self.owned_by(aggregator).chain(handed_over).collect::<BTreeSet<_>>().len()
+    /// Counts the producers that an aggregator owns or has yet to hand over.
+    pub(super) fn remaining_on(&self, aggregator: &Name) -> usize {
+        let leaving = self.handovers.keys().filter(|key| key.from == *aggregator).map(|key| &key.producer);
+        self.owned_by(aggregator).chain(leaving).collect::<BTreeSet<_>>().len()
     }
 
-    /// The producers that an aggregator collects until their owners have taken over, with these owners. If the
-    /// aggregator is lost, nobody may collect them for a moment.
+    /// Returns the producers that `from` collects until their owners are ready, each with its owner. If `from` fails,
+    /// these producers may be uncollected for a moment.
     pub(super) fn handed_over_by<'a>(
         &'a self,
         group: &'a AggregatorGroup,
         from: &Name,
     ) -> impl Iterator<Item = (&'a Name, &'a Name)> {
-        let under_way = self.handovers.iter().filter(move |((_, on), handover)| on == from && !handover.is_stopping);
-        under_way.flat_map(move |((producer, _), _)| self.successors(group, producer))
+        let pending = self.handovers.iter().filter(move |(key, handover)| key.from == *from && !handover.is_stopping);
+        pending.flat_map(move |(key, _)| self.successors(group, &key.producer))
     }
 
-    /// A producer with its owner. If it has been cut into shares, these shares with their owners.
+    /// Returns what takes over from a producer, as pairs of a producer and its owner: the producer itself or, if it has
+    /// been split, its shares.
     pub(super) fn successors<'a>(&'a self, group: &'a AggregatorGroup, producer: &Name) -> Vec<(&'a Name, &'a Name)> {
         match self.owners.get_key_value(producer) {
-            Some(own) => vec![own],
+            Some(owned) => vec![owned],
             None => shares_of(group, producer).filter_map(|share| self.owners.get_key_value(&share.name)).collect(),
         }
     }
@@ -110,21 +125,29 @@ pub(in crate::controller) fn shares_of<'g>(
     following.take_while(move |producer| producer.share.as_ref().is_some_and(|share| share.of == whole))
 }
 
-/// Whether a producer has been cut into shares.
-pub(super) fn is_cut(group: &AggregatorGroup, producer: &Name) -> bool {
+/// Returns whether a producer has been split into shares. Such a producer has no owner; only its shares do.
+pub(super) fn is_split(group: &AggregatorGroup, producer: &Name) -> bool {
     shares_of(group, producer).next().is_some()
 }
 
-/// Producers by the aggregator that they leave and the one that they go to.
+/// Groups moving producers by their previous and their new aggregator.
 #[derive(Debug, Default)]
-pub(super) struct Moves(BTreeMap<(Name, Name), NameSet>);
+pub(super) struct Moves(BTreeMap<Route, NameSet>);
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Route {
+    from: Name,
+    to: Name,
+}
 
 impl Moves {
     pub(super) fn add(&mut self, from: &Name, to: &Name, producer: &Name) {
-        self.0.entry((from.clone(), to.clone())).or_default().insert(producer.clone());
+        let route = Route { from: from.clone(), to: to.clone() };
+        self.0.entry(route).or_default().insert(producer.clone());
     }
 
-    pub(super) fn all(self) -> impl Iterator<Item = Moving> {
-        self.0.into_iter().map(|((from, to), producers)| Moving { from, to, producers })
+    /// Returns one entry for each pair of aggregators, in the order of their names.
+    pub(super) fn into_grouped(self) -> impl Iterator<Item = Moving> {
+        self.0.into_iter().map(|(Route { from, to }, producers)| Moving { from, to, producers })
     }
 }

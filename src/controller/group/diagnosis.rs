@@ -1,0 +1,342 @@
+//! Finds out why a producer is not being collected.
+//!
+//! A producer has no problem if it has no sets to collect, or if no updater matches its sets.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::time::Duration;
+
+use super::GroupPlanner;
+use super::advertisers::endpoint_aliases;
+use crate::cluster::{Daemon, Producer, ProducerKind};
+use crate::controller::failure_detector::FailureDetector;
+use crate::controller::plan::PlanContext;
+use crate::controller::update_schedule::fetch_interval;
+use crate::controller::view::{CollectionState, DaemonView, Health, ProducerView};
+use crate::desired::Coverage;
+use crate::notation::{MonoTime, Name, address};
+use crate::status::Why;
+
+/// Metric sets are configured, looked up and fetched for the first time within this time plus one update interval.
+const FIRST_FETCH_DELAY: Duration = Duration::from_secs(3);
+/// How long a group that has just started waits for the first sample of each producer, unless two update intervals are
+/// longer. Also how long a connection may be missing before the network is suspected.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The reason why a producer is not being collected.
+pub(super) struct Problem<'a> {
+    pub(super) why: Why,
+    /// The aggregator that should collect the producer, if there is one.
+    pub(super) aggregator: Option<&'a Name>,
+    pub(super) since: MonoTime,
+}
+
+/// Everything that is needed to diagnose the producers of one group at one moment.
+pub(super) struct Diagnosis<'a> {
+    planner: &'a GroupPlanner,
+    context: PlanContext<'a>,
+    /// The planners of all groups.
+    planners: &'a BTreeMap<Name, GroupPlanner>,
+    failure_detector: &'a FailureDetector,
+    /// The producers and sets that each updater matches; `None` if only the daemon can evaluate the updater.
+    coverage: Vec<Option<Coverage>>,
+    /// The daemon behind each advertised producer.
+    daemon_by_producer: BTreeMap<&'a Name, &'a Name>,
+    /// The producers that some aggregator is collecting.
+    collected: HashSet<&'a Name>,
+}
+
+impl<'a> Diagnosis<'a> {
+    pub(super) fn new(
+        planner: &'a GroupPlanner,
+        context: PlanContext<'a>,
+        planners: &'a BTreeMap<Name, GroupPlanner>,
+        failure_detector: &'a FailureDetector,
+    ) -> Diagnosis<'a> {
+        let advertisers = planner.advertisers(context.site, context.name, context.views);
+        Diagnosis {
+            planner,
+            context,
+            planners,
+            failure_detector,
+            coverage: context.group.updaters.iter().map(Coverage::of).collect(),
+            daemon_by_producer: advertisers.into_iter().map(|(daemon, producer)| (producer, daemon)).collect(),
+            collected: collected_producers(context, failure_detector),
+        }
+    }
+
+    /// Returns since when the group has had a plan, or has been waiting for one.
+    pub(super) fn group_since(&self) -> MonoTime {
+        self.planner.placed_at.unwrap_or(self.planner.known_since)
+    }
+
+    /// Returns why a producer is not being collected; `None` if nothing is missing.
+    pub(super) fn problem_of(&self, name: &Name) -> Option<Problem<'a>> {
+        let context = self.context;
+        if self.is_collected(name) || self.has_nothing_to_collect(name) {
+            return None;
+        }
+        let aggregators = &context.group.aggregators;
+        if aggregators.iter().all(|aggregator| context.views.health(aggregator) == Health::Down) {
+            let last_failure = aggregators.iter().filter_map(|aggregator| context.views.of(aggregator)?.since).max();
+            let since = last_failure.unwrap_or(self.group_since());
+            return Some(Problem { why: Why::NoAggregator, aggregator: None, since });
+        }
+        let Some(owner) = self.planner.state.owners.get(name).filter(|owner| context.views.is_up(owner)) else {
+            return Some(Problem { why: Why::NotPlanned, aggregator: None, since: self.group_since() });
+        };
+        if let Some(since) = self.failure_detector.unproven_since(owner) {
+            return Some(Problem { why: Why::AggregatorSilent, aggregator: Some(owner), since });
+        }
+        self.problem_on_owner(name, owner)
+    }
+
+    /// Returns why a working aggregator is not collecting a producer that it owns.
+    fn problem_on_owner(&self, name: &Name, owner: &'a Name) -> Option<Problem<'a>> {
+        let context = self.context;
+        // A source that has always been available gets the same time for its first fetch, from the start of the
+        // process.
+        let available_since =
+            self.daemon_of(name).and_then(|daemon| self.available_since(daemon)).unwrap_or(MonoTime::ORIGIN);
+        if context.now.mono < available_since + fetch_interval(context.group).unwrap_or_default() + FIRST_FETCH_DELAY {
+            return None;
+        }
+        let view = context.views.running(owner, name);
+        let why = self.classify(name, owner, view.map_or(CollectionState::Stopped, ProducerView::state))?;
+        let since = match view {
+            // The sets are ready, but their samples have stopped.
+            Some(view) if view.state().is_ready() => view.flow.since,
+            _ => self.unready_since(name, view).max(available_since),
+        };
+        Some(Problem { why, aggregator: Some(owner), since })
+    }
+
+    /// Translates the state of a producer on its owner into a reason; `None` if that state is correct.
+    fn classify(&self, name: &Name, owner: &Name, state: CollectionState) -> Option<Why> {
+        let down_or = |why: Why| self.daemon_of(name).and_then(|daemon| self.down_reason(daemon)).unwrap_or(why);
+        match state {
+            CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false } => None,
+            CollectionState::NoSets => {
+                let producer = self.context.group.producers.get(name);
+                producer.is_none_or(|producer| self.should_have_sets(&producer.daemon)).then_some(Why::NoSets)
+            }
+            CollectionState::NotReady | CollectionState::StandsBy if !self.is_matched_by_updater(owner, name) => None,
+            CollectionState::NotReady => Some(Why::NotReady),
+            CollectionState::StandsBy => Some(down_or(Why::NotReady)),
+            CollectionState::Late | CollectionState::Stuck { is_confirmed: true } => Some(down_or(Why::Stale)),
+            CollectionState::Stopped | CollectionState::Connecting => Some(down_or(Why::NotConnected)),
+        }
+    }
+
+    /// Returns since when a producer has had no ready sets for its current reason.
+    fn unready_since(&self, name: &Name, view: Option<&ProducerView>) -> MonoTime {
+        let unready_since = view.map_or(self.group_since(), |view| view.unready_since);
+        // While the source was down, that was its only problem. Its owner may be the first to see that it is back, and
+        // for most sources of other instances there is no other evidence.
+        let connected_at = view.filter(|view| view.is_connected).and_then(|view| view.connection_since);
+        let last_change = connected_at.max(self.planner.takeovers.failed_at(name));
+        last_change.map_or(unready_since, |changed_at| changed_at.max(unready_since))
+    }
+
+    /// Returns whether the group has just started, and awaits the first sample of a producer that has been up since
+    /// then.
+    pub(super) fn awaits_first_sample(&self, name: &Name) -> bool {
+        let context = self.context;
+        let timeout = STARTUP_TIMEOUT.max(2 * fetch_interval(context.group).unwrap_or_default());
+        let view_on_owner = || context.views.running(self.planner.state.owners.get(name)?, name);
+        !self.planner.state.has_delivered
+            && context.now.mono < self.group_since() + timeout
+            && !self.has_nothing_to_collect(name)
+            && context.source(name).is_none_or(|view| view.since.is_none())
+            && view_on_owner().is_some_and(|view| view.flow.age.is_none() && !view.is_idle)
+    }
+
+    /// Returns the likely cause of a problem and its fix, as a sentence; empty if nothing more is known.
+    pub(super) fn explain(&self, name: &Name, problem: &Problem<'_>) -> &'static str {
+        let context = self.context;
+        let is_collected = |daemon: &Name| self.producers_of(daemon).any(|producer| self.collected.contains(producer));
+        let is_lasting = context.now.mono >= problem.since + STARTUP_TIMEOUT;
+        let is_visible = || context.up().any(|(_, view)| view.producers.contains_key(name));
+        match (context.group.producers.get(name), &problem.why) {
+            (None, Why::NotPlanned) if !is_visible() => {
+                "They advertise themselves to none of the aggregators that are up: name all of the group in \
+                 `advertise`."
+            }
+            (None, Why::NotConnected) => {
+                "They have to advertise themselves anew. maestro has them do so as soon as they answer."
+            }
+            // The shares of one producer also have the same daemon, but each has its own sets.
+            (Some(Producer { share: None, daemon, .. }), Why::NotReady | Why::NoSets) if is_collected(daemon) => {
+                "Another producer brings the metric sets of the same daemons: an aggregator takes each set once only."
+            }
+            (Some(Producer { daemon, .. }), Why::NotConnected) if is_lasting && context.views.is_up(daemon) => {
+                "Their aggregator has no connection, though maestro has: look at its network and, with \
+                 `getent ahosts HOST`, at the first address that it finds for their hosts. It calls no other."
+            }
+            _ => "",
+        }
+    }
+
+    /// Returns the daemons that should advertise themselves to the group, but have not been seen. Returns none if there
+    /// are enough unidentified producers to account for all of them.
+    pub(super) fn absent_advertisers(&self) -> Vec<&'a Name> {
+        let context = self.context;
+        if context.group.listeners.is_empty() {
+            return Vec::new();
+        }
+        let identified: BTreeSet<&Name> = self.daemon_by_producer.values().copied().collect();
+        let is_absent = |daemon: &&Name| !identified.contains(*daemon) && self.producers_of(daemon).next().is_none();
+        let absent: Vec<&Name> = context.site.relations.advertising_to(context.name).filter(is_absent).collect();
+        let unidentified = self.planner.state.advertised.len() - identified.len();
+        if unidentified >= absent.len() { Vec::new() } else { absent }
+    }
+
+    /// Returns the problem of a daemon that has not advertised itself.
+    pub(super) fn problem_of_absent(&self, daemon: &Name) -> Problem<'a> {
+        Problem {
+            why: self.down_reason(daemon).unwrap_or(Why::NotConnected),
+            aggregator: None,
+            since: self.context.views.of(daemon).and_then(|view| view.since).unwrap_or(self.group_since()),
+        }
+    }
+
+    /// Returns the likely cause for which a daemon that is not down has not advertised itself, as a sentence.
+    pub(super) fn explain_absent(&self, daemon: &Name) -> String {
+        let group = self.context.name;
+        let daemon = self.context.site.cluster.daemons.get(daemon);
+        match daemon.and_then(|daemon| find_name_conflict(daemon, &self.daemon_by_producer)) {
+            Some((other, host)) => format!(
+                "{other} calls itself `{host}`, and {group} takes one host of each name: correct the names with \
+                 `hostnamectl`."
+            ),
+            None => explain_missing_advertisement(self.context),
+        }
+    }
+
+    /// Returns whether an operator has drained the daemon behind a producer. `name` may also be a daemon's name.
+    pub(super) fn is_drained(&self, name: &Name) -> bool {
+        self.context.drains.commanded_drain(self.daemon_of(name).unwrap_or(name)).is_some()
+    }
+
+    /// Returns whether a producer is being collected. A share is also collected through its whole producer.
+    fn is_collected(&self, name: &Name) -> bool {
+        self.collected.contains(name)
+            || self.context.share(name).is_some_and(|share| self.collected.contains(&share.of))
+    }
+
+    /// Returns whether a configured producer cannot have metric sets. An aggregator only connects to a bridge.
+    fn has_nothing_to_collect(&self, name: &Name) -> bool {
+        let Some(producer) = self.context.group.producers.get(name) else { return false };
+        let may_have_sets =
+            || self.should_have_sets(&producer.daemon) || self.context.site.may_sample(&producer.daemon);
+        producer.kind == ProducerKind::Bridge || !may_have_sets()
+    }
+
+    /// Returns whether a daemon should have metric sets, because it samples them or collects them.
+    fn should_have_sets(&self, daemon: &Name) -> bool {
+        let has_collected = |view: &DaemonView| view.producers.values().any(|producer| producer.state().has_sets());
+        self.context.site.should_sample(daemon)
+            || (self.works_since(daemon).is_some() && self.context.views.up(daemon).is_none_or(has_collected))
+    }
+
+    /// Returns since when an aggregator of any group has had something to collect.
+    fn works_since(&self, aggregator: &Name) -> Option<MonoTime> {
+        self.planners.get(self.context.site.relations.group_of(aggregator)?)?.works_since(aggregator)
+    }
+
+    /// Returns when a daemon last came back up or got something to collect; `None` if neither has happened.
+    fn available_since(&self, daemon: &Name) -> Option<MonoTime> {
+        let up_since = self.context.views.up(daemon).and_then(|view| view.since);
+        self.works_since(daemon).max(up_since)
+    }
+
+    /// Returns whether an updater matches any set that a producer offers to an aggregator. Sets that no updater matches
+    /// are expected never to become ready, or never to change.
+    fn is_matched_by_updater(&self, aggregator: &Name, producer: &Name) -> bool {
+        let observed = self.context.views.observed(aggregator).and_then(|daemon| daemon.producers.get(producer));
+        let matches = |coverage: &Coverage| {
+            let mut offered = observed.into_iter().flat_map(|observed| &observed.sets);
+            coverage.has(producer) && offered.any(|set| coverage.fetches(set))
+        };
+        self.coverage.iter().any(|coverage| coverage.as_ref().is_none_or(matches))
+    }
+
+    /// Returns the daemon behind a configured or advertised producer.
+    fn daemon_of(&self, producer: &Name) -> Option<&'a Name> {
+        let configured = self.context.group.producers.get(producer).map(|producer| &producer.daemon);
+        configured.or_else(|| self.daemon_by_producer.get(producer).copied())
+    }
+
+    /// Returns the group's configured producers for a daemon.
+    fn producers_of(&self, daemon: &Name) -> impl Iterator<Item = &'a Name> {
+        let in_all_groups = self.context.site.relations.collected_by(daemon).iter();
+        in_all_groups.filter(|(group, _)| group == self.context.name).map(|(_, producer)| producer)
+    }
+
+    /// Returns [`Why::DaemonDown`] if a daemon is down.
+    fn down_reason(&self, daemon: &Name) -> Option<Why> {
+        let reason = self.context.views.of(daemon)?.source.down.as_ref()?;
+        Some(Why::DaemonDown { reason: reason.to_string() })
+    }
+}
+
+/// Returns the producers that deliver new samples to an aggregator which is known to be working.
+fn collected_producers<'a>(context: PlanContext<'a>, failure_detector: &FailureDetector) -> HashSet<&'a Name> {
+    let working = context.up().filter(|(aggregator, _)| failure_detector.unproven_since(aggregator).is_none());
+    let delivers = |view: &ProducerView| {
+        matches!(view.state(), CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false })
+    };
+    working.flat_map(|(_, daemon)| &daemon.producers).filter(|(_, view)| delivers(view)).map(|(name, _)| name).collect()
+}
+
+/// Lists the possible reasons why an advertisement has not arrived, including the filters of the group's listeners.
+fn explain_missing_advertisement(context: PlanContext<'_>) -> String {
+    let mut filters = Vec::new();
+    for listener in context.group.listeners.values() {
+        for (key, filter) in [("regex", &listener.regex), ("ip", &listener.ip)] {
+            if let Some(filter) = filter {
+                filters.push(format!("`{key}: {filter}`"));
+            }
+        }
+    }
+    let filtered = if filters.is_empty() {
+        String::new()
+    } else {
+        format!(", or no `prdcr_listen` takes them: it has {}", filters.join(" and "))
+    };
+    let group = context.name;
+    format!("{group} has no advertisement of theirs{filtered}. Another host may have the same name: `hostname` tells.")
+}
+
+/// Returns another daemon that has advertised itself under the host name of `daemon`, or as `localhost`, together with
+/// that host name. An aggregator rejects the second advertiser of a name.
+fn find_name_conflict<'n>(
+    daemon: &Daemon,
+    daemon_by_producer: &BTreeMap<&'n Name, &'n Name>,
+) -> Option<(&'n Name, &'n str)> {
+    let aliases: Vec<String> = endpoint_aliases(daemon).collect();
+    daemon_by_producer.iter().find_map(|(producer, other)| {
+        let (host, _) = producer.rsplit_once(':')?;
+        let conflicts = address::is_localhost(host) || aliases.contains(&host.to_ascii_lowercase());
+        conflicts.then_some((*other, host))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::Endpoint;
+
+    #[test]
+    fn advertiser_with_the_same_host_name_is_a_conflict() {
+        let endpoints = vec![Endpoint { port: 411, ..Endpoint::default() }];
+        let daemon = Daemon { host: "node-2.example.org".into(), endpoints, ..Daemon::default() };
+        let other = Name::from("node-1");
+        for (producer, expected) in
+            [("Node-2:411", Some("Node-2")), ("localhost:411", Some("localhost")), ("node-1:411", None)]
+        {
+            let producer = Name::from(producer);
+            let advertisers = BTreeMap::from([(&producer, &other)]);
+            assert_eq!(find_name_conflict(&daemon, &advertisers), expected.map(|host| (&other, host)), "{producer}");
+        }
+    }
+}

@@ -1,0 +1,296 @@
+//! Decides when the previous owner of a producer may stop it without losing a sample, or when a handover has failed.
+//!
+//! [`super::handover`] describes the phases of a handover.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use super::balancer::load_of;
+use super::handover::{move_event, needs_boost};
+use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
+use crate::controller::daemons::collectors;
+use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
+use crate::controller::update_schedule::{slowest_interval, until_best_handover};
+use crate::controller::view::{CollectionState, ProducerView};
+use crate::facts::{Fact, Moving};
+use crate::ldmsd::observation::ObservedProducer;
+use crate::notation::words::many;
+use crate::notation::{MonoTime, Name, Now};
+
+/// A set is not updated during its first second. The rest is a margin for the tick itself.
+const MIN_FIRST_UPDATE_DELAY: Duration = Duration::from_millis(1_200);
+/// The longest time until the next tick of a temporary updater.
+const BOOST_INTERVAL: Duration = Duration::from_millis(200);
+/// How long the new owner's temporary updater can be relied on, from the start of a handover. Sets that are ready too
+/// late for it wait for the regular updaters.
+const BOOST_DURATION: Duration = Duration::from_millis(3_400);
+/// How long after a move temporary updaters may be running downstream: their lifetime, and a second for a busy daemon
+/// to start them.
+const DOWNSTREAM_BOOST_DURATION: Duration = Duration::from_millis(4_500);
+/// The longest time until a new connection or a ready set shows in the views.
+const MAX_OBSERVATION_DELAY: Duration = Duration::from_secs(1);
+/// A new owner that is not ready after this time is considered unable to collect the producer.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a producer stays where it is after a failed handover.
+const PIN_DURATION: Duration = Duration::from_secs(300);
+
+/// The next step of a handover.
+enum Step {
+    /// Check again at this time, at the latest.
+    WaitUntil(MonoTime),
+    /// Disconnect the downstream aggregators from the previous owner, so that it can stop the producer safely.
+    DisconnectDownstream,
+    /// Stop the producer on the previous owner.
+    Stop,
+    /// Wait for the previous owner to carry out the stop.
+    AwaitStop,
+    /// Forget the handover: the previous owner no longer runs the producer.
+    Finish,
+    /// Leave the producer with the previous owner, because the new one cannot collect it.
+    Abandon,
+}
+
+/// Takes the next step of each handover. A producer whose new owner is ready is marked to be stopped on the previous
+/// one.
+pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
+    // All steps are decided first, because abandoning one handover changes an owner on which another may depend.
+    let steps: Vec<(HandoverKey, Step)> =
+        state.handovers.iter().map(|(key, handover)| (key.clone(), next_step(state, context, key, handover))).collect();
+    let mut taken_over = Moves::default();
+    let mut to_report = Moves::default();
+    for (key, step) in steps {
+        match step {
+            Step::WaitUntil(deadline) => outcome.requeue_by(deadline),
+            Step::DisconnectDownstream => {
+                outcome.to_disconnect.insert(key.from);
+            }
+            Step::Stop => {
+                let Some(handover) = state.handovers.get_mut(&key) else { continue };
+                handover.is_stopping = true;
+                let is_planned = handover.is_planned;
+                for (successor, owner) in state.successors(context.group, &key.producer) {
+                    taken_over.add(&key.from, owner, successor);
+                    if is_planned {
+                        to_report.add(&key.from, owner, successor);
+                    }
+                }
+            }
+            Step::AwaitStop => {}
+            Step::Finish => {
+                state.handovers.remove(&key);
+            }
+            Step::Abandon => abandon(state, &key, context.now, outcome),
+        }
+    }
+    for moving in to_report.into_grouped() {
+        let Moving { from, to, producers } = &moving;
+        let message = format!("{} went from {from} to {to}", many(producers.len(), "producer"));
+        outcome.facts.push(move_event(message, &moving));
+    }
+    outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
+}
+
+/// Gives a producer back to its previous owner, and pins it there.
+fn abandon(state: &mut GroupState, key: &HandoverKey, now: Now, outcome: &mut PlanOutcome) {
+    let HandoverKey { producer, from } = key;
+    state.handovers.remove(key);
+    if let Some(to) = state.owners.insert(producer.clone(), from.clone()) {
+        let message = format!("{to} cannot collect {producer}, which {from} can");
+        outcome.facts.push(Fact::warning(message).because("it stays there").of([from, &to]));
+    }
+    let pinned_until = now.mono + PIN_DURATION;
+    state.pinned.insert(producer.clone(), pinned_until);
+    outcome.requeue_by(pinned_until);
+}
+
+/// Records the producers whose sets are now boosted downstream. If such a producer moves again, its stop waits for the
+/// end of the boost: no moment is far enough from the ticks of a temporary updater.
+pub(super) fn record_downstream_boosts(state: &mut GroupState, now: Now, moved: &[(MovePhase, Moving)]) {
+    state.boosted.retain(|_, until| *until > now.mono);
+    for (_, moving) in moved.iter().filter(|(phase, _)| *phase != MovePhase::Starting) {
+        for producer in &moving.producers {
+            state.boosted.insert(producer.clone(), now.mono + DOWNSTREAM_BOOST_DURATION);
+        }
+    }
+}
+
+/// Returns how long the sets of a newly started producer take from being ready to their first update.
+pub(super) fn first_update_delay(context: PlanContext<'_>) -> Duration {
+    if needs_boost(context) { boosted_update_delay() } else { regular_update_delay(context) }
+}
+
+/// Returns how long a temporary updater takes to update a set that has just become ready.
+fn boosted_update_delay() -> Duration {
+    MIN_FIRST_UPDATE_DELAY + BOOST_INTERVAL
+}
+
+/// Returns how long the group's regular updaters take to update a set that has just become ready.
+fn regular_update_delay(context: PlanContext<'_>) -> Duration {
+    MIN_FIRST_UPDATE_DELAY.max(2 * slowest_interval(&context.group.updaters))
+}
+
+fn next_step(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey, handover: &Handover) -> Step {
+    let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
+    if handover.is_stopping {
+        return Step::AwaitStop;
+    }
+    if previous.is_idle && !handover.is_planned {
+        // The producer was only a standby. If it were fetched until it stops, its sets would briefly appear downstream.
+        return Step::Stop;
+    }
+    let pending = PendingHandover { state, context, key, handover, previous };
+    // Cheap queries do not show that sets have become ready, so a view from before the handover may be out of date. The
+    // aggregator is being queried.
+    if previous.seen_at < Some(handover.since) {
+        return Step::WaitUntil(pending.deadline());
+    }
+    if !previous.state().is_ready() {
+        // The previous owner collects nothing, so no sample can be lost.
+        return Step::Stop;
+    }
+    match pending.successors_ready_since() {
+        Some(ready_since) => pending.step_when_ready(ready_since),
+        None => pending.step_when_not_ready(),
+    }
+}
+
+/// A handover whose producer has not been stopped on the previous owner yet.
+struct PendingHandover<'a> {
+    state: &'a GroupState,
+    context: PlanContext<'a>,
+    key: &'a HandoverKey,
+    handover: &'a Handover,
+    /// The view of the producer on the previous owner.
+    previous: &'a ProducerView,
+}
+
+impl PendingHandover<'_> {
+    fn deadline(&self) -> MonoTime {
+        self.handover.since + HANDOVER_TIMEOUT
+    }
+
+    /// Returns since when the producer, or each of its shares, has been ready on its new owner; `None` if one is not
+    /// ready, or if a new owner lacks its downstream connection.
+    fn successors_ready_since(&self) -> Option<MonoTime> {
+        let successors = self.state.successors(self.context.group, &self.key.producer);
+        let mut latest = None;
+        for (successor, owner) in &successors {
+            latest = latest.max(Some(self.successor_ready_since(successor, owner)?));
+        }
+        let are_connected = successors.iter().all(|(_, owner)| is_connected_downstream(self.context, owner));
+        if are_connected { latest } else { None }
+    }
+
+    /// Returns since when `owner` has had as many ready sets of `successor` as it should; `None` if it has fewer.
+    fn successor_ready_since(&self, successor: &Name, owner: &Name) -> Option<MonoTime> {
+        let context = self.context;
+        let from = &self.key.from;
+        // A report from before the handover does not count: the new owner may have been stopping the producer then.
+        let view = context.views.running(owner, successor).filter(|view| view.seen_at >= Some(self.handover.since))?;
+        match context.share(successor) {
+            // A daemon has each set only once, so a share can do no more than connect while its whole producer runs on
+            // the same aggregator. It then counts as having always been ready. If the whole producer runs on several
+            // aggregators, they stop it one after the other.
+            Some(share) if owner == from || (owner < from && context.views.running(owner, &share.of).is_some()) => {
+                (view.offered > 0).then_some(MonoTime::ORIGIN)
+            }
+            Some(_) => (view.ready >= load_of(context, [successor]).sets).then_some(view.ready_since),
+            None => (view.ready >= self.previous.ready).then_some(view.ready_since),
+        }
+    }
+
+    /// Waits for the new owner until the deadline, and then gives up.
+    fn step_when_not_ready(&self) -> Step {
+        let now = self.context.now.mono;
+        // A split is never undone, so the handover of a split producer is never abandoned.
+        if now >= self.deadline() && !is_split(self.context.group, &self.key.producer) {
+            Step::Abandon
+        } else {
+            Step::WaitUntil(self.deadline().max(now + Duration::from_micros(1)))
+        }
+    }
+
+    /// Chooses a safe moment to stop the producer, whose new owner has been ready since `ready_since`.
+    fn step_when_ready(&self, ready_since: MonoTime) -> Step {
+        let context = self.context;
+        let now = context.now;
+        let earliest = self.earliest_stop(ready_since);
+        let needs_disconnection = || now.mono < self.deadline() && self.may_lose_sets_downstream(ready_since);
+        if let Some(disconnection) = context.disconnections.get(&self.key.from) {
+            if !disconnection.is_complete {
+                return Step::WaitUntil(disconnection.until);
+            }
+            // Nothing is fetching from the previous owner, so the ticks of the updaters do not matter.
+            if earliest <= now.mono && !needs_disconnection() {
+                return Step::Stop;
+            }
+        }
+        let ticks = context.schedule.ticks_affecting(&context.site.relations, &self.key.from);
+        let stop_at = earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks);
+        if stop_at > now.mono {
+            Step::WaitUntil(stop_at)
+        } else if needs_disconnection() {
+            Step::DisconnectDownstream
+        } else {
+            Step::Stop
+        }
+    }
+
+    /// Returns the first time, from now on, at which the new owner has updated the sets and no boost is running
+    /// downstream.
+    fn earliest_stop(&self, ready_since: MonoTime) -> MonoTime {
+        let earliest = self.first_update_at(ready_since).max(self.context.now.mono);
+        self.state.boosted.get(&self.key.producer).map_or(earliest, |boosted_until| earliest.max(*boosted_until))
+    }
+
+    /// Returns when the new owner will have updated the sets once.
+    fn first_update_at(&self, ready_since: MonoTime) -> MonoTime {
+        let handover = self.handover;
+        // Sets that the new owner has kept through an outage of its own are trusted no more than those of a new
+        // connection.
+        let start = if handover.is_planned { ready_since.max(handover.since) } else { ready_since };
+        let boosted_update = start + boosted_update_delay();
+        if handover.is_boosted && boosted_update <= handover.since + BOOST_DURATION {
+            boosted_update
+        } else {
+            start + regular_update_delay(self.context)
+        }
+    }
+
+    /// Returns whether a downstream aggregator may have looked up the producer's sets on both owners at the same time.
+    /// It would lose them permanently when the previous owner deletes them ([`crate::ldmsd::operations::moving`]).
+    fn may_lose_sets_downstream(&self, ready_since: MonoTime) -> bool {
+        let context = self.context;
+        let both_ready_since = ready_since.max(self.previous.ready_since);
+        let observed = |daemon: &Name, producer: &Name| context.views.observed(daemon)?.producers.get(producer);
+        let Some(leaving) = observed(&self.key.from, &self.key.producer) else { return false };
+        collectors(context.site, &self.key.from).any(|(downstream, producer)| {
+            let Some(view) = context.views.running(downstream, producer).filter(|view| !view.is_idle) else {
+                return false;
+            };
+            let updaters = context.site.group_of(downstream).map_or(&[][..], |group| &group.updaters);
+            let looked_up_by =
+                view.connection_since.unwrap_or_default() + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;
+            if view.is_connected && looked_up_by <= both_ready_since {
+                return false;
+            }
+            let fetched: HashSet<&str> =
+                observed(downstream, producer).into_iter().flat_map(ObservedProducer::ready_sets).collect();
+            !leaving.ready_sets().all(|set| fetched.contains(set))
+        })
+    }
+}
+
+/// Returns whether the downstream aggregators are known to be connected to an aggregator. After the aggregator
+/// restarts, they reconnect only when the producer's reconnect interval has passed. Until then they would miss what is
+/// handed over.
+fn is_connected_downstream(context: PlanContext<'_>, aggregator: &Name) -> bool {
+    collectors(context.site, aggregator).all(|(downstream, producer)| {
+        !context.replaced.contains(aggregator)
+            && !context.views.is_starting(downstream, producer)
+            && context
+                .views
+                .running(downstream, producer)
+                .is_none_or(|view| view.state() != CollectionState::Connecting)
+    })
+}

@@ -1,0 +1,52 @@
+//! Chooses the aggregator on which each producer stands by: the one that would take it over.
+
+use std::collections::BTreeMap;
+
+use super::GroupPlanner;
+use crate::controller::plan::PlanContext;
+use crate::notation::Name;
+use crate::placement::{Situation, usable};
+
+/// The standbys are placed again only when these inputs change.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct StandbyInputs {
+    owners: BTreeMap<Name, Name>,
+    /// Whether each aggregator of the group may be given producers.
+    usable: Vec<bool>,
+}
+
+impl GroupPlanner {
+    /// Places the standbys again if the owners or the usable aggregators have changed.
+    pub(super) fn update_standbys(&mut self, context: PlanContext<'_>) {
+        if !are_enabled(context) {
+            return;
+        }
+        let inputs =
+            StandbyInputs { owners: self.state.owners.clone(), usable: usable(&self.eligibility.candidates(context)) };
+        if self.standby_inputs.as_ref() != Some(&inputs) {
+            self.state.standbys = place(&Situation { band: context.settings.band, ..self.situation(context) });
+            self.standby_inputs = Some(inputs);
+        }
+    }
+}
+
+/// Returns the standby aggregator of each producer.
+fn place(situation: &Situation) -> BTreeMap<Name, Name> {
+    let placed = situation.producers.iter().zip(situation.standbys());
+    placed.filter_map(|(producer, standby)| Some((producer.clone(), situation.name_of(standby)?.clone()))).collect()
+}
+
+/// Returns whether a group has standbys. Two kinds of groups have none, whatever the setting:
+///
+/// - A group with subscriptions. Every connection delivers the subscribed messages, so each would arrive twice.
+/// - A group with LDMS 4.4 that collects from aggregators. A set that moves between upstream aggregators stops being
+///   updated there if a standby has also offered it.
+pub(super) fn are_enabled(context: PlanContext<'_>) -> bool {
+    let collects_from_aggregators =
+        context.site.aggregators_below(context.name).is_some_and(|upstream| !upstream.is_empty());
+    let is_v44 = |aggregator: &Name| context.views.of(aggregator).is_some_and(|view| view.is_v44);
+    context.settings.standby
+        && context.group.aggregators.len() > 1
+        && context.group.subscriptions.is_empty()
+        && !(collects_from_aggregators && context.group.aggregators.iter().any(is_v44))
+}

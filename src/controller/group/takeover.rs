@@ -1,0 +1,138 @@
+//! Follows the producers of a failed aggregator until their new owners collect them, and reports the result.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::assignments::Assignments;
+use super::readiness::should_deliver;
+use super::state::GroupState;
+use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
+use crate::facts::{Fact, Measured};
+use crate::notation::words::{are, many};
+use crate::notation::{MonoTime, Name, NameSet};
+
+/// The producers that are still not being collected this long after a failure are reported.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The takeovers in progress in one group, oldest first.
+#[derive(Debug, Default)]
+pub(super) struct Takeovers(Vec<Takeover>);
+
+/// The producers of one failed aggregator.
+#[derive(Debug)]
+struct Takeover {
+    aggregator: Name,
+    failed_at: MonoTime,
+    producers: BTreeSet<Name>,
+    /// The timeout has passed, and has been reported.
+    is_overdue: bool,
+}
+
+#[derive(PartialEq, Eq)]
+enum Progress {
+    Ongoing,
+    Complete,
+}
+
+impl Takeovers {
+    /// Starts to follow the producers of a failed aggregator. Call this before they get new owners.
+    pub(super) fn begin(&mut self, state: &GroupState, context: PlanContext<'_>, aggregator: &Name) {
+        let leaving = state.handed_over_by(context.group, aggregator).map(|(producer, _)| producer);
+        // It is unknown what a producer should deliver if it only advertises itself.
+        let is_expected =
+            |producer: &&Name| context.group.producers.contains_key(*producer) && should_deliver(context, producer);
+        let producers: BTreeSet<Name> =
+            state.owned_by(aggregator).chain(leaving).filter(is_expected).cloned().collect();
+        // If an aggregator fails again before it has producers, the takeover from its first failure continues.
+        if producers.is_empty() {
+            return;
+        }
+        self.0.retain(|takeover| takeover.aggregator != *aggregator);
+        self.0.push(Takeover {
+            aggregator: aggregator.clone(),
+            failed_at: context.now.mono,
+            producers,
+            is_overdue: false,
+        });
+    }
+
+    /// Reports the takeovers that have completed or become overdue, and forgets the completed ones.
+    pub(super) fn poll(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
+        self.0.retain_mut(|takeover| takeover.poll(state, context, outcome) == Progress::Ongoing);
+    }
+
+    /// Marks the producers as awaited on their new owners, which are then queried about them. The list stays the same
+    /// until all are ready, because each change of an assignment causes another query.
+    pub(super) fn add_awaited_producers(&self, state: &GroupState, assignments: &mut Assignments) {
+        for producer in self.0.iter().filter(|takeover| !takeover.is_overdue).flat_map(|takeover| &takeover.producers) {
+            if let Some(assignment) = state.owners.get(producer).and_then(|owner| assignments.get_mut(owner)) {
+                assignment.awaited.insert(producer.clone());
+            }
+        }
+    }
+
+    /// Returns when a producer's previous owner failed, if that takeover is still in progress.
+    pub(super) fn failed_at(&self, producer: &Name) -> Option<MonoTime> {
+        self.0.iter().filter(|takeover| takeover.producers.contains(producer)).map(|takeover| takeover.failed_at).max()
+    }
+}
+
+impl Takeover {
+    fn poll(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) -> Progress {
+        self.producers.retain(|producer| state.owners.contains_key(producer) && !context.is_down(producer));
+        if self.producers.is_empty() {
+            return Progress::Complete;
+        }
+        let mut ready_at = BTreeMap::new();
+        let mut missing = NameSet::default();
+        for producer in &self.producers {
+            let view = state.owners.get(producer).and_then(|owner| context.views.running(owner, producer));
+            if let Some(view) = view.filter(|view| view.state().is_ready()) {
+                ready_at.insert(producer.clone(), view.ready_since);
+            } else {
+                missing.insert(producer.clone());
+            }
+        }
+        let elapsed = context.now.mono - self.failed_at;
+        if missing.is_empty() {
+            let fact = self.completed_event(elapsed);
+            outcome.taken_over.push(CompletedTakeover { aggregator: self.aggregator.clone(), ready_at, fact });
+            return Progress::Complete;
+        }
+        if self.is_overdue {
+            return Progress::Ongoing;
+        }
+        if elapsed < TAKEOVER_TIMEOUT {
+            outcome.requeue_by(self.failed_at + TAKEOVER_TIMEOUT);
+        } else {
+            self.is_overdue = true;
+            outcome.facts.push(self.overdue_event(missing, elapsed));
+        }
+        Progress::Ongoing
+    }
+
+    fn completed_event(&self, elapsed: Duration) -> Fact {
+        let verb = are(self.producers.len());
+        let message = format!("{} {verb} collected again, {}", self.describe_producers(), describe_elapsed(elapsed));
+        Fact::news(message).of([&self.aggregator]).measured(Measured::Takeover(elapsed))
+    }
+
+    fn overdue_event(&self, missing: NameSet, elapsed: Duration) -> Fact {
+        let count = missing.len();
+        let producers = self.describe_producers();
+        let message =
+            format!("{count} of {producers} {} still not collected, {}", are(count), describe_elapsed(elapsed));
+        let fact = Fact::warning(message).because("the log of the aggregators that took over may say why");
+        Fact { uncollected: missing, ..fact.of([&self.aggregator]) }
+    }
+
+    fn describe_producers(&self) -> String {
+        format!("{} of aggregator {}", many(self.producers.len(), "producer"), self.aggregator)
+    }
+}
+
+/// Describes the time since a failure, rounded up to a tenth of a second: `0.9 s after its loss`.
+fn describe_elapsed(elapsed: Duration) -> String {
+    let tenths = elapsed.as_micros().div_ceil(100_000);
+    format!("{}.{} s after its loss", tenths / 10, tenths % 10)
+}
