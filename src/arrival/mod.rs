@@ -4,21 +4,21 @@
 //! of a set come from the clock of its sampler, so no clocks are compared. The first place where a set is lost is told.
 //! [`crate::ldmsd::operations::arrival`] says how each cause shows.
 
+mod collection;
 mod copies;
 mod loss_estimate;
 mod memory;
-mod rule;
+mod messages;
 mod sampling;
-mod stores;
+mod storage;
 #[cfg(test)]
 mod tests;
-mod words;
 
+pub use collection::{Arrived, Cause, Level, Missing, StoreFault, is_late};
 pub use copies::{ProducerProgress, SetCopies, SetCopy};
 pub use memory::{memory_warning, producer_limits};
-pub use rule::{Arrived, Cause, Level, Missing, StoreFault, is_late};
+pub use messages::{MissingSets, group_by_cause};
 pub use sampling::{PluginStats, SamplingFault, SamplingTracker};
-pub use stores::{find_missing_sets, schemas_of};
-pub use words::{MissingSets, group_by_cause};
+pub use storage::{find_missing_sets, schemas_of};
 
 pub use loss_estimate::{GapEstimate, newest_arrived};

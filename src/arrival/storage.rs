@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use super::collection::{Arrived, Cause, Level, Missing, StoreFault, arrivals};
 use super::copies::{Row, selection};
-use super::rule::{Arrived, Cause, Level, Missing, StoreFault, arrivals};
 use super::{SetCopies, SetCopy};
 use crate::cluster::StoragePolicy;
 use crate::ldmsd::status::StoredSet;
