@@ -1,248 +1,182 @@
-//! Which metric sets should be on a level of aggregators and are not.
+//! Finds the metric sets that a group of aggregators should collect but does not.
 //!
-//! Every set that a sampler has made, and that an updater of the next level is for, is ready there, and has at least the
-//! sample that the level below had one look ago.
+//! Every set that a sampler has created, and that an updater of the group matches, must be ready in the group. It must
+//! also have at least the sample that the upstream group had one poll ago.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{SamplingFault, SetCopies, SetCopy};
-use crate::cluster::{AggregatorGroup, Ticks, UpdaterMode};
+use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy};
 use crate::desired::Coverage;
 use crate::notation::Name;
-use crate::notation::time::{MonoTime, WallTime};
 
-/// A set stands still if it has no new sample for two of its periods and this.
-const LATE_AFTER: Duration = Duration::from_secs(5);
-/// How long an aggregator may take for the lookup of a set.
-const LOOKED_UP_WITHIN: Duration = Duration::from_secs(1);
-/// How long a set may take to become ready where its updaters have no interval.
-const READY_WITHIN: Duration = Duration::from_secs(60);
-/// An aggregator that has less than this part of its memory left has none for a set that is not ready.
-const ALL_BUT_ONE_OF: f64 = 8.0;
+/// A set is late if it has had no new sample for two periods plus this margin.
+const LATE_MARGIN: Duration = Duration::from_secs(5);
+/// The time that an aggregator may take to look up a set.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time that a set may take to become ready if its updaters have no interval.
+const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// If at most this fraction of an aggregator's set memory is free, lack of memory explains a set that is not ready.
+const LOW_MEMORY_FRACTION: f64 = 1.0 / 8.0;
 
-/// A group of aggregators, with what is needed to judge its metric sets.
-pub struct Level<'a> {
-    pub group: &'a AggregatorGroup,
-    /// Those that have been looked at.
-    pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
-    /// Whether an aggregator is to collect a producer.
-    pub collects: &'a dyn Fn(&Name, &Name) -> bool,
-    /// The producers that are aggregators themselves, and all that these have.
-    pub upstream_aggregators: &'a BTreeSet<Name>,
-    pub upstream_sets: &'a BTreeMap<Arc<str>, Arrived>,
-    /// How often a set is fetched at least; `None` if that depends on its values.
-    pub fetch_interval: Option<Duration>,
-    /// How often a sampler makes a sample of a set; `None` if nobody knows.
-    pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
-    /// A storage policy, here or above, that is for a schema and gets no set of it.
-    pub wanted_by: &'a dyn Fn(&str) -> Option<String>,
-    /// Whether the sets of a schema have lists.
-    pub has_lists: &'a dyn Fn(&str) -> bool,
-    /// Stands for the list of metrics of a set; `None` if that is not known.
-    pub metrics_of: &'a dyn Fn(&Name, &str) -> Option<u64>,
-}
-
-impl Level<'_> {
-    /// How often a set is fetched at least. An updater of the mode `auto` fetches it as often as it is sampled.
-    fn fetch_interval(&self, sampler: Option<&Name>, set: &str, copy: &SetCopy) -> Option<Duration> {
-        let is_auto = self.group.updaters.iter().any(|updater| updater.mode == UpdaterMode::Auto);
-        let sampling_interval =
-            sampler.filter(|_| is_auto).and_then(|one| (self.sampling_interval)(one, set, &copy.schema));
-        Some(self.fetch_interval?.max(sampling_interval.unwrap_or_default()))
-    }
-
-    /// A metric set that is missing here, as one of its copies shows it.
-    pub(super) fn missing(&self, cause: Cause, set: &Arc<str>, copy: &SetCopy, sampler: Name) -> Missing {
-        let interval = (self.sampling_interval)(&sampler, set, &copy.schema).filter(|interval| !interval.is_zero());
-        Missing {
-            cause,
-            set: Arc::clone(set),
-            schema: Arc::clone(&copy.schema),
-            sampler,
-            policy: None,
-            sampled: interval.map(|interval| copy.ticks(interval)),
-            since: copy.since,
-        }
-    }
-}
-
-/// A metric set that a level has.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Arrived {
-    /// The daemon that samples it.
-    pub sampler: Name,
-    /// When the sample was taken that the level had one look ago.
-    pub previous_sample: Option<WallTime>,
-}
-
-/// A metric set that should be on a level and is not, or gets no new samples there.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Missing {
-    pub cause: Cause,
-    pub set: Arc<str>,
-    pub schema: Arc<str>,
-    pub sampler: Name,
-    /// The storage policy that does not store it, though it arrives.
-    pub policy: Option<Name>,
-    /// When its samples are taken, if that is known.
-    pub sampled: Option<Ticks>,
-    /// Since when looks have shown the same of it, on maestro's clock.
-    pub since: MonoTime,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Cause {
-    /// Several samplers have given it one name, and only one of them arrives.
-    SameName,
-    /// No updater is for it, but this storage policy is.
-    NotFetched { policy: String },
-    /// The aggregator has no memory left.
-    NoMemory { aggregator: Name },
-    /// The aggregator does not get it ready, and does not say why.
-    NotReady { aggregator: Name },
-    /// The level below has newer samples than the aggregator.
-    NotFresh { aggregator: Name },
-    /// The plugin that makes it does not sample as it should.
-    Plugin { plugin: Name, fault: SamplingFault },
-    /// It arrives on the aggregator, and makes no rows there. `by` is the storage policy, or the store plugin of several.
-    NotStored { aggregator: Name, by: Name, fault: StoreFault },
-}
-
-impl Cause {
-    /// Returns the part of a condition's key that identifies the cause. Keys are published and stored, so they must not
-    /// change when a variant or a field is renamed.
-    pub(super) fn key(&self) -> String {
-        match self {
-            Cause::SameName => "SameName".to_owned(),
-            Cause::NotFetched { policy } => format!("NotFetched {{ policy: {policy:?} }}"),
-            Cause::NoMemory { aggregator } => format!("NoMemory {{ aggregator: {aggregator:?} }}"),
-            Cause::NotReady { aggregator } => format!("NotReady {{ aggregator: {aggregator:?} }}"),
-            Cause::NotFresh { aggregator } => format!("NotFresh {{ aggregator: {aggregator:?} }}"),
-            Cause::Plugin { plugin, fault } => format!("Plugin {{ plugin: {plugin:?}, amiss: {fault:?} }}"),
-            Cause::NotStored { aggregator, by, fault } => {
-                format!("NotStored {{ aggregator: {aggregator:?}, by: {by:?}, fault: {fault:?} }}")
-            }
-        }
-    }
-}
-
-/// Why a storage policy makes no rows of a metric set. The first three concern all policies of its store plugin.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StoreFault {
-    /// It did, and does not any more.
-    Hangs,
-    /// The same, where an empty list in a set may have it write without end.
-    HangsOnList,
-    /// It stores nothing.
-    Refuses,
-    /// It stores sets of the same schema, which have other metrics.
-    OtherMetrics,
-    /// The same, foretold: one of several kinds of sets came first.
-    OneKind,
-    /// It is for metrics by name, and the set lacks one.
-    NoSuchMetric,
-    /// Its decomposition makes no row of the set.
-    NoRows,
-    /// The set has several lists, and the policy no decomposition.
-    Lists,
-}
-
-/// Whether a newer sample should have come since the last one, which came so long ago.
+/// Returns whether a set that should get a sample every `period` is overdue after `stalled_for` without one.
 pub fn is_late(stalled_for: Duration, period: Duration) -> bool {
-    stalled_for > 2 * period + LATE_AFTER
+    stalled_for > 2 * period + LATE_MARGIN
 }
 
-/// The metric sets that a level lacks, and those that it has.
-pub(super) fn arrivals(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
-    let advertised = !level.group.listeners.is_empty();
+/// Returns the metric sets that a group lacks, and the sets that have reached it, by name.
+pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
     let coverages: Vec<Coverage> = level.group.updaters.iter().filter_map(Coverage::of).collect();
-    let (mut missing, mut arrived) = (Vec::new(), Vec::new());
-    for found in by_set(level).chunk_by(|one, next| one.set == next.set) {
-        let Some(&Found { set, .. }) = found.first() else { continue };
-        let below = level.upstream_sets.get(set);
-        // `None` for a set that the level below has lost, or has only just got, and for a producer that somebody else has
-        // made.
-        let sampler = |copy: &SetCopy| {
-            if level.upstream_aggregators.contains(&copy.producer) {
-                return below.map(|below| below.sampler.clone());
-            }
-            let configured = level.group.producers.get(&copy.producer).map(|producer| &producer.daemon);
-            configured.or(advertised.then_some(&copy.producer)).cloned()
-        };
-        let lacks = |cause: Cause, copy: &SetCopy| Some(level.missing(cause, set, copy, sampler(copy)?));
-        let mut known = found.iter().filter(|found| found.copy.is_known).filter_map(|found| sampler(found.copy));
-        if found.len() > 1 && known.next().is_some_and(|first| known.any(|other| other != first)) {
-            missing.extend(found.iter().filter_map(|found| lacks(Cause::SameName, found.copy)));
+    let mut missing = Vec::new();
+    let mut arrived = Vec::new();
+    for copies in copies_sorted_by_set(level).chunk_by(|left, right| left.set == right.set) {
+        let Some(&LocatedCopy { set, .. }) = copies.first() else { continue };
+        let check = SetCheck { level, set, copies, upstream: level.upstream_sets.get(set) };
+        if check.has_name_conflict() {
+            missing.extend(copies.iter().filter_map(|located| check.missing(Cause::SameName, located.copy)));
             continue;
         }
-        let ready = found.iter().filter(|found| found.copy.is_ready);
-        let Some(Found { aggregator, copies, copy, .. }) = ready.max_by_key(|found| found.copy.sampled_at).copied()
-        else {
-            let fetch_interval =
-                found.first().and_then(|found| level.fetch_interval(sampler(found.copy).as_ref(), set, found.copy));
-            let unready = unready(level, &coverages, fetch_interval, found);
-            missing.extend(unready.and_then(|(cause, copy)| lacks(cause, copy)));
+        let Some(newest) = check.newest_ready_copy() else {
+            missing.extend(check.diagnose_unready(&coverages));
             continue;
         };
-        let Some(sampler) = sampler(copy) else { continue };
-        let stalled_for = copies.age_at_last_poll(copy.since);
-        let is_late = |period| is_late(stalled_for, period);
-        if below.is_some_and(|below| copy.sampled_at < below.previous_sample) {
-            if level.fetch_interval(Some(&sampler), set, copy).is_some_and(is_late) {
-                missing.extend(lacks(Cause::NotFresh { aggregator: aggregator.clone() }, copy));
-            }
+        let Some(sampler) = check.sampler_of(newest.copy) else { continue };
+        if check.is_behind_upstream(newest.copy) {
+            missing.extend(check.diagnose_stale(newest, sampler));
             continue;
         }
-        let previous_sample = if copy.is_known { copy.previous_sample } else { None };
-        arrived.push((Arc::clone(set), Arrived { sampler, previous_sample }));
+        let previous_sample = if newest.copy.is_known { newest.copy.previous_sample } else { None };
+        arrived.push((Arc::clone(set), Arrived { sampler: sampler.clone(), previous_sample }));
     }
     (missing, arrived.into_iter().collect())
 }
 
-/// One copy of a set, and where it is.
-#[derive(Clone, Copy)]
-struct Found<'a> {
+/// A copy of a set, with the aggregator that holds it.
+struct LocatedCopy<'a> {
     set: &'a Arc<str>,
-    aggregator: &'a Name,
-    copies: &'a SetCopies,
     copy: &'a SetCopy,
+    aggregator: &'a Name,
+    aggregator_sets: &'a SetCopies,
 }
 
-/// All copies, those of a set in a row.
-fn by_set<'a>(level: &Level<'a>) -> Vec<Found<'a>> {
-    let of = |(aggregator, copies): &(&'a Name, &'a SetCopies)| {
-        let (aggregator, copies) = (*aggregator, *copies);
-        copies.all().map(move |(set, copy)| Found { set, aggregator, copies, copy })
-    };
-    let mut all: Vec<Found<'a>> = level.aggregators.iter().flat_map(of).collect();
-    // A stable sort takes no more time than it needs to merge what is in order already.
-    all.sort_by_key(|found| found.set);
-    all
-}
-
-/// Why no aggregator gets a set ready, though it has been offered for at least two looks. `None` if it need not.
-fn unready<'a>(
-    level: &Level<'_>,
-    coverages: &[Coverage],
-    fetch_interval: Option<Duration>,
-    found: &[Found<'a>],
-) -> Option<(Cause, &'a SetCopy)> {
-    let timeout = fetch_interval.map_or(READY_WITHIN, |fetched| 2 * fetched + LOOKED_UP_WITHIN);
-    let is_overdue = |found: &&Found<'_>| found.copies.age_at_last_poll(found.copy.since) >= timeout;
-    // An aggregator lists all sets of the daemon, also if it has only a share of them.
-    let is_in_share = |found: &&Found<'_>| {
-        let share = level.group.producers.get(&found.copy.producer).and_then(|producer| producer.share.as_ref());
-        share.is_none_or(|share| share.sets.contains_key(&**found.set))
-    };
-    let collected = found.iter().filter(|found| (level.collects)(found.aggregator, &found.copy.producer));
-    let mut own = collected.filter(is_in_share);
-    let Found { set, aggregator, copies, copy } = own.next().filter(is_overdue)?;
-    if !coverages.iter().any(|coverage| coverage.has(&copy.producer) && coverage.may_fetch(set, &copy.schema)) {
-        return Some((Cause::NotFetched { policy: (level.wanted_by)(&copy.schema)? }, copy));
+impl LocatedCopy<'_> {
+    /// Returns how long the copy had been unchanged at the aggregator's last full poll.
+    fn unchanged_for(&self) -> Duration {
+        self.aggregator_sets.age_at_last_poll(self.copy.since)
     }
-    let aggregator = (*aggregator).clone();
-    let is_full = copies.memory.is_some_and(|memory| ALL_BUT_ONE_OF * memory.free_kb <= memory.total_kb);
-    Some((if is_full { Cause::NoMemory { aggregator } } else { Cause::NotReady { aggregator } }, copy))
+}
+
+/// Returns the copies on all aggregators of the group, sorted by set name.
+fn copies_sorted_by_set<'a>(level: &Level<'a>) -> Vec<LocatedCopy<'a>> {
+    let mut copies = Vec::new();
+    for &(aggregator, aggregator_sets) in &level.aggregators {
+        copies.extend(aggregator_sets.all().map(|(set, copy)| LocatedCopy { set, copy, aggregator, aggregator_sets }));
+    }
+    // Each aggregator's sets are already in order, so the stable sort only has to merge them.
+    copies.sort_by_key(|located| located.set);
+    copies
+}
+
+/// Everything that is needed to check one set name in a group.
+struct SetCheck<'a> {
+    level: &'a Level<'a>,
+    set: &'a Arc<str>,
+    /// All copies of the set in the group.
+    copies: &'a [LocatedCopy<'a>],
+    upstream: Option<&'a Arrived>,
+}
+
+impl SetCheck<'_> {
+    /// Returns the daemon that samples a copy. Returns `None` for a set that the upstream group has lost or has only
+    /// just received, and for a producer that maestro did not create.
+    fn sampler_of<'c>(&'c self, copy: &'c SetCopy) -> Option<&'c Name> {
+        if self.level.upstream_aggregators.contains(&copy.producer) {
+            return self.upstream.map(|upstream| &upstream.sampler);
+        }
+        let accepts_advertisements = !self.level.group.listeners.is_empty();
+        match self.level.group.producers.get(&copy.producer) {
+            Some(producer) => Some(&producer.daemon),
+            None if accepts_advertisements => Some(&copy.producer),
+            None => None,
+        }
+    }
+
+    /// Describes the set as missing, unless its sampler is unknown.
+    fn missing(&self, cause: Cause, copy: &SetCopy) -> Option<Missing> {
+        let sampler = self.sampler_of(copy)?;
+        Some(self.level.missing(cause, self.set, copy, sampler.clone()))
+    }
+
+    /// Returns whether different samplers have offered the set name in two consecutive polls.
+    fn has_name_conflict(&self) -> bool {
+        if self.copies.len() < 2 {
+            return false;
+        }
+        let mut samplers = self
+            .copies
+            .iter()
+            .filter(|located| located.copy.is_known)
+            .filter_map(|located| self.sampler_of(located.copy));
+        let Some(first) = samplers.next() else { return false };
+        samplers.any(|sampler| sampler != first)
+    }
+
+    fn newest_ready_copy(&self) -> Option<&LocatedCopy<'_>> {
+        self.copies.iter().filter(|located| located.copy.is_ready).max_by_key(|located| located.copy.sampled_at)
+    }
+
+    fn is_behind_upstream(&self, copy: &SetCopy) -> bool {
+        self.upstream.is_some_and(|upstream| copy.sampled_at < upstream.previous_sample)
+    }
+
+    /// Reports a set that is behind the upstream group, once its next sample is overdue.
+    fn diagnose_stale(&self, newest: &LocatedCopy<'_>, sampler: &Name) -> Option<Missing> {
+        let fetch_interval = self.level.fetch_interval_of(Some(sampler), self.set, &newest.copy.schema)?;
+        if !is_late(newest.unchanged_for(), fetch_interval) {
+            return None;
+        }
+        self.missing(Cause::NotFresh { aggregator: newest.aggregator.clone() }, newest.copy)
+    }
+
+    /// Explains why the set is not ready on any aggregator, although it has been offered for at least two polls.
+    /// Returns `None` if the set is not needed, or still has time to become ready.
+    fn diagnose_unready(&self, coverages: &[Coverage]) -> Option<Missing> {
+        let located = self.copies.iter().find(|located| self.is_assigned(located))?;
+        if located.unchanged_for() < self.ready_timeout() {
+            return None;
+        }
+        let copy = located.copy;
+        let has_updater =
+            coverages.iter().any(|coverage| coverage.has(&copy.producer) && coverage.may_fetch(self.set, &copy.schema));
+        if !has_updater {
+            let policy = (self.level.wanted_by)(&copy.schema)?;
+            return self.missing(Cause::NotFetched { policy }, copy);
+        }
+        let aggregator = located.aggregator.clone();
+        let memory = located.aggregator_sets.memory;
+        let is_memory_low = memory.is_some_and(|memory| memory.free_kb <= LOW_MEMORY_FRACTION * memory.total_kb);
+        let cause = if is_memory_low { Cause::NoMemory { aggregator } } else { Cause::NotReady { aggregator } };
+        self.missing(cause, copy)
+    }
+
+    /// Returns the time that the set may take to become ready.
+    fn ready_timeout(&self) -> Duration {
+        let fetch_interval = self
+            .copies
+            .first()
+            .and_then(|first| self.level.fetch_interval_of(self.sampler_of(first.copy), self.set, &first.copy.schema));
+        fetch_interval.map_or(DEFAULT_READY_TIMEOUT, |interval| 2 * interval + LOOKUP_TIMEOUT)
+    }
+
+    /// Returns whether the aggregator that holds a copy is supposed to collect it.
+    fn is_assigned(&self, located: &LocatedCopy<'_>) -> bool {
+        let producer = &located.copy.producer;
+        if !(self.level.collects)(located.aggregator, producer) {
+            return false;
+        }
+        // An aggregator lists all sets of a split sampler, even though it collects only its share.
+        let share = self.level.group.producers.get(producer).and_then(|producer| producer.share.as_ref());
+        share.is_none_or(|share| share.sets.contains_key(&**self.set))
+    }
 }

@@ -1,5 +1,6 @@
-//! The ledger of one aggregator: what looks have shown of the metric sets of its producers, and of what its storage
-//! policies make of them.
+//! Tracks the metric sets that one aggregator holds: when each last received a sample, and whether it is being stored.
+//!
+//! A full poll lists all sets of the aggregator. A partial poll queries only a few sets by name.
 
 use std::cmp::Ordering;
 use std::collections::btree_map::Entry;
@@ -7,8 +8,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use regex::Regex;
-
+use super::policy_filter::PolicyFilter;
+use super::store_progress::StoreProgress;
 use crate::agent::Collected;
 use crate::cluster::Ticks;
 use crate::ldmsd::observation::ObservedPolicy;
@@ -17,89 +18,43 @@ use crate::notation::Name;
 use crate::notation::shared::Dense;
 use crate::notation::time::{MonoTime, WallTime};
 
-/// A copy that so many looks in succession have found in the same fetch gets no samples any more.
-const STUCK_LOOKS: u32 = 3;
-/// Looks that are closer together may find the same fetch although it goes on: it takes up to 45 ms.
-const APART: Duration = Duration::from_millis(100);
-/// After so many answers in succession that show newer samples and no more rows, a metric set is not stored.
-const BEHIND: u32 = 2;
+/// A fetch is stuck if this many consecutive polls find it in progress. The copy then receives no more samples.
+const STUCK_POLL_THRESHOLD: u32 = 3;
+/// Polls that are closer together count as one: they may both see the same healthy fetch, which takes up to 45 ms.
+const MIN_POLL_SPACING: Duration = Duration::from_millis(100);
 
-#[derive(Debug, Default)]
-pub struct SetCopies {
-    /// By the name of the set. Several producers may offer the same.
-    pub(super) sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
-    /// The metric sets that stand for a producer where a look has to be quick: one or two that get new samples.
-    watched: BTreeMap<Name, Vec<Arc<str>>>,
-    /// `None` if the daemon does not tell.
-    pub memory: Option<SetMemory>,
-    /// When the last look was taken, on maestro's clock.
-    pub polled_at: Option<MonoTime>,
-    /// The rows of each metric set, by storage policy.
-    pub(super) rows: BTreeMap<Name, HashMap<Arc<str>, Row>>,
-    /// Whether the daemon tells that of each set, not only of all together.
-    pub(super) has_rows_by_set: bool,
-}
-
-#[derive(Debug)]
-pub(super) struct Row {
-    /// `None` if the policy takes no samples of the set.
-    pub(super) stored: Option<StoredSet>,
-    /// When the newest sample was taken that had arrived by the last answer.
-    sampled_at: Option<WallTime>,
-    /// In how many answers newer samples had arrived, and no more had been stored.
-    behind: u32,
-}
-
-impl Row {
-    /// Whether new samples arrive, and no rows are made of them.
-    pub(super) fn is_missed(&self) -> bool {
-        self.behind >= BEHIND
-    }
-}
-
-/// The ready metric sets of a producer together, as a look has shown them.
-#[derive(Debug, Default)]
-pub struct ProducerProgress {
-    /// Since when there has been no newer sample, on maestro's clock.
-    pub since: MonoTime,
-    /// After this time, the aggregator has fetched a new sample; `None` if that has not been seen.
-    pub fetched_after: Option<MonoTime>,
-    /// The first and the last of the sets that have had no newer sample since then.
-    latest: Vec<Arc<str>>,
-}
-
-/// A metric set of one producer.
+/// An aggregator's copy of a metric set of one producer.
 #[derive(Debug, Default)]
 pub struct SetCopy {
     pub producer: Name,
-    /// Empty as long as the aggregator does not know it.
+    /// Empty until the aggregator knows the schema.
     pub schema: Arc<str>,
     pub is_ready: bool,
-    /// When its newest sample was taken, by the clock of the sampler.
+    /// The timestamp of the newest sample, by the sampler's clock.
     pub sampled_at: Option<WallTime>,
-    /// The same, as the look before has shown it.
+    /// The value of `sampled_at` at the previous poll.
     pub previous_sample: Option<WallTime>,
-    /// Since when looks have shown the same of it, on maestro's clock, and when the last look was.
+    /// Since when polls have shown the same readiness and the same sample.
     pub since: MonoTime,
+    /// The time of the last poll that included this copy.
     pub seen_at: MonoTime,
-    /// The last look that did not show the newest sample yet; `None` if none has come since the first look.
+    /// The last poll that did not yet show the newest sample; `None` if no sample has arrived since the first poll.
     pub fetched_after: Option<MonoTime>,
-    /// Whether the look before has shown it, too.
+    /// Whether the previous poll also showed this copy.
     pub is_known: bool,
-    /// How many looks in succession have found the same fetch of it under way, which takes some milliseconds.
+    /// The number of consecutive polls that found the same fetch in progress. A fetch normally takes milliseconds.
     pub pending_polls: u32,
 }
 
 impl SetCopy {
-    /// The copy as a look shows it. `before` is how the last look has shown it.
-    fn after(before: Option<SetCopy>, told: &CollectedSet, schema: Arc<str>, now: MonoTime) -> SetCopy {
-        let (is_ready, sampled_at) = (told.state.is_ready(), WallTime::from_timestamp(told.sampled_us()));
-        let is_fetching = told.state == SetState::Updating;
-        let new = SetCopy {
-            producer: told.producer.as_str().into(),
+    /// Combines the result of a poll with the state of the copy at the previous poll.
+    fn after_poll(previous: Option<SetCopy>, polled: &CollectedSet, schema: Arc<str>, now: MonoTime) -> SetCopy {
+        let is_fetching = polled.state == SetState::Updating;
+        let mut copy = SetCopy {
+            producer: polled.producer.as_str().into(),
             schema,
-            is_ready,
-            sampled_at,
+            is_ready: polled.state.is_ready(),
+            sampled_at: WallTime::from_timestamp(polled.sampled_us()),
             previous_sample: None,
             since: now,
             seen_at: now,
@@ -107,143 +62,211 @@ impl SetCopy {
             is_known: false,
             pending_polls: u32::from(is_fetching),
         };
-        let Some(before) = before else { return new };
-        let is_newer = before.is_ready && is_ready && before.sampled_at.is_some() && before.sampled_at < sampled_at;
-        let fetched_after = if is_newer { Some(before.seen_at) } else { before.fetched_after };
-        let new = SetCopy {
-            producer: before.producer,
-            previous_sample: before.sampled_at,
-            fetched_after,
-            is_known: true,
-            ..new
-        };
-        if (before.is_ready, before.sampled_at) != (is_ready, sampled_at) {
-            return new;
+        let Some(previous) = previous else { return copy };
+        copy.producer = previous.producer;
+        copy.previous_sample = previous.sampled_at;
+        copy.is_known = true;
+
+        let has_newer_sample = previous.is_ready
+            && copy.is_ready
+            && previous.sampled_at.is_some()
+            && previous.sampled_at < copy.sampled_at;
+        copy.fetched_after = if has_newer_sample { Some(previous.seen_at) } else { previous.fetched_after };
+
+        let is_unchanged = previous.is_ready == copy.is_ready && previous.sampled_at == copy.sampled_at;
+        if is_unchanged {
+            copy.since = previous.since;
+            if is_fetching {
+                let is_too_soon = now < previous.seen_at + MIN_POLL_SPACING;
+                copy.pending_polls =
+                    if is_too_soon { previous.pending_polls.max(1) } else { previous.pending_polls + 1 };
+            }
         }
-        let is_too_soon = now < before.seen_at + APART;
-        let before_looks = before.pending_polls.saturating_sub(u32::from(is_too_soon));
-        SetCopy { since: before.since, pending_polls: if is_fetching { before_looks + 1 } else { 0 }, ..new }
+        copy
     }
 
-    /// When its samples are taken, if there is one every so often.
+    /// Returns the set's sampling schedule, given its sampling interval, which must not be zero.
     pub fn ticks(&self, interval: Duration) -> Ticks {
         Ticks::through(self.sampled_at.unwrap_or(WallTime::ORIGIN), interval)
     }
 }
 
+/// What one poll shows about all ready metric sets of a producer.
+#[derive(Debug, Default)]
+pub struct ProducerProgress {
+    /// Since when no set has received a newer sample.
+    pub since: MonoTime,
+    /// The aggregator has fetched a new sample after this time; `None` if no fetch has been observed.
+    pub fetched_after: Option<MonoTime>,
+    /// The first and the last of the sets that have been unchanged exactly since `since`.
+    freshest_sets: Vec<Arc<str>>,
+}
+
 impl ProducerProgress {
     fn add(&mut self, set: &Arc<str>, copy: &SetCopy) {
-        // A copy that is seen for the first time may have stood still before.
-        let has_moved = copy.fetched_after.is_some();
-        let later = if has_moved { copy.since.cmp(&self.since) } else { self.since.cmp(&copy.since) };
-        let is_latest = (has_moved, later).cmp(&(self.fetched_after.is_some(), Ordering::Equal));
-        if self.latest.is_empty() || is_latest.is_gt() {
-            self.since = copy.since;
-            self.latest = vec![Arc::clone(set)];
-        } else if is_latest.is_eq() {
-            self.latest.truncate(1);
-            self.latest.push(Arc::clone(set));
+        match self.compare_freshness(copy) {
+            Ordering::Greater => {
+                self.since = copy.since;
+                self.freshest_sets = vec![Arc::clone(set)];
+            }
+            Ordering::Equal => {
+                self.freshest_sets.truncate(1);
+                self.freshest_sets.push(Arc::clone(set));
+            }
+            Ordering::Less => {}
         }
         self.fetched_after = self.fetched_after.max(copy.fetched_after);
     }
+
+    /// Returns `Greater` if `copy` is better evidence of recent progress than the sets that have been added.
+    fn compare_freshness(&self, copy: &SetCopy) -> Ordering {
+        if self.freshest_sets.is_empty() {
+            return Ordering::Greater;
+        }
+        match (copy.fetched_after, self.fetched_after) {
+            (Some(_), Some(_)) => copy.since.cmp(&self.since),
+            (Some(_), None) => Ordering::Greater,
+            (None, Some(_)) => Ordering::Less,
+            // A copy that has only just appeared may have been stalled before, so the oldest copy counts.
+            (None, None) => self.since.cmp(&copy.since),
+        }
+    }
+}
+
+/// The metric sets of one aggregator, as its polls have shown them.
+#[derive(Debug, Default)]
+pub struct SetCopies {
+    /// The copies by set name. Several producers may offer the same name.
+    pub(super) sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
+    /// For each producer, one or two sets that receive new samples. They represent the producer in partial polls.
+    watched: BTreeMap<Name, Vec<Arc<str>>>,
+    /// `None` if the daemon does not report its memory for metric sets.
+    pub memory: Option<SetMemory>,
+    /// The time of the last full poll.
+    pub polled_at: Option<MonoTime>,
+    /// The progress of each running storage policy, by policy name and set name.
+    pub(super) store_progress: BTreeMap<Name, HashMap<Arc<str>, StoreProgress>>,
+    /// Whether the daemon reports the stored samples of each set, rather than one total per policy.
+    pub(super) reports_progress_per_set: bool,
 }
 
 impl SetCopies {
-    /// Takes in what the aggregator has told, and says what that shows of each producer that has a ready set.
+    /// Records the result of a full or partial poll. Returns the progress of each producer that has a ready set in it.
     pub fn record(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, ProducerProgress> {
-        let mut former = match &collected.of {
+        let is_full_poll = collected.of.is_none();
+        let previous_sets = match &collected.of {
             None => std::mem::take(&mut self.sets),
-            Some(asked) => asked.iter().filter_map(|set| self.sets.remove_entry(&**set)).collect(),
+            Some(queried) => queried.iter().filter_map(|set| self.sets.remove_entry(set.as_str())).collect(),
         };
-        let mut shown: BTreeMap<Name, ProducerProgress> = BTreeMap::new();
-        let mut shared: HashSet<Arc<str>> = HashSet::new();
-        for set in collected.sets {
-            let known = former.get_key_value(set.instance.as_str()).map(|(name, _)| Arc::clone(name));
-            let name = known.unwrap_or_else(|| set.instance.as_str().into());
-            let before = former.get_mut(&name).and_then(|copies| {
-                let place = copies.iter().position(|copy| *copy.producer == *set.producer)?;
-                Some(copies.swap_remove(place))
-            });
-            let schema = before.as_ref().filter(|before| *before.schema == *set.schema).map_or_else(
-                || shared.get(set.schema.as_str()).cloned().unwrap_or_else(|| set.schema.as_str().into()),
-                |before| Arc::clone(&before.schema),
-            );
-            shared.insert(Arc::clone(&schema));
-            let copy = SetCopy::after(before, &set, schema, now);
+        let mut progress_by_producer = self.insert_polled_sets(collected.sets, previous_sets, now);
+        if is_full_poll {
+            self.sets = std::mem::take(&mut self.sets).dense();
+            self.memory = collected.memory;
+            self.polled_at = Some(now);
+            self.watched.retain(|producer, _| progress_by_producer.contains_key(producer));
+        }
+        for (producer, progress) in &mut progress_by_producer {
+            let freshest_sets = std::mem::take(&mut progress.freshest_sets);
+            // The watched sets stay the same as long as they receive new samples, which only a full poll can disprove.
+            let keeps_watched_sets = if is_full_poll {
+                self.watched(producer).any(|(_, copy)| copy.since == progress.since)
+            } else {
+                self.watched.contains_key(producer)
+            };
+            if !keeps_watched_sets {
+                self.watched.insert(producer.clone(), freshest_sets);
+            }
+        }
+        progress_by_producer
+    }
+
+    /// Inserts a copy for each polled set, continuing its history in `previous_sets`. Returns the producers' progress.
+    fn insert_polled_sets(
+        &mut self,
+        polled_sets: Vec<CollectedSet>,
+        mut previous_sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
+        now: MonoTime,
+    ) -> BTreeMap<Name, ProducerProgress> {
+        let mut progress_by_producer: BTreeMap<Name, ProducerProgress> = BTreeMap::new();
+        let mut schemas = HashSet::new();
+        for polled in polled_sets {
+            let name = match previous_sets.get_key_value(polled.instance.as_str()) {
+                Some((name, _)) => Arc::clone(name),
+                None => polled.instance.as_str().into(),
+            };
+            let previous = previous_sets.get_mut(&name).and_then(|copies| take_copy(copies, &polled.producer));
+            let schema = intern_schema(&mut schemas, &polled.schema, previous.as_ref());
+            let copy = SetCopy::after_poll(previous, &polled, schema, now);
             if copy.is_ready {
-                shown.entry(copy.producer.clone()).or_default().add(&name, &copy);
+                progress_by_producer.entry(copy.producer.clone()).or_default().add(&name, &copy);
             }
             match self.sets.entry(name) {
-                // Nearly all sets have one copy here, and a list that grows takes room for four.
-                Entry::Vacant(place) => drop(place.insert(vec![copy])),
-                Entry::Occupied(mut copies) => copies.get_mut().push(copy),
+                Entry::Vacant(entry) => {
+                    // Nearly all sets have one copy, and pushing to an empty `Vec` would allocate room for four.
+                    entry.insert(vec![copy]);
+                }
+                Entry::Occupied(mut entry) => entry.get_mut().push(copy),
             }
         }
-        if collected.of.is_none() {
-            self.sets = std::mem::take(&mut self.sets).dense();
-            (self.memory, self.polled_at) = (collected.memory, Some(now));
-            self.watched.retain(|producer, _| shown.contains_key(producer));
-        }
-        for (producer, shown) in &mut shown {
-            self.watch(producer, shown, collected.of.is_none());
-        }
-        shown
+        progress_by_producer
     }
 
-    /// Chooses the sets that stand for a producer. They stay the same as long as they get new samples.
-    fn watch(&mut self, producer: &Name, shown: &mut ProducerProgress, is_of_all: bool) {
-        let latest = std::mem::take(&mut shown.latest);
-        let is_latest = |copy: &SetCopy| copy.since == shown.since;
-        let is_kept = !is_of_all || self.watched(producer).any(|(_, copy)| is_latest(copy));
-        let sets = self.watched.remove(producer).filter(|_| is_kept).unwrap_or(latest);
-        self.watched.insert(producer.clone(), sets);
+    /// Records the progress of the running `policies`. Call this after [`SetCopies::record`] for the same poll. A
+    /// policy that has stored nothing may be absent from `stored`.
+    pub fn record_stored(&mut self, policies: &BTreeMap<Name, ObservedPolicy>, stored: &BTreeMap<Name, Stored>) {
+        let mut previous_by_policy = std::mem::take(&mut self.store_progress);
+        self.reports_progress_per_set = stored.values().any(|stored| stored.sets.is_some());
+        for policy in policies.values().filter(|policy| policy.running) {
+            let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
+            let previous = previous_by_policy.remove(&policy.name).unwrap_or_default();
+            let stored_by_policy = stored.get(&policy.name);
+            let mut progress_by_set = HashMap::new();
+            for (set, copy) in self.ready_matching(&filter) {
+                let stored_set = stored_by_policy.and_then(|stored| stored_of_set(stored, set));
+                let progress = StoreProgress::after_poll(previous.get(set), stored_set, copy.sampled_at);
+                progress_by_set.insert(Arc::clone(set), progress);
+            }
+            self.store_progress.insert(policy.name.clone(), progress_by_set);
+        }
     }
 
-    /// The metric sets that stand for a producer.
+    /// Resets the count of polls that found a fetch in progress, for the watched sets of a producer.
+    pub fn reset_pending_fetches(&mut self, producer: &Name) {
+        for set in self.watched.get(producer).into_iter().flatten() {
+            let Some(copies) = self.sets.get_mut(set) else { continue };
+            for copy in copies.iter_mut().filter(|copy| copy.producer == *producer) {
+                copy.pending_polls = 0;
+            }
+        }
+    }
+
+    /// Returns all copies with their set names, sorted by set name.
+    pub fn all(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
+        self.sets.iter().flat_map(|(name, copies)| copies.iter().map(move |copy| (name, copy)))
+    }
+
+    /// Returns the ready copies that a storage policy matches.
+    pub(super) fn ready_matching(&self, filter: &PolicyFilter<'_>) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
+        self.all().filter(move |(_, copy)| copy.is_ready && filter.matches(&copy.schema, &copy.producer))
+    }
+
+    /// Returns the one or two metric sets that represent a producer in partial polls.
     pub fn watched(&self, producer: &Name) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
-        let sets = self.watched.get(producer).into_iter().flatten();
-        sets.filter_map(move |set| Some((set, self.sets.get(set)?.iter().find(|copy| copy.producer == *producer)?)))
+        self.watched.get(producer).into_iter().flatten().filter_map(move |set| {
+            let copy = self.sets.get(set)?.iter().find(|copy| copy.producer == *producer)?;
+            Some((set, copy))
+        })
     }
 
-    /// The copy of a set that has the newest sample.
+    /// Returns the copy of a set that has the newest sample.
     pub fn newest(&self, set: &str) -> Option<&SetCopy> {
         self.sets.get(set)?.iter().max_by_key(|copy| copy.sampled_at)
     }
 
-    /// Forgets which fetches from a producer seemed to hang.
-    pub fn reset_pending_fetches(&mut self, producer: &Name) {
-        for set in self.watched.get(producer).into_iter().flatten() {
-            let copies = self.sets.get_mut(set).into_iter().flatten();
-            copies.filter(|copy| copy.producer == *producer).for_each(|copy| copy.pending_polls = 0);
-        }
-    }
-
-    /// Takes in what the aggregator has told of its running `policies`, after its metric sets. One that has stored nothing
-    /// may be missing.
-    pub fn record_stored(&mut self, policies: &BTreeMap<Name, ObservedPolicy>, stored: &BTreeMap<Name, Stored>) {
-        let mut former = std::mem::take(&mut self.rows);
-        self.has_rows_by_set = stored.values().any(|stored| stored.sets.is_some());
-        for policy in policies.values().filter(|policy| policy.running) {
-            let is_for = selection(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
-            let before = former.remove(&policy.name).unwrap_or_default();
-            let told = stored.get(&policy.name);
-            let row = |(set, &SetCopy { sampled_at, .. }): (&Arc<str>, &SetCopy)| {
-                let stored = told.and_then(|told| match &told.sets {
-                    Some(sets) => sets.get(&**set).copied(),
-                    None => Some(StoredSet { samples: told.samples, ..StoredSet::default() }),
-                });
-                let samples = |stored: Option<StoredSet>| stored.map_or(0, |stored| stored.samples);
-                let behind = match before.get(set) {
-                    Some(row) if samples(row.stored) != samples(stored) => 0,
-                    Some(row) => row.behind + u32::from(row.sampled_at.is_some() && sampled_at > row.sampled_at),
-                    None => 0,
-                };
-                (Arc::clone(set), Row { stored, sampled_at, behind })
-            };
-            let arriving = self.all().filter(|(_, copy)| copy.is_ready && is_for(&copy.schema, &copy.producer));
-            let rows = arriving.map(row).collect();
-            self.rows.insert(policy.name.clone(), rows);
-        }
+    /// Returns the producer from which the fetch of a set is stuck, if there is one.
+    pub fn stuck_on(&self, set: &str) -> Option<&Name> {
+        let stuck = self.sets.get(set)?.iter().find(|copy| copy.pending_polls >= STUCK_POLL_THRESHOLD)?;
+        Some(&stuck.producer)
     }
 
     /// Returns how long before the last full poll `time` was; zero if `time` is later, or without a full poll.
@@ -251,34 +274,32 @@ impl SetCopies {
         self.polled_at.map_or(Duration::ZERO, |polled_at| polled_at - time)
     }
 
-    /// Whether the next look may show that a set is not stored.
+    /// Returns whether the next poll may show that a set is not stored.
     pub fn has_suspect_rows(&self) -> bool {
-        self.rows.values().flat_map(HashMap::values).any(|row| row.behind > 0)
-    }
-
-    pub fn all(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
-        self.sets.iter().flat_map(|(name, copies)| copies.iter().map(move |copy| (name, copy)))
-    }
-
-    /// The producer whose copy of a set is being fetched for good.
-    pub fn stuck_on(&self, set: &str) -> Option<&Name> {
-        let mut copies = self.sets.get(set)?.iter();
-        copies.find(|copy| copy.pending_polls >= STUCK_LOOKS).map(|copy| &copy.producer)
+        self.store_progress.values().flat_map(HashMap::values).any(StoreProgress::is_suspect)
     }
 }
 
-/// Whether a storage policy is for the metric sets of a schema and a producer.
-pub(super) fn selection(
-    schema: Option<&str>,
-    regex: Option<&str>,
-    producers: &[String],
-) -> impl Fn(&str, &str) -> bool {
-    let regex = regex.filter(|_| schema.is_none()).and_then(|regex| Regex::new(regex).ok());
-    let schema = schema.map(str::to_owned);
-    let from: Vec<Regex> = producers.iter().filter_map(|regex| Regex::new(regex).ok()).collect();
-    let is_for_all = producers.is_empty();
-    move |found, producer| {
-        (schema.as_deref() == Some(found) || regex.as_ref().is_some_and(|regex| regex.is_match(found)))
-            && (is_for_all || from.iter().any(|regex| regex.is_match(producer)))
+/// Removes and returns a producer's copy.
+fn take_copy(copies: &mut Vec<SetCopy>, producer: &str) -> Option<SetCopy> {
+    let index = copies.iter().position(|copy| *copy.producer == *producer)?;
+    Some(copies.swap_remove(index))
+}
+
+/// Returns a schema name that shares its memory with the previous copy, or with another set of the same poll.
+fn intern_schema(schemas: &mut HashSet<Arc<str>>, name: &str, previous: Option<&SetCopy>) -> Arc<str> {
+    let schema = match previous {
+        Some(previous) if *previous.schema == *name => Arc::clone(&previous.schema),
+        _ => schemas.get(name).cloned().unwrap_or_else(|| name.into()),
+    };
+    schemas.insert(Arc::clone(&schema));
+    schema
+}
+
+/// Returns what a policy has stored of one set. If the daemon reports only a total, that total stands in for each set.
+fn stored_of_set(stored: &Stored, set: &str) -> Option<StoredSet> {
+    match &stored.sets {
+        Some(sets) => sets.get(set).copied(),
+        None => Some(StoredSet { samples: stored.samples, ..StoredSet::default() }),
     }
 }

@@ -1,4 +1,4 @@
-//! Whether the aggregators of a group have enough memory for metric sets to take over from each other.
+//! Checks whether the aggregators of a group have enough memory for metric sets to take over from each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,66 +7,120 @@ use crate::facts::Fact;
 use crate::ldmsd::status::SetMemory;
 use crate::notation::Name;
 
-pub(super) const MORE_MEMORY: &str = "Start it again with `-m 1G`; what is not used costs nothing";
+pub(super) const MORE_MEMORY_ADVICE: &str = "Start it again with `-m 1G`; what is not used costs nothing";
 
-/// Of the memory, so many percent can be filled: metric sets leave holes of different sizes when they go.
-const FILLED_PERCENT: f64 = 90.0;
+/// The percentage of set memory that can be filled. Deleted sets leave holes of different sizes.
+const USABLE_PERCENT: f64 = 90.0;
 
-/// How many producers the aggregators of a group have memory for. Those with room for `all` are left out.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "neither negative nor large")]
-pub fn producer_limits(copies: &[(&Name, &SetCopies)], all: usize) -> BTreeMap<Name, u32> {
-    let memories = || copies.iter().filter_map(|(name, copies)| Some((*name, *copies, copies.memory?)));
-    // Where sets have found no room, producers seem to need less than they do.
-    let is_filled = |memory: &SetMemory| (memory.total_kb - memory.free_kb) * 100.0 > memory.total_kb * FILLED_PERCENT;
-    let has_open = memories().any(|(_, copies, memory)| !is_filled(&memory) && !copies.sets.is_empty());
-    let (mut used_kb, mut producers) = (0.0, 0);
-    for (_, copies, memory) in memories().filter(|(_, _, memory)| !has_open || !is_filled(memory)) {
-        used_kb += memory.total_kb - memory.free_kb;
-        producers += copies.all().map(|(_, copy)| &copy.producer).collect::<BTreeSet<_>>().len();
-    }
-    let each_kb = used_kb / producers.max(1) as f64;
-    let most = memories().map(|(name, _, memory)| (name, (memory.total_kb * FILLED_PERCENT / 100.0 / each_kb) as u32));
-    most.filter(|(_, most)| each_kb > 0.0 && (*most as usize) < all).map(|(name, most)| (name.clone(), most)).collect()
+/// An aggregator that has reported its memory for metric sets.
+struct MemoryUsage<'a> {
+    aggregator: &'a Name,
+    copies: &'a SetCopies,
+    memory: SetMemory,
 }
 
-/// Told before an aggregator is lost whose sets would find no room.
-pub fn memory_warning(group: &Name, copies: &[(&Name, &SetCopies)]) -> Option<Fact> {
-    let memories: Vec<_> = copies.iter().filter_map(|(name, copies)| Some((*name, copies.memory?))).collect();
-    let free_kb: f64 = memories.iter().map(|(_, memory)| memory.free_kb).sum();
-    let taken = memories.iter().map(|(name, memory)| (*name, memory.total_kb - memory.free_kb, memory.free_kb));
-    let (lost, needs_kb, own_kb) = taken.max_by(|(_, one, _), (_, other, _)| one.total_cmp(other))?;
-    let room_kb = free_kb - own_kb;
-    if memories.len() < 2 || needs_kb <= room_kb {
+impl MemoryUsage<'_> {
+    fn used_kb(&self) -> f64 {
+        self.memory.total_kb - self.memory.free_kb
+    }
+
+    fn usable_kb(&self) -> f64 {
+        self.memory.total_kb * USABLE_PERCENT / 100.0
+    }
+
+    fn is_full(&self) -> bool {
+        self.used_kb() * 100.0 > self.memory.total_kb * USABLE_PERCENT
+    }
+
+    fn producer_count(&self) -> usize {
+        self.copies.all().map(|(_, copy)| &copy.producer).collect::<BTreeSet<_>>().len()
+    }
+}
+
+fn memory_usages<'a>(aggregators: &[(&'a Name, &'a SetCopies)]) -> Vec<MemoryUsage<'a>> {
+    aggregators
+        .iter()
+        .filter_map(|&(aggregator, copies)| Some(MemoryUsage { aggregator, copies, memory: copies.memory? }))
+        .collect()
+}
+
+/// Returns how many producers fit into the memory of each aggregator of a group. Aggregators with room for all
+/// `producer_count` producers are omitted.
+pub fn producer_limits(aggregators: &[(&Name, &SetCopies)], producer_count: usize) -> BTreeMap<Name, u32> {
+    let usages = memory_usages(aggregators);
+    let kb_per_producer = average_kb_per_producer(&usages);
+    let mut limits = BTreeMap::new();
+    if kb_per_producer > 0.0 {
+        for usage in &usages {
+            #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "neither negative nor large")]
+            let limit = (usage.usable_kb() / kb_per_producer) as u32;
+            if (limit as usize) < producer_count {
+                limits.insert(usage.aggregator.clone(), limit);
+            }
+        }
+    }
+    limits
+}
+
+/// Estimates the memory that one producer needs. Full aggregators are ignored if possible: some of their sets may have
+/// found no room, which makes their producers seem smaller than they are.
+fn average_kb_per_producer(usages: &[MemoryUsage<'_>]) -> f64 {
+    let can_ignore_full = usages.iter().any(|usage| !usage.is_full() && !usage.copies.sets.is_empty());
+    let mut used_kb = 0.0;
+    let mut producer_count = 0;
+    for usage in usages {
+        if can_ignore_full && usage.is_full() {
+            continue;
+        }
+        used_kb += usage.used_kb();
+        producer_count += usage.producer_count();
+    }
+    used_kb / producer_count.max(1) as f64
+}
+
+/// Returns a warning if the sets of the aggregator that uses the most memory would not fit on the rest of its group.
+pub fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Option<Fact> {
+    let usages = memory_usages(aggregators);
+    if usages.len() < 2 {
         return None;
     }
-    let what = format!(
-        "the others of {group} cannot take over all from {lost}: {needs_kb:.0} kB of metric sets, room for {room_kb:.0} kB"
+    let largest = usages.iter().max_by(|left, right| left.used_kb().total_cmp(&right.used_kb()))?;
+    let total_free_kb: f64 = usages.iter().map(|usage| usage.memory.free_kb).sum();
+    let needed_kb = largest.used_kb();
+    let room_kb = total_free_kb - largest.memory.free_kb;
+    if needed_kb <= room_kb {
+        return None;
+    }
+    let aggregator = largest.aggregator;
+    let summary = format!(
+        "the others of {group} cannot take over all from {aggregator}: {needed_kb:.0} kB of metric sets, room for \
+         {room_kb:.0} kB"
     );
-    let doing = format!("some sets would be lost. {MORE_MEMORY}");
-    Some(Fact { key: format!("memory of {group}"), ..Fact::warning(what).because(doing) })
+    let advice = format!("some sets would be lost. {MORE_MEMORY_ADVICE}");
+    Some(Fact { key: format!("memory of {group}"), ..Fact::warning(summary).because(advice) })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::agent::Collected;
+    use crate::notation::MonoTime;
 
-    fn told(free_kb: [f64; 2]) -> Option<String> {
+    /// Returns the warning for two aggregators that each have 512 kB, of which `free_kb` are free.
+    fn warning_with(free_kb: f64) -> Option<String> {
+        let memory = SetMemory { sets: 80, total_kb: 512.0, free_kb };
+        let mut copies = SetCopies::default();
+        copies.record(Collected { memory: Some(memory), ..Collected::default() }, MonoTime::ORIGIN);
         let names = ["agg-1", "agg-2"].map(Name::from);
-        let copies = free_kb.map(|free_kb| {
-            let mut copies = SetCopies::default();
-            let memory = SetMemory { sets: 80, total_kb: 512.0, free_kb };
-            copies
-                .record(Collected { memory: Some(memory), ..Collected::default() }, crate::notation::MonoTime::ORIGIN);
-            copies
-        });
-        memory_warning(&"agg-[1-2]".into(), &names.iter().zip(&copies).collect::<Vec<_>>()).map(|fact| fact.what)
+        let aggregators = names.each_ref().map(|name| (name, &copies));
+        memory_warning(&"agg-[1-2]".into(), &aggregators).map(|fact| fact.what)
     }
 
     #[test]
-    fn what_would_find_no_room_is_told_before() {
-        let what = "the others of agg-[1-2] cannot take over all from agg-2: 320 kB of metric sets, room for 192 kB";
-        assert_eq!(told([192.0, 192.0]).as_deref(), Some(what));
-        assert_eq!(told([300.0, 300.0]), None);
+    fn warning_is_given_if_a_failover_would_run_out_of_memory() {
+        let expected =
+            "the others of agg-[1-2] cannot take over all from agg-2: 320 kB of metric sets, room for 192 kB";
+        assert_eq!(warning_with(192.0).as_deref(), Some(expected));
+        assert_eq!(warning_with(300.0), None);
     }
 }

@@ -1,24 +1,44 @@
-//! Whether the metric sets of a cluster arrive, level by level.
+//! Checks that metric sets are sampled, reach each level of aggregators, and are stored.
 //!
-//! maestro looks at what aggregators have of their producers, and compares that with the level below. All time stamps
-//! of a set come from the clock of its sampler, so no clocks are compared. The first place where a set is lost is told.
-//! [`crate::ldmsd::operations::arrival`] says how each cause shows.
+//! maestro polls the sets that each aggregator holds ([`SetCopies`]) and compares them with the sets upstream
+//! ([`find_missing_sets`]). All timestamps of a set come from its sampler's clock, so clocks of different hosts are
+//! never compared. A missing set is reported only at the first place where it is lost ([`group_by_cause`]). On
+//! samplers, [`SamplingTracker`] detects plugins that have stopped or hang.
+//!
+//! [`crate::ldmsd::operations::arrival`] describes the symptoms of each [`Cause`].
 
+mod cause;
 mod collection;
 mod copies;
+mod level;
 mod loss_estimate;
 mod memory;
 mod messages;
+mod plugin_stats;
+mod policy_filter;
 mod sampling;
 mod storage;
+mod store_progress;
 #[cfg(test)]
 mod tests;
 
-pub use collection::{Arrived, Cause, Level, Missing, StoreFault, is_late};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub use cause::{Cause, SamplingFault, StoreFault};
+pub use collection::is_late;
 pub use copies::{ProducerProgress, SetCopies, SetCopy};
+pub use level::{Arrived, Level, Missing};
+pub use loss_estimate::{GapEstimate, newest_arrived};
 pub use memory::{memory_warning, producer_limits};
 pub use messages::{MissingSets, group_by_cause};
-pub use sampling::{PluginStats, SamplingFault, SamplingTracker};
-pub use storage::{find_missing_sets, schemas_of};
+pub use plugin_stats::PluginStats;
+pub use policy_filter::schemas_of;
+pub use sampling::SamplingTracker;
 
-pub use loss_estimate::{GapEstimate, newest_arrived};
+/// Returns the metric sets that a group does not collect or does not store, and the sets that have reached it, by name.
+pub fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
+    let (mut missing, arrived) = collection::check_collection(level);
+    missing.extend(storage::find_unstored_sets(level, &arrived));
+    (missing, arrived)
+}

@@ -1,135 +1,67 @@
-//! The ledger of one sampler: whether its plugins sample.
+//! Tracks whether the plugins of one sampler are sampling, and decides when to restart them.
 //!
-//! No request tells whether a plugin runs, and ldmsd stops one for good when it has failed once. So each is judged by
-//! the newest sample of its metric sets, and by how the same plugin samples on all daemons that have it. One that samples
-//! by the clock is missed when it stops. One that waits for a job, a mount or a message is not, however busy it was.
+//! No request reports whether a plugin is running, and ldmsd stops a plugin permanently after one failure. Each plugin
+//! is therefore judged by the newest sample of its metric sets, and by how the same plugin behaves on all daemons
+//! ([`PluginStats`]). A periodic plugin is reported when its samples stop. A plugin that waits for a job, a mount or a
+//! message is not, however busy it was before.
 //!
-//! A plugin that hangs shows the same unfinished sample at each observation ([`crate::ldmsd::operations::blocking`]).
+//! A plugin that hangs shows the same unfinished sample at each poll ([`crate::ldmsd::operations::blocking`]).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use litemap::LiteMap;
 
+use super::plugin_stats::MIN_SAMPLES_TO_CLASSIFY;
+use super::{PluginStats, SamplingFault};
 use crate::cluster::Ticks;
 use crate::ldmsd::observation::NewestSample;
 use crate::notation::shared::Dense;
 use crate::notation::time::{MonoTime, WallTime, fraction};
 use crate::notation::{ExponentialBackoff, Name};
 
-/// After so many samples, it is known whether a plugin samples by the clock.
-const KNOWN_AFTER: u32 = 4;
-/// Of the samples of a plugin that does, at most one in so many is out of time. Older samples count less.
-const ALL_BUT_ONE_OF: u32 = 4;
-const REMEMBERED: u32 = 200;
-/// A sample is in time within such a part of the interval.
-const EXACT_TO_ONE_OF: u64 = 40;
-/// A sample is late after two intervals and this.
-const SPARE: Duration = Duration::from_secs(1);
-/// When a plugin that was started again and still does not sample is started once more.
-const STARTS: ExponentialBackoff =
+/// A sample is on schedule if it deviates by at most the interval divided by this number.
+const JITTER_DIVISOR: u64 = 40;
+/// A sample is late after two intervals plus this margin.
+const LATE_MARGIN: Duration = Duration::from_secs(1);
+/// The delay before a plugin is started again if the previous start did not make it sample.
+const RESTART_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(10), max: Duration::from_secs(600) };
-/// How often a plugin is loaded anew where a start does not help: that deletes its metric sets on all levels.
-const LOADED_EVERY: Duration = Duration::from_secs(3_600);
+/// A plugin is reloaded if starting it does not help. Reloads are rare because they delete its sets on all levels.
+const MIN_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// What the samplers of this instance have shown together.
-#[derive(Debug, Default)]
-pub struct PluginStats {
-    /// How many samples of each plugin were in time, and how many were not.
-    samples: BTreeMap<Name, (u32, u32)>,
-    /// The schemas of their metric sets, and whether these have lists.
-    schemas: BTreeMap<String, bool>,
-}
-
-impl PluginStats {
-    /// Whether the metric sets of a schema have lists.
-    pub fn has_lists(&self, schema: &str) -> bool {
-        self.schemas.get(schema).is_some_and(|has_lists| *has_lists)
-    }
-
-    /// All schemas that there have been.
-    pub fn schemas(&self) -> impl Iterator<Item = &str> {
-        self.schemas.keys().map(String::as_str)
-    }
-
-    pub fn record_schema(&mut self, schema: &str, has_lists: bool) {
-        if self.schemas.get(schema) != Some(&has_lists) {
-            self.schemas.insert(schema.to_owned(), has_lists);
-        }
-    }
-
-    pub fn record_sample(&mut self, plugin: Name, is_in_time: bool) {
-        let (in_time, others) = self.samples.entry(plugin).or_default();
-        *(if is_in_time { &mut *in_time } else { &mut *others }) += 1;
-        if *in_time + *others > REMEMBERED {
-            (*in_time, *others) = (*in_time / 2, *others / 2);
-        }
-    }
-
-    /// Whether a plugin has sampled on any daemon.
-    pub fn has_sampled(&self, plugin: &Name) -> bool {
-        self.samples.contains_key(plugin)
-    }
-
-    /// Whether a plugin is known to sample only when something happens.
-    pub fn is_event_driven(&self, plugin: &Name) -> bool {
-        let (in_time, others) = self.samples.get(plugin).copied().unwrap_or_default();
-        in_time + others >= KNOWN_AFTER && !self.has_clock(plugin)
-    }
-
-    /// Whether a plugin samples by the clock on any daemon.
-    fn has_clock(&self, plugin: &Name) -> bool {
-        let (in_time, others) = self.samples.get(plugin).copied().unwrap_or_default();
-        in_time >= KNOWN_AFTER && in_time + others >= ALL_BUT_ONE_OF * others
-    }
-}
-
-/// What is wrong with a plugin on a daemon.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SamplingFault {
-    /// It has sampled by the clock there, and does not any more.
-    Stopped,
-    /// It samples on other daemons, and has nothing to sample there.
-    Absent,
-    /// It has never sampled anywhere.
-    Silent,
-    /// It has begun a sample and does not finish it.
-    Hung,
-    /// It is running and begins no sample: its thread is stuck in another plugin, or in this one.
-    Blocked,
-}
-
-impl SamplingFault {
-    /// Whether the plugin should be sampling, as opposed to having nothing to sample.
-    pub fn is_interruption(self) -> bool {
-        matches!(self, SamplingFault::Stopped | SamplingFault::Hung | SamplingFault::Blocked)
-    }
-}
-
-/// Whether a sample should have been taken since the last one.
+/// Returns whether a plugin that should sample every `interval` is overdue after `stalled_for` without a sample.
 fn is_late(stalled_for: Duration, interval: Duration) -> bool {
-    stalled_for > 2 * interval + SPARE
+    stalled_for > 2 * interval + LATE_MARGIN
 }
 
+/// The sampling history of the plugins of one daemon.
 #[derive(Debug, Default)]
 pub struct SamplingTracker {
-    plugins: LiteMap<Name, Plugin>,
+    /// The plugins that are configured to sample.
+    plugins: LiteMap<Name, PluginState>,
     /// Includes plugins that are not configured, because maestro may be about to unload them.
-    unfinished: LiteMap<Name, Unfinished>,
-    polled_at: MonoTime,
+    unfinished: LiteMap<Name, UnfinishedSample>,
+    polled_at: Option<MonoTime>,
 }
 
-/// A sample that was in progress at the last observation.
+/// A sample that was in progress at the last poll.
 #[derive(Debug, Clone, Copy)]
-struct Unfinished {
-    /// By the clock of the daemon.
+struct UnfinishedSample {
+    /// The sample's timestamp, by the daemon's clock.
     begun_at: Option<WallTime>,
-    /// When maestro first saw it.
-    seen_at: MonoTime,
-    /// The observation before that one showed an earlier sample in progress, which must have ended.
+    first_seen_at: MonoTime,
+    /// Whether the poll before `first_seen_at` showed an earlier sample in progress, which must have finished.
     follows_another: bool,
-    /// The plugin has accepted `start` since, so it had failed in this sample.
+    /// Whether the plugin has since accepted `start`, which means that it had failed during this sample.
     has_failed: bool,
+}
+
+impl UnfinishedSample {
+    /// Returns whether the poll at `polled_at` proves that the plugin has finished a sample.
+    fn shows_progress(&self, polled_at: MonoTime) -> bool {
+        self.follows_another && self.first_seen_at == polled_at
+    }
 }
 
 /// The state of a plugin without new samples, according to the replies to `start`.
@@ -137,37 +69,41 @@ struct Unfinished {
 enum RunState {
     #[default]
     Unknown,
+    /// Every `start` was refused as busy.
     Running,
     /// At least one `start` was not refused as busy.
     Stopped,
 }
 
 #[derive(Debug, Default)]
-struct Plugin {
-    /// How often it is to sample.
+struct PluginState {
+    /// The configured sampling interval.
     interval: Duration,
-    /// When its newest sample was taken, by the clock of the daemon; `None` for none since maestro began.
-    sampled_at: Option<WallTime>,
-    /// The same on maestro's clock, as far as looks can tell: what is lost is counted from then on.
-    newest_at: MonoTime,
-    /// When it began to sample again after it had last been missed, on maestro's clock.
-    resumed_at: Option<MonoTime>,
-    /// Since when looks have shown no newer one, on maestro's clock, or since it was started.
-    since: MonoTime,
-    /// When an observation last proved that it had finished a new sample, on maestro's clock.
-    finished_at: MonoTime,
-    exclusive_thread: bool,
+    has_exclusive_thread: bool,
+    /// Whether the last poll showed a metric set of the plugin.
     has_sets: bool,
+    /// Whether the last poll showed a sample in one of those sets.
     has_samples: bool,
+    /// The timestamp of the newest sample, by the daemon's clock; `None` if this instance has not seen one.
+    sampled_at: Option<WallTime>,
+    /// An estimate of `sampled_at` on maestro's clock. Lost samples are counted from this time.
+    estimated_sampled_at: MonoTime,
+    /// The poll that first showed the newest sample, or the last start, interval change or reconnection if that is
+    /// later.
+    waiting_since: MonoTime,
+    /// The last poll that proved that the plugin had finished a new sample.
+    finished_at: Option<MonoTime>,
+    /// When the plugin resumed sampling after its last interruption.
+    resumed_at: Option<MonoTime>,
+    /// Whether the plugin has been found interrupted and has not sampled since.
+    is_interrupted: bool,
     run_state: RunState,
-    /// It has been started again because it had stopped, and has yet to sample.
-    is_missed: bool,
-    /// How often it was started since then, and when it was last loaded anew.
-    starts: u32,
-    loaded_at: Option<MonoTime>,
+    /// The number of `start` commands since the newest sample.
+    start_attempts: u32,
+    reloaded_at: Option<MonoTime>,
 }
 
-impl Plugin {
+impl PluginState {
     /// Returns the schedule of the samples, or `None` without a sample or an interval.
     fn ticks(&self) -> Option<Ticks> {
         if self.interval.is_zero() {
@@ -175,86 +111,111 @@ impl Plugin {
         }
         Some(Ticks::through(self.sampled_at?, self.interval))
     }
-}
 
-impl Unfinished {
-    fn shows_progress(&self, observed_at: MonoTime) -> bool {
-        self.follows_another && self.seen_at == observed_at
+    /// Returns whether a new sample fits the schedule of the previous one, or `None` if there is no schedule yet.
+    fn is_on_schedule(&self, sampled_at: WallTime) -> Option<bool> {
+        let ticks = self.ticks()?;
+        let deviation = ticks.since_last(sampled_at).min(ticks.until_next(sampled_at));
+        Some(deviation <= fraction(self.interval, JITTER_DIVISOR))
+    }
+
+    /// Records a sample that was taken between `previous_poll` and `now`.
+    fn record_new_sample(&mut self, sampled_at: WallTime, previous_poll: MonoTime, now: MonoTime) {
+        if self.is_interrupted {
+            self.resumed_at = Some(self.estimate_resumption(previous_poll, now));
+        }
+        self.estimated_sampled_at = match self.sampled_at {
+            Some(previous) => (self.estimated_sampled_at + (sampled_at - previous)).clamp(previous_poll, now),
+            None => now,
+        };
+        self.sampled_at = Some(sampled_at);
+        self.waiting_since = now;
+        self.start_attempts = 0;
+        self.is_interrupted = false;
+        self.run_state = RunState::Unknown;
+    }
+
+    /// Estimates when an interrupted plugin took its first sample, which `previous_poll` did not yet show.
+    fn estimate_resumption(&self, previous_poll: MonoTime, now: MonoTime) -> MonoTime {
+        let first_sample_after_start = self.waiting_since + self.interval;
+        // If that sample was due before the previous poll, something other than maestro's `start` revived the plugin.
+        if self.run_state == RunState::Stopped && first_sample_after_start >= previous_poll {
+            first_sample_after_start.min(now)
+        } else {
+            previous_poll.midpoint(now)
+        }
     }
 }
 
 impl SamplingTracker {
-    /// The plugins that are to sample, how often, and whether each has a thread of its own.
+    /// Sets the plugins that should sample. Each item has the name, the interval, and whether the plugin has an
+    /// exclusive thread. Plugins that were already configured keep their history.
     pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, Duration, bool)>, now: MonoTime) {
-        let mut known = std::mem::take(&mut self.plugins);
-        let expected = plugins.map(|(name, interval, exclusive_thread)| {
-            let plugin = match known.remove(&name) {
-                Some(known) if known.interval == interval => known,
-                Some(known) => Plugin { interval, since: now, ..known },
-                None => Plugin { interval, since: now, newest_at: now, ..Plugin::default() },
+        let mut previous = std::mem::take(&mut self.plugins);
+        let configured = plugins.map(|(name, interval, has_exclusive_thread)| {
+            let plugin = match previous.remove(&name) {
+                Some(plugin) if plugin.interval == interval => plugin,
+                Some(plugin) => PluginState { interval, waiting_since: now, ..plugin },
+                None => {
+                    PluginState { interval, waiting_since: now, estimated_sampled_at: now, ..PluginState::default() }
+                }
             };
-            (name, Plugin { exclusive_thread, ..plugin })
+            (name, PluginState { has_exclusive_thread, ..plugin })
         });
-        self.plugins = expected.collect::<LiteMap<_, _>>().dense();
+        self.plugins = configured.collect::<LiteMap<_, _>>().dense();
     }
 
-    /// The daemon answers again. Only what is seen from now on tells whether its plugins sample.
+    /// Handles a new connection to the daemon. Only polls from now on count as evidence of a fault.
     pub fn begin_anew(&mut self, now: MonoTime) {
         for (_, plugin) in self.plugins.iter_mut() {
-            (plugin.since, plugin.newest_at, plugin.is_missed) = (now, now, false);
+            plugin.waiting_since = now;
+            plugin.estimated_sampled_at = now;
+            plugin.is_interrupted = false;
             plugin.run_state = RunState::Unknown;
         }
         self.unfinished = LiteMap::new();
     }
 
-    /// Takes in when the newest sample of each plugin was taken. Says of the new ones whether they are in time.
+    /// Records the newest sample of each plugin. Returns the plugins that have a new sample to compare with an earlier
+    /// one, each with whether the new sample is on schedule.
     pub fn take_in(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<(Name, bool)> {
-        let before = std::mem::replace(&mut self.polled_at, now);
-        self.note_unfinished(newest);
-        let mut new = Vec::new();
+        let previous_poll = self.observed_at();
+        self.polled_at = Some(now);
+        self.record_unfinished(newest, now);
+        let mut new_samples = Vec::new();
         for (name, plugin) in self.plugins.iter_mut() {
-            let sampled_at = newest.get(name).and_then(|sample| WallTime::from_timestamp(sample.time_us));
-            (plugin.has_sets, plugin.has_samples) = (newest.contains_key(name), sampled_at.is_some());
+            let sample = newest.get(name);
+            let sampled_at = sample.and_then(|sample| WallTime::from_timestamp(sample.time_us));
+            plugin.has_sets = sample.is_some();
+            plugin.has_samples = sampled_at.is_some();
             let Some(sampled_at) = sampled_at else { continue };
-            if Some(sampled_at) == plugin.sampled_at {
+            if plugin.sampled_at == Some(sampled_at) {
                 continue;
             }
-            if self.unfinished.get(name).is_none_or(|sample| sample.shows_progress(now)) {
-                plugin.finished_at = now;
-            } else if plugin.is_missed {
+            let has_finished_sample = self.unfinished.get(name).is_none_or(|sample| sample.shows_progress(now));
+            if has_finished_sample {
+                plugin.finished_at = Some(now);
+            } else if plugin.is_interrupted {
                 // Beginning a sample is not a recovery.
                 continue;
             }
-            if let Some(ticks) = plugin.ticks() {
-                let deviation = ticks.since_last(sampled_at).min(ticks.until_next(sampled_at));
-                new.push((name.clone(), deviation <= fraction(plugin.interval, EXACT_TO_ONE_OF)));
+            if let Some(is_on_schedule) = plugin.is_on_schedule(sampled_at) {
+                new_samples.push((name.clone(), is_on_schedule));
             }
-            if plugin.is_missed {
-                // The look before has shown none: a start that is older than that has not helped.
-                let started_at = plugin.since + plugin.interval;
-                let has_helped = plugin.run_state == RunState::Stopped && started_at >= before;
-                plugin.resumed_at = Some(if has_helped { started_at.min(now) } else { before.midpoint(now) });
-            }
-            // The look before has not shown it yet.
-            plugin.newest_at = match plugin.sampled_at {
-                Some(previous) => (plugin.newest_at + (sampled_at - previous)).clamp(before, now),
-                None => now,
-            };
-            (plugin.sampled_at, plugin.since, plugin.starts, plugin.is_missed) = (Some(sampled_at), now, 0, false);
-            plugin.run_state = RunState::Unknown;
+            plugin.record_new_sample(sampled_at, previous_poll, now);
         }
-        new
+        new_samples
     }
 
-    fn note_unfinished(&mut self, newest: &LiteMap<Name, NewestSample>) {
+    fn record_unfinished(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) {
         let unfinished = newest.iter().filter(|(_, sample)| sample.is_unfinished).map(|(name, sample)| {
             let begun_at = WallTime::from_timestamp(sample.time_us);
             let sample = match self.unfinished.get(name) {
-                Some(known) if known.begun_at == begun_at => *known,
-                known => Unfinished {
+                Some(previous) if previous.begun_at == begun_at => *previous,
+                previous => UnfinishedSample {
                     begun_at,
-                    seen_at: self.polled_at,
-                    follows_another: known.is_some_and(|known| !known.has_failed),
+                    first_seen_at: now,
+                    follows_another: previous.is_some_and(|previous| !previous.has_failed),
                     has_failed: false,
                 },
             };
@@ -263,34 +224,15 @@ impl SamplingTracker {
         self.unfinished = unfinished.collect();
     }
 
-    /// When the samples were last observed, on maestro's clock.
-    pub fn observed_at(&self) -> MonoTime {
-        self.polled_at
-    }
-
-    /// For how long a plugin has been seen in the same sample; `None` if nothing suggests that it hangs there.
-    pub fn unfinished_for(&self, plugin: &Name) -> Option<Duration> {
-        let sample = self.unfinished.get(plugin)?;
-        let may_hang = !sample.has_failed && !sample.shows_progress(self.polled_at);
-        may_hang.then(|| self.polled_at - sample.seen_at)
-    }
-
-    /// Whether the daemon has said that a plugin is running, although the plugin has no new samples.
-    pub fn runs_without_samples(&self, plugin: &Name) -> bool {
-        self.plugins.get(plugin).is_some_and(|plugin| plugin.run_state == RunState::Running)
-    }
-
-    /// Whether a plugin has been seen to finish a new sample since this time.
-    pub fn has_sampled_since(&self, plugin: &Name, since: MonoTime) -> bool {
-        self.plugins.get(plugin).is_some_and(|plugin| plugin.finished_at >= since)
-    }
-
-    /// A plugin has been sent `start`, after a reload if `is_anew`. `was_running` if the daemon refused it as busy.
-    pub fn start(&mut self, name: &Name, is_anew: bool, was_running: bool, now: MonoTime) {
+    /// Records that a plugin was sent `start`. `was_running` means that the daemon refused the command as busy.
+    pub fn start(&mut self, name: &Name, was_reloaded: bool, was_running: bool, now: MonoTime) {
         let Some(plugin) = self.plugins.get_mut(name) else { return };
-        (plugin.since, plugin.starts) = (now, plugin.starts + 1);
-        plugin.loaded_at = if is_anew { Some(now) } else { plugin.loaded_at };
-        if !plugin.is_missed {
+        plugin.waiting_since = now;
+        plugin.start_attempts += 1;
+        if was_reloaded {
+            plugin.reloaded_at = Some(now);
+        }
+        if !plugin.is_interrupted {
             return;
         }
         if !was_running {
@@ -303,93 +245,146 @@ impl SamplingTracker {
         }
     }
 
-    /// The plugins that should have sampled since they last did, or were started; with when they should have, if that is
-    /// known, and when they took their last sample. `refused` are those whose configuration the daemon refuses: they
-    /// have no metric sets for that reason.
+    /// Marks a plugin as interrupted, and decides whether to restart it now. Returns `None` to wait, `Some(false)` to
+    /// start the plugin, and `Some(true)` to reload it first. A plugin that has never sampled is left alone.
+    ///
+    /// Unless `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped is
+    /// restarted.
+    pub fn cure(&mut self, name: &Name, fault: SamplingFault, start_is_safe: bool, now: MonoTime) -> Option<bool> {
+        let polled_at = self.observed_at();
+        let has_unfinished_sample = self.unfinished.contains_key(name);
+        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_at.is_some())?;
+        plugin.is_interrupted = true;
+        if !start_is_safe && (has_unfinished_sample || fault != SamplingFault::Stopped) {
+            plugin.run_state = RunState::Unknown;
+            return None;
+        }
+        // The last start may have led to a hang, which only a later poll shows.
+        if plugin.start_attempts > 0 && !is_late(polled_at - plugin.waiting_since, plugin.interval) {
+            return None;
+        }
+        if now < plugin.waiting_since + RESTART_BACKOFF.delay(plugin.start_attempts) {
+            return None;
+        }
+        let may_reload = plugin.reloaded_at.is_none_or(|reloaded_at| now >= reloaded_at + MIN_RELOAD_INTERVAL);
+        Some(plugin.run_state == RunState::Stopped && !has_unfinished_sample && may_reload)
+    }
+
+    /// Returns the plugins that are overdue since their last sample or start. Each item has the name, the fault, the
+    /// sampling schedule if it is known, and the estimated time of the last sample.
+    ///
+    /// `refused` lists the plugins that have no metric sets because the daemon rejects their configuration.
     pub fn faults(
         &self,
         plugin_stats: &PluginStats,
         refused: &BTreeSet<Name>,
     ) -> impl Iterator<Item = (&Name, SamplingFault, Option<Ticks>, MonoTime)> {
         self.plugins.iter().filter_map(move |(name, plugin)| {
-            let amiss = if self.is_hung(name, plugin) {
+            let fault = if self.is_hung(name, plugin) {
                 SamplingFault::Hung
             } else {
-                let amiss = self.by_sample_times(name, plugin, plugin_stats, refused.contains(name))?;
-                if self.is_blocked(name, plugin, amiss) { SamplingFault::Blocked } else { amiss }
+                let apparent_fault = self.apparent_fault(name, plugin, plugin_stats, refused.contains(name))?;
+                if self.is_blocked(name, plugin, apparent_fault) { SamplingFault::Blocked } else { apparent_fault }
             };
-            Some((name, amiss, plugin.ticks(), plugin.newest_at))
+            Some((name, fault, plugin.ticks(), plugin.estimated_sampled_at))
         })
     }
 
-    fn by_sample_times(
+    /// Diagnoses a plugin from its sample times alone, without considering hangs.
+    fn apparent_fault(
         &self,
         name: &Name,
-        plugin: &Plugin,
+        plugin: &PluginState,
         plugin_stats: &PluginStats,
         is_refused: bool,
     ) -> Option<SamplingFault> {
-        let stalled_for = self.polled_at - plugin.since;
-        let has_clock = plugin_stats.has_clock(name);
-        match plugin.sampled_at {
-            _ if plugin.is_missed => Some(SamplingFault::Stopped),
-            _ if !(is_late(stalled_for, plugin.interval) || (is_refused && has_clock)) => None,
-            None if has_clock => Some(SamplingFault::Absent),
-            None if plugin_stats.has_sampled(name) => None,
-            None if is_late(stalled_for, plugin.interval * KNOWN_AFTER) => Some(SamplingFault::Silent),
-            None => None,
-            _ if !has_clock => None,
-            // It has taken its metric sets away itself, with the mount or the process that they were for.
-            _ if !plugin.has_samples && !is_refused && plugin.starts == 0 => Some(SamplingFault::Absent),
-            _ => Some(SamplingFault::Stopped),
+        if plugin.is_interrupted {
+            return Some(SamplingFault::Stopped);
+        }
+        let stalled_for = self.observed_at() - plugin.waiting_since;
+        let is_overdue = is_late(stalled_for, plugin.interval);
+        if !plugin_stats.is_periodic(name) {
+            let is_silent = is_overdue
+                && plugin.sampled_at.is_none()
+                && !plugin_stats.has_sampled(name)
+                && is_late(stalled_for, plugin.interval * MIN_SAMPLES_TO_CLASSIFY);
+            return is_silent.then_some(SamplingFault::Silent);
+        }
+        if !is_overdue && !is_refused {
+            return None;
+        }
+        // A plugin deletes its own sets when the mount or the process that they describe goes away.
+        let has_deleted_its_sets = !plugin.has_samples && !is_refused && plugin.start_attempts == 0;
+        if plugin.sampled_at.is_none() || has_deleted_its_sets {
+            Some(SamplingFault::Absent)
+        } else {
+            Some(SamplingFault::Stopped)
         }
     }
 
-    fn is_hung(&self, name: &Name, plugin: &Plugin) -> bool {
+    fn is_hung(&self, name: &Name, plugin: &PluginState) -> bool {
         plugin.run_state != RunState::Stopped
             && self.unfinished_for(name).is_some_and(|duration| is_late(duration, plugin.interval))
     }
 
-    /// Whether a plugin that seems to be `amiss` is really waiting for its thread.
-    fn is_blocked(&self, name: &Name, plugin: &Plugin, amiss: SamplingFault) -> bool {
-        let holds_thread = |(other_name, other): (&Name, &Plugin)| {
-            let may_hang = other.run_state != RunState::Stopped && self.unfinished_for(other_name).is_some();
-            // A blocked plugin can be late one observation before the hang is confirmed. It must not count as stopped then.
-            let hangs = if amiss == SamplingFault::Stopped { may_hang } else { self.is_hung(other_name, other) };
-            other_name != name && !other.exclusive_thread && hangs
+    /// Returns whether a plugin that seems to have `apparent_fault` is really waiting for its thread.
+    fn is_blocked(&self, name: &Name, plugin: &PluginState, apparent_fault: SamplingFault) -> bool {
+        let holds_shared_thread = |other_name: &Name, other: &PluginState| {
+            if other_name == name || other.has_exclusive_thread {
+                return false;
+            }
+            if apparent_fault == SamplingFault::Stopped {
+                // A blocked plugin can be late one poll before the hang is confirmed. It must not count as stopped
+                // then.
+                other.run_state != RunState::Stopped && self.unfinished_for(other_name).is_some()
+            } else {
+                self.is_hung(other_name, other)
+            }
         };
         match plugin.run_state {
             RunState::Running => true,
             RunState::Stopped => false,
-            RunState::Unknown => plugin.has_sets && !plugin.exclusive_thread && self.plugins.iter().any(holds_thread),
+            RunState::Unknown => {
+                plugin.has_sets
+                    && !plugin.has_exclusive_thread
+                    && self.plugins.iter().any(|(other_name, other)| holds_shared_thread(other_name, other))
+            }
         }
     }
 
-    /// When a plugin has begun to sample again after this time.
+    /// Returns the time of the last poll, or [`MonoTime::ORIGIN`] before the first poll.
+    pub fn observed_at(&self) -> MonoTime {
+        self.polled_at.unwrap_or(MonoTime::ORIGIN)
+    }
+
+    /// Returns how long polls have shown a plugin in the same sample; `None` if nothing suggests that it hangs there.
+    pub fn unfinished_for(&self, plugin: &Name) -> Option<Duration> {
+        let sample = self.unfinished.get(plugin)?;
+        let polled_at = self.polled_at?;
+        if sample.has_failed || sample.shows_progress(polled_at) {
+            return None;
+        }
+        Some(polled_at - sample.first_seen_at)
+    }
+
+    /// Returns whether the daemon has reported a plugin as running, although the plugin has no new samples.
+    pub fn runs_without_samples(&self, plugin: &Name) -> bool {
+        self.plugins.get(plugin).is_some_and(|plugin| plugin.run_state == RunState::Running)
+    }
+
+    /// Returns whether a poll at or after `since` has proved that a plugin finished a new sample.
+    pub fn has_sampled_since(&self, plugin: &Name, since: MonoTime) -> bool {
+        self.plugins.get(plugin).is_some_and(|plugin| plugin.finished_at.unwrap_or(MonoTime::ORIGIN) >= since)
+    }
+
+    /// Returns when a plugin resumed sampling, if it did so after `stopped_at`.
     pub fn resumed_at(&self, plugin: &Name, stopped_at: MonoTime) -> Option<MonoTime> {
         self.plugins.get(plugin)?.resumed_at.filter(|resumed_at| *resumed_at > stopped_at)
     }
 
-    /// How often a plugin is to sample.
+    /// Returns the configured sampling interval of a plugin.
     pub fn interval(&self, plugin: &Name) -> Option<Duration> {
         self.plugins.get(plugin).map(|plugin| plugin.interval)
-    }
-
-    /// Whether an interrupted plugin is to be started now, and whether it is to be reloaded for that. Unless
-    /// `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped gets them.
-    pub fn cure(&mut self, name: &Name, amiss: SamplingFault, start_is_safe: bool, now: MonoTime) -> Option<bool> {
-        let is_unfinished = self.unfinished.contains_key(name);
-        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_at.is_some())?;
-        plugin.is_missed = true;
-        if !start_is_safe && (is_unfinished || amiss != SamplingFault::Stopped) {
-            plugin.run_state = RunState::Unknown;
-            return None;
-        }
-        // The last start may have led to a hang, which only a later observation shows.
-        let is_observed = plugin.starts == 0 || is_late(self.polled_at - plugin.since, plugin.interval);
-        let is_due = is_observed && now >= plugin.since + STARTS.delay(plugin.starts);
-        let may_be_loaded = plugin.loaded_at.is_none_or(|loaded_at| now >= loaded_at + LOADED_EVERY);
-        is_due.then_some(plugin.run_state == RunState::Stopped && !is_unfinished && may_be_loaded)
     }
 }
 
@@ -398,98 +393,112 @@ mod tests {
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
-
     const SECOND_US: u64 = 1_000_000;
 
     fn at(second: u64) -> MonoTime {
         MonoTime::from_micros(second * SECOND_US)
     }
 
-    /// The newest sample of the plugin `p`.
-    fn sample(time_us: u64, is_unfinished: bool) -> LiteMap<Name, NewestSample> {
-        [("p".into(), NewestSample { time_us, is_unfinished })].into_iter().collect()
+    fn plugin() -> Name {
+        Name::from("meminfo")
     }
 
-    /// Looks at two daemons every two seconds. `sampled` says when each took its newest sample, 0 for none.
-    fn amiss(seconds: u64, sampled: impl Fn(u64) -> [u64; 2]) -> [Option<SamplingFault>; 2] {
-        let (mut plugin_stats, mut daemons) =
-            (PluginStats::default(), [SamplingTracker::default(), SamplingTracker::default()]);
+    /// Returns a tracker whose only plugin should sample every second from `now` on.
+    fn tracker_at(now: MonoTime) -> SamplingTracker {
+        let mut tracker = SamplingTracker::default();
+        tracker.note_wanted([(plugin(), SECOND, false)].into_iter(), now);
+        tracker
+    }
+
+    fn finished_sample(time_us: u64) -> LiteMap<Name, NewestSample> {
+        [(plugin(), NewestSample { time_us, is_unfinished: false })].into_iter().collect()
+    }
+
+    fn unfinished_sample(time_us: u64) -> LiteMap<Name, NewestSample> {
+        [(plugin(), NewestSample { time_us, is_unfinished: true })].into_iter().collect()
+    }
+
+    /// Polls two daemons every two seconds, and returns their faults at the end. `timestamps_at` takes the elapsed
+    /// seconds, and returns the newest timestamp of each daemon in microseconds, or 0 for none.
+    fn faults_after(seconds: u64, timestamps_at: impl Fn(u64) -> [u64; 2]) -> [Option<SamplingFault>; 2] {
+        let mut stats = PluginStats::default();
+        let mut trackers = [SamplingTracker::default(), SamplingTracker::default()];
         for second in (0..seconds).step_by(2) {
             let now = at(1 + second);
-            for (daemon, sampled_us) in daemons.iter_mut().zip(sampled(second)) {
-                daemon.note_wanted([("p".into(), SECOND, false)].into_iter(), now);
-                let newest = sample(sampled_us, false);
-                daemon
-                    .take_in(&newest, now)
-                    .into_iter()
-                    .for_each(|(name, is_in_time)| plugin_stats.record_sample(name, is_in_time));
+            for (tracker, time_us) in trackers.iter_mut().zip(timestamps_at(second)) {
+                tracker.note_wanted([(plugin(), SECOND, false)].into_iter(), now);
+                for (name, is_on_schedule) in tracker.take_in(&finished_sample(time_us), now) {
+                    stats.record_sample(name, is_on_schedule);
+                }
             }
         }
-        daemons.map(|daemon| daemon.faults(&plugin_stats, &BTreeSet::new()).next().map(|(_, amiss, ..)| amiss))
+        trackers.map(|tracker| tracker.faults(&stats, &BTreeSet::new()).next().map(|(_, fault, ..)| fault))
     }
 
     #[test]
-    fn a_plugin_that_samples_by_the_clock_is_missed_where_it_has_stopped_or_never_was() {
+    fn periodic_plugin_is_reported_where_it_stopped_or_never_sampled() {
         let on_time = |second: u64| (1_000 + second) * SECOND_US + 700;
         assert_eq!(
-            amiss(30, |second| [on_time(second), on_time(second.min(10))]),
+            faults_after(30, |second| [on_time(second), on_time(second.min(10))]),
             [None, Some(SamplingFault::Stopped)]
         );
-        assert_eq!(amiss(30, |second| [on_time(second), 0]), [None, Some(SamplingFault::Absent)]);
-        assert_eq!(amiss(30, |second| [on_time(second.min(10)); 2]), [Some(SamplingFault::Stopped); 2]);
-        assert_eq!(amiss(30, |_| [0, 0]), [Some(SamplingFault::Silent); 2]);
+        assert_eq!(faults_after(30, |second| [on_time(second), 0]), [None, Some(SamplingFault::Absent)]);
+        assert_eq!(faults_after(30, |second| [on_time(second.min(10)); 2]), [Some(SamplingFault::Stopped); 2]);
+        assert_eq!(faults_after(30, |_| [0, 0]), [Some(SamplingFault::Silent); 2]);
     }
 
     #[test]
-    fn a_plugin_that_waits_for_jobs_is_never_missed_however_busy_it_was() {
-        let job = |second: u64| (1_000 + second) * SECOND_US + second * 331_417 % SECOND_US;
-        assert_eq!(amiss(60, |second| [job(second.min(30)), 0]), [None, None]);
+    fn event_driven_plugin_is_not_reported_when_it_goes_idle() {
+        let irregular = |second: u64| (1_000 + second) * SECOND_US + second * 331_417 % SECOND_US;
+        assert_eq!(faults_after(60, |second| [irregular(second.min(30)), 0]), [None, None]);
     }
 
     #[test]
-    fn a_slow_plugin_that_is_in_another_sample_at_each_observation_does_not_hang() {
-        let mut daemon = SamplingTracker::default();
-        daemon.note_wanted([("p".into(), SECOND, false)].into_iter(), at(0));
+    fn slow_plugin_is_not_hung_if_each_poll_finds_it_in_a_new_sample() {
+        let mut tracker = tracker_at(at(0));
         for second in (5..60).step_by(5) {
-            daemon.take_in(&sample((1_000 + second) * SECOND_US, true), at(second));
-            assert_eq!(daemon.faults(&PluginStats::default(), &BTreeSet::new()).count(), 0);
+            tracker.take_in(&unfinished_sample((1_000 + second) * SECOND_US), at(second));
+            assert_eq!(tracker.faults(&PluginStats::default(), &BTreeSet::new()).count(), 0);
         }
-        assert_eq!(daemon.unfinished_for(&"p".into()), None, "its configuration can be changed");
+        assert_eq!(tracker.unfinished_for(&plugin()), None, "its configuration can be changed");
     }
 
-    /// The plugin stops between two looks, and is started again without success; then somebody else starts it.
+    /// The plugin stops between two polls. maestro restarts it without success, and later an operator starts it.
     #[test]
-    fn what_is_lost_is_counted_from_the_last_sample_to_the_next() {
-        let (mut plugin_stats, mut daemon, plugin) =
-            (PluginStats::default(), SamplingTracker::default(), Name::from("p"));
-        (0..KNOWN_AFTER).for_each(|_| plugin_stats.record_sample(plugin.clone(), true));
-        daemon.note_wanted([(plugin.clone(), SECOND, false)].into_iter(), at(0));
+    fn interruption_lasts_from_the_last_sample_to_the_next() {
+        let mut stats = PluginStats::default();
+        for _ in 0..MIN_SAMPLES_TO_CLASSIFY {
+            stats.record_sample(plugin(), true);
+        }
+        let mut tracker = tracker_at(at(0));
         for (second, newest) in [(5, 1_005), (10, 1_010), (15, 1_011), (20, 1_011), (25, 1_011), (30, 1_011)] {
-            daemon.take_in(&sample(newest * SECOND_US, false), at(second));
+            tracker.take_in(&finished_sample(newest * SECOND_US), at(second));
             if second == 20 {
-                assert_eq!(daemon.cure(&plugin, SamplingFault::Stopped, false, at(second)), Some(false));
-                daemon.start(&plugin, false, false, at(second));
+                assert_eq!(tracker.cure(&plugin(), SamplingFault::Stopped, false, at(second)), Some(false));
+                tracker.start(&plugin(), false, false, at(second));
             }
         }
-        let amiss = daemon.faults(&plugin_stats, &BTreeSet::new()).next().map(|(_, amiss, _, since)| (amiss, since));
-        assert_eq!(amiss, Some((SamplingFault::Stopped, at(11))));
-        daemon.take_in(&sample(1_033 * SECOND_US, false), at(35));
-        assert_eq!(daemon.resumed_at(&plugin, at(11)), Some(MonoTime::from_micros(32_500_000)));
+        let fault = tracker.faults(&stats, &BTreeSet::new()).next().map(|(_, fault, _, since)| (fault, since));
+        assert_eq!(fault, Some((SamplingFault::Stopped, at(11))));
+
+        tracker.take_in(&finished_sample(1_033 * SECOND_US), at(35));
+        assert_eq!(tracker.resumed_at(&plugin(), at(11)), Some(MonoTime::from_micros(32_500_000)));
     }
 
     #[test]
-    fn a_stopped_plugin_is_started_less_and_less_often_and_loaded_anew_once_an_hour() {
-        let mut daemon = SamplingTracker::default();
-        let plugin = Name::from("p");
-        daemon.note_wanted([(plugin.clone(), SECOND, false)].into_iter(), at(0));
-        let (mut starts, mut loads) = (0, 0);
+    fn stopped_plugin_is_restarted_with_backoff_and_reloaded_once_an_hour() {
+        let mut tracker = tracker_at(at(0));
+        let mut starts = 0;
+        let mut reloads = 0;
         for second in 0..7_200 {
-            daemon.take_in(&sample(SECOND_US, false), at(second));
-            if let Some(is_anew) = daemon.cure(&plugin, SamplingFault::Stopped, false, at(second)) {
-                daemon.start(&plugin, is_anew, false, at(second));
-                (starts, loads) = (starts + 1, loads + usize::from(is_anew));
+            tracker.take_in(&finished_sample(SECOND_US), at(second));
+            if let Some(needs_reload) = tracker.cure(&plugin(), SamplingFault::Stopped, false, at(second)) {
+                tracker.start(&plugin(), needs_reload, false, at(second));
+                starts += 1;
+                reloads += usize::from(needs_reload);
             }
         }
-        assert!((12..24).contains(&starts) && loads == 2, "{starts} {loads}");
+        assert!((12..24).contains(&starts), "{starts} starts");
+        assert_eq!(reloads, 2);
     }
 }

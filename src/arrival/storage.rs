@@ -1,85 +1,130 @@
-//! Which metric sets arrive on an aggregator and make no rows in its stores.
+//! Finds the metric sets that arrive on an aggregator but are not stored there.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use super::collection::{Arrived, Cause, Level, Missing, StoreFault, arrivals};
-use super::copies::{Row, selection};
-use super::{SetCopies, SetCopy};
+use super::policy_filter::PolicyFilter;
+use super::store_progress::StoreProgress;
+use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy, StoreFault};
 use crate::cluster::StoragePolicy;
-use crate::ldmsd::status::StoredSet;
 use crate::notation::Name;
 
-/// The metric sets that a level lacks or does not store, and those that it has.
-pub fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
-    let (mut missing, arrived) = arrivals(level);
-    for (aggregator, copies) in &level.aggregators {
+/// Returns the metric sets that a storage policy of the group matches but does not store, although new samples arrive.
+pub(super) fn find_unstored_sets(level: &Level<'_>, arrived: &BTreeMap<Arc<str>, Arrived>) -> Vec<Missing> {
+    let mut missing = Vec::new();
+    for &(aggregator, copies) in &level.aggregators {
         for policy in level.group.stores.values() {
-            missing.extend(not_stored(level, (aggregator, copies), policy, &arrived));
+            missing.extend(PolicyCheck { level, aggregator, copies, policy, arrived }.unstored_sets());
         }
     }
-    (missing, arrived)
+    missing
 }
 
-/// The metric sets that a storage policy is for and does not store, though new samples of them arrive.
-fn not_stored(
-    level: &Level<'_>,
-    (aggregator, copies): (&Name, &SetCopies),
-    policy: &StoragePolicy,
-    arrived: &BTreeMap<Arc<str>, Arrived>,
-) -> Vec<Missing> {
-    let missing = |set: &Arc<str>, copy: &SetCopy, fault: StoreFault| {
-        let sampler = arrived.get(set)?.sampler.clone();
-        let by = if fault <= StoreFault::Refuses { &policy.plugin } else { &policy.name };
-        let cause = Cause::NotStored { aggregator: aggregator.clone(), by: by.clone(), fault };
-        Some(Missing { policy: Some(policy.name.clone()), ..level.missing(cause, set, copy, sampler) })
-    };
-    let newest = |set: &Arc<str>| copies.newest(set);
-    if let Some(rows) = copies.rows.get(&policy.name) {
-        let schemas = |is_one: &dyn Fn(&Row) -> bool| -> HashSet<&str> {
-            rows.iter().filter(|(_, row)| is_one(row)).filter_map(|(set, _)| Some(&*newest(set)?.schema)).collect()
-        };
-        let stored = schemas(&|row| !row.is_missed() && row.stored.is_some_and(|stored| stored.samples > 0));
-        let dropped = schemas(&|row| row.stored.is_some_and(|stored| stored.is_dropped));
-        let mut bare = level.group.stores.values().filter(|policy| policy.decomposition.is_none());
-        let has_bare_lists = bare.any(|policy| policy.schema.as_deref().is_some_and(level.has_lists));
-        let told = rows.iter().filter_map(|(set, row)| {
-            let copy = newest(set)?;
-            let fault = match row.stored {
-                _ if dropped.contains(&*copy.schema) && (level.has_lists)(&copy.schema) => StoreFault::Lists,
-                _ if !row.is_missed() => return None,
-                Some(StoredSet { samples: 1.., .. }) if has_bare_lists => StoreFault::HangsOnList,
-                Some(StoredSet { samples: 1.., .. }) => StoreFault::Hangs,
-                Some(StoredSet { is_decomposed: true, .. }) => StoreFault::NoRows,
-                None if stored.contains(&*copy.schema) => StoreFault::OtherMetrics,
-                None if !policy.metrics.is_empty() => StoreFault::NoSuchMetric,
-                _ => StoreFault::Refuses,
+/// Everything that is needed to check one storage policy on one aggregator.
+struct PolicyCheck<'a> {
+    level: &'a Level<'a>,
+    aggregator: &'a Name,
+    copies: &'a SetCopies,
+    policy: &'a StoragePolicy,
+    arrived: &'a BTreeMap<Arc<str>, Arrived>,
+}
+
+impl PolicyCheck<'_> {
+    /// Returns the sets that the aggregator reports as not stored. Falls back to a prediction if the aggregator does
+    /// not report the progress of each set.
+    fn unstored_sets(&self) -> Vec<Missing> {
+        if let Some(progress) = self.copies.store_progress.get(&self.policy.name) {
+            let missing = self.observed_faults(progress);
+            if self.copies.reports_progress_per_set || !missing.is_empty() {
+                return missing;
+            }
+        }
+        self.predicted_faults()
+    }
+
+    /// Diagnoses the sets on which the policy makes no progress. The result is sorted by set name.
+    fn observed_faults(&self, progress_by_set: &HashMap<Arc<str>, StoreProgress>) -> Vec<Missing> {
+        let stored_schemas =
+            self.schemas_where(progress_by_set, |progress| !progress.is_stalled() && progress.stored_samples() > 0);
+        let dropped_schemas =
+            self.schemas_where(progress_by_set, |progress| progress.stored.is_some_and(|stored| stored.is_dropped));
+        let hang = if self.group_stores_undecomposed_lists() { StoreFault::HangsOnList } else { StoreFault::Hangs };
+
+        let mut missing = Vec::new();
+        for (set, progress) in progress_by_set {
+            let Some(copy) = self.copies.newest(set) else { continue };
+            let schema = &*copy.schema;
+            let fault = if dropped_schemas.contains(schema) && (self.level.has_lists)(schema) {
+                StoreFault::Lists
+            } else if progress.is_stalled() {
+                match progress.stored {
+                    Some(stored) if stored.samples > 0 => hang,
+                    Some(stored) if stored.is_decomposed => StoreFault::NoRows,
+                    None if stored_schemas.contains(schema) => StoreFault::OtherMetrics,
+                    None if !self.policy.metrics.is_empty() => StoreFault::NoSuchMetric,
+                    _ => StoreFault::Refuses,
+                }
+            } else {
+                continue;
             };
-            missing(set, copy, fault)
-        });
-        let mut told: Vec<Missing> = told.collect();
-        told.sort_by(|one, other| one.set.cmp(&other.set));
-        if copies.has_rows_by_set || !told.is_empty() {
-            return told;
+            missing.extend(self.missing(set, copy, fault));
         }
+        missing.sort_by(|left, right| left.set.cmp(&right.set));
+        missing
     }
-    // Nothing tells it of each set. But a policy without decomposition stores only those with the metrics of the first.
-    if policy.decomposition.is_some() {
-        return Vec::new();
-    }
-    let is_for = selection(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
-    let mut kinds: BTreeMap<u64, Vec<(&Arc<str>, &SetCopy)>> = BTreeMap::new();
-    for (set, copy) in copies.all().filter(|(_, copy)| copy.is_ready && is_for(&copy.schema, &copy.producer)) {
-        let kind = arrived.get(set).and_then(|arrived| (level.metrics_of)(&arrived.sampler, set));
-        kind.into_iter().for_each(|kind| kinds.entry(kind).or_default().push((set, copy)));
-    }
-    let most = kinds.iter().max_by_key(|(_, sets)| sets.len()).map(|(kind, _)| *kind);
-    let others = kinds.into_iter().filter(|(kind, _)| Some(*kind) != most).flat_map(|(_, sets)| sets);
-    others.filter_map(|(set, copy)| missing(set, copy, StoreFault::OneKind)).collect()
-}
 
-/// Whether a storage policy is for a schema. Only the daemon knows the values of variables.
-pub fn schemas_of(policy: &StoragePolicy) -> impl Fn(&str) -> bool {
-    let is_for = selection(policy.schema.as_deref(), policy.regex.as_deref(), &[]);
-    move |schema| is_for(schema, "")
+    /// Returns the schemas of the sets whose progress satisfies `predicate`.
+    fn schemas_where(
+        &self,
+        progress_by_set: &HashMap<Arc<str>, StoreProgress>,
+        predicate: impl Fn(&StoreProgress) -> bool,
+    ) -> HashSet<&str> {
+        progress_by_set
+            .iter()
+            .filter(|(_, progress)| predicate(progress))
+            .filter_map(|(set, _)| self.copies.newest(set))
+            .map(|copy| &*copy.schema)
+            .collect()
+    }
+
+    /// Returns whether any policy of the group stores a schema with lists without a decomposition.
+    fn group_stores_undecomposed_lists(&self) -> bool {
+        let mut policies = self.level.group.stores.values();
+        policies
+            .any(|policy| policy.decomposition.is_none() && policy.schema.as_deref().is_some_and(self.level.has_lists))
+    }
+
+    /// Predicts the sets that are not stored because their metrics differ. Without a decomposition, a policy stores
+    /// only the sets that have the same metrics as the first set to arrive. That set is assumed to be of the most
+    /// common kind.
+    fn predicted_faults(&self) -> Vec<Missing> {
+        let policy = self.policy;
+        if policy.decomposition.is_some() {
+            return Vec::new();
+        }
+        let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
+        let mut sets_by_metrics: BTreeMap<u64, Vec<(&Arc<str>, &SetCopy)>> = BTreeMap::new();
+        for (set, copy) in self.copies.ready_matching(&filter) {
+            let Some(arrived) = self.arrived.get(set) else { continue };
+            if let Some(metrics) = (self.level.metrics_of)(&arrived.sampler, set) {
+                sets_by_metrics.entry(metrics).or_default().push((set, copy));
+            }
+        }
+        if let Some((&most_common, _)) = sets_by_metrics.iter().max_by_key(|(_, sets)| sets.len()) {
+            sets_by_metrics.remove(&most_common);
+        }
+        sets_by_metrics
+            .into_values()
+            .flatten()
+            .filter_map(|(set, copy)| self.missing(set, copy, StoreFault::OneKind))
+            .collect()
+    }
+
+    /// Describes a set as not stored. Returns `None` if the set has not arrived in the first place.
+    fn missing(&self, set: &Arc<str>, copy: &SetCopy, fault: StoreFault) -> Option<Missing> {
+        let sampler = self.arrived.get(set)?.sampler.clone();
+        let by = if fault.affects_whole_plugin() { &self.policy.plugin } else { &self.policy.name };
+        let cause = Cause::NotStored { aggregator: self.aggregator.clone(), by: by.clone(), fault };
+        Some(Missing { policy: Some(self.policy.name.clone()), ..self.level.missing(cause, set, copy, sampler) })
+    }
 }

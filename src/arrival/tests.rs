@@ -1,181 +1,205 @@
-//! The answers of real ldmsds, and what operators are told of them.
+//! Replays responses recorded from real ldmsds, and checks the problems that are reported.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
 
 use super::*;
 use crate::agent::Collected;
-use crate::cluster::{Cluster, MatchField, SetMatch, StoragePolicy};
+use crate::cluster::{Cluster, MatchField, SetMatch};
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, SetMemory, SetState, Stored, StoredSet};
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, WallTime};
 use crate::spec;
 
-const ANSWERS: &str = include_str!("../../tests/fixtures/arrival/answers.json");
-const YAML: &str = include_str!("../../tests/fixtures/arrival/cluster.yaml");
+const RECORDINGS: &str = include_str!("../../tests/fixtures/arrival/answers.json");
+const CLUSTER_YAML: &str = include_str!("../../tests/fixtures/arrival/cluster.yaml");
 const SECOND: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(6);
 
+/// One aggregator's responses to one poll.
 #[derive(Deserialize)]
-struct Answers {
+struct Responses {
     set_stats: SetMemory,
     prdcr_set_status: Vec<CollectedSet>,
 }
 
-/// What is told after the looks of a case, and how many metric sets are lost.
-fn told(case: &str, sampling_interval: Duration, change: impl Fn(&mut Cluster)) -> Vec<(String, usize)> {
-    told_with(case, sampling_interval, change, |_, _| {})
+#[derive(Debug, PartialEq)]
+struct Problem {
+    summary: String,
+    missing_sets: usize,
 }
 
-/// The same after more has been learned of each aggregator.
-fn told_with(
-    case: &str,
-    sampling_interval: Duration,
-    change: impl Fn(&mut Cluster),
-    learn: impl Fn(&Name, &mut SetCopies),
-) -> Vec<(String, usize)> {
-    told_by(case, sampling_interval, change, learn, &|_, _| None)
+fn problem(summary: &str, missing_sets: usize) -> Problem {
+    Problem { summary: summary.to_owned(), missing_sets }
 }
 
-/// The same where samplers tell something of the metrics of their sets.
-fn told_by(
-    case: &str,
-    sampling_interval: Duration,
-    change: impl Fn(&mut Cluster),
-    learn: impl Fn(&Name, &mut SetCopies),
-    metrics_of: &dyn Fn(&Name, &str) -> Option<u64>,
-) -> Vec<(String, usize)> {
-    let mut cases: BTreeMap<String, Vec<BTreeMap<Name, Answers>>> = serde_json::from_str(ANSWERS).unwrap();
-    let mut cluster = spec::read_cluster("cluster.yaml", YAML).0.unwrap();
-    change(&mut cluster);
-    let mut copies: BTreeMap<Name, SetCopies> = BTreeMap::new();
-    for (look, answers) in (1..).zip(cases.remove(case).unwrap()) {
-        for (aggregator, Answers { set_stats, prdcr_set_status }) in answers {
-            let collected = Collected { sets: prdcr_set_status, memory: Some(set_stats), ..Collected::default() };
-            copies.entry(aggregator).or_default().record(collected, MonoTime::ORIGIN + 6 * look * SECOND);
+/// A cluster in which `agg-[1-2]` collect from four nodes, and `top` collects from `agg-[1-2]`.
+struct Fixture {
+    cluster: Cluster,
+    copies: BTreeMap<Name, SetCopies>,
+}
+
+impl Fixture {
+    /// Replays all polls of a recording.
+    fn replay(recording: &str) -> Fixture {
+        let mut recordings: BTreeMap<String, Vec<BTreeMap<Name, Responses>>> =
+            serde_json::from_str(RECORDINGS).unwrap();
+        let mut copies: BTreeMap<Name, SetCopies> = BTreeMap::new();
+        let mut now = MonoTime::ORIGIN;
+        for poll in recordings.remove(recording).unwrap() {
+            now += POLL_INTERVAL;
+            for (aggregator, Responses { set_stats, prdcr_set_status }) in poll {
+                let collected = Collected { sets: prdcr_set_status, memory: Some(set_stats), ..Collected::default() };
+                copies.entry(aggregator).or_default().record(collected, now);
+            }
         }
+        Fixture { cluster: spec::read_cluster("cluster.yaml", CLUSTER_YAML).0.unwrap(), copies }
     }
-    copies.iter_mut().for_each(|(aggregator, copies)| learn(aggregator, copies));
-    let (mut facts_told, mut below) = (Vec::new(), BTreeMap::new());
-    for group in ["agg-[1-2]", "top"].map(Name::from) {
-        let aggregators: Vec<_> = cluster.groups[&group].aggregators.iter().map(|name| (name, &copies[name])).collect();
-        let (missing, arrived) = find_missing_sets(&Level {
-            group: &cluster.groups[&group],
-            aggregators: aggregators.clone(),
-            collects: &|_, _| true,
-            upstream_aggregators: &cluster.groups[&group]
-                .producers
-                .keys()
-                .filter(|name| name.starts_with("127.42.2"))
-                .cloned()
-                .collect(),
-            upstream_sets: &below,
-            fetch_interval: Some(SECOND),
-            sampling_interval: &|_, _, _| Some(sampling_interval),
-            has_lists: &|_| true,
-            metrics_of,
-            wanted_by: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
-        });
-        facts_told.extend(
-            group_by_cause(&group, missing, &aggregators).into_iter().map(|lack| (lack.fact.what, lack.sets.len())),
-        );
-        below = arrived;
+
+    fn problems(&self) -> Vec<Problem> {
+        self.problems_with_metrics(&|_, _| None)
     }
-    facts_told
-}
 
-#[test]
-fn nothing_is_told_while_all_sets_arrive() {
-    assert_eq!(told("good", SECOND, |_| {}), []);
-}
-
-#[test]
-fn a_full_memory_is_told_with_what_is_missing() {
-    let what = "there is no memory left on top for metric sets: 14 of 40 are missing, of node-[3-4]";
-    assert_eq!(told("a", SECOND, |_| {}), [(what.to_owned(), 14)]);
-}
-
-#[test]
-fn sets_with_one_name_are_told_once() {
-    let what = "one name, `same/loadavg`, is given to metric sets of node-[1-4]: only those of one of them arrive";
-    assert_eq!(told("d", SECOND, |_| {}), [(what.to_owned(), 3)]);
-}
-
-#[test]
-fn a_schema_that_no_updater_is_for_is_missed_if_a_policy_wants_it() {
-    let narrow = |cluster: &mut Cluster| {
-        let group = cluster.groups.get_mut(&"agg-[1-2]".into()).unwrap();
-        let sets = SetMatch { regex: "^(meminfo|loadavg)$".into(), field: MatchField::Schema };
-        group.updaters[0].sets = vec![sets];
-    };
-    let what = "nobody fetches vmstat of node-[1-4], which policy vmstat of top is to store";
-    assert_eq!(told("f", SECOND, narrow), [(what.to_owned(), 4)]);
-}
-
-/// What is told of the store of meminfo on `top` after some seconds in which new samples arrive. `stored` says what it
-/// tells of the sets of all nodes but the first, whose samples it stores.
-fn told_of_store(
-    change: impl Fn(&mut StoragePolicy),
-    stored: impl Fn(u64) -> Option<StoredSet>,
-) -> Vec<(String, usize)> {
-    let policy = |cluster: &mut Cluster| {
-        let stores = &mut cluster.groups.get_mut(&"top".into()).unwrap().stores;
-        change(stores.get_mut(&"meminfo".into()).unwrap());
-    };
-    told_with("good", SECOND, policy, |aggregator, copies| {
-        let seen = r#"[{"name":"meminfo","schema":"meminfo","state":"RUNNING"}]"#;
-        let policies = Observation::policies_from(serde_json::from_str(seen).unwrap());
-        for second in (1..=4).filter(|_| **aggregator == *"top") {
-            let newer = |(set, copy): (&Arc<str>, &SetCopy)| CollectedSet {
-                instance: set.to_string(),
-                schema: copy.schema.to_string(),
-                state: if copy.is_ready { SetState::Ready } else { SetState::Unready },
-
-                producer: copy.producer.to_string(),
-                timestamp_s: Some(copy.sampled_at.map_or(0, WallTime::as_millis) / 1_000 + 1),
-                timestamp_us: None,
-            };
-            let sets: Vec<CollectedSet> = copies.all().map(newer).collect();
-            let now = copies.polled_at.unwrap() + SECOND;
-            let rows = sets.iter().filter(|set| set.schema == "meminfo").filter_map(|set| {
-                let is_first = set.instance.starts_with("node-1/");
-                let all = StoredSet { samples: second, ..StoredSet::default() };
-                Some((set.instance.clone(), if is_first { all } else { stored(second)? }))
+    /// Checks both groups, with `metrics_of` as [`Level::metrics_of`].
+    fn problems_with_metrics(&self, metrics_of: &dyn Fn(&Name, &str) -> Option<u64>) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        let mut upstream_sets = BTreeMap::new();
+        for name in ["agg-[1-2]", "top"].map(Name::from) {
+            let group = &self.cluster.groups[&name];
+            let aggregators: Vec<_> = group.aggregators.iter().map(|member| (member, &self.copies[member])).collect();
+            let upstream_aggregators =
+                group.producers.keys().filter(|producer| producer.starts_with("127.42.2")).cloned().collect();
+            let (missing, arrived) = find_missing_sets(&Level {
+                group,
+                aggregators: aggregators.clone(),
+                collects: &|_, _| true,
+                upstream_aggregators: &upstream_aggregators,
+                upstream_sets: &upstream_sets,
+                fetch_interval: Some(SECOND),
+                sampling_interval: &|_, _, _| Some(SECOND),
+                has_lists: &|_| true,
+                metrics_of,
+                wanted_by: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
             });
-            let rows = Stored { samples: 0, sets: Some(rows.collect()) };
-            copies.record(Collected { sets, ..Collected::default() }, now);
-            copies.record_stored(&policies, &[("meminfo".into(), rows)].into());
+            for MissingSets { fact, sets, .. } in group_by_cause(&name, missing, &aggregators) {
+                problems.push(problem(&fact.what, sets.len()));
+            }
+            upstream_sets = arrived;
         }
-    })
+        problems
+    }
 }
 
 #[test]
-fn what_arrives_and_makes_no_rows_is_told_with_the_cause() {
-    let rows = |samples| StoredSet { samples, ..StoredSet::default() };
-    let none = || told_of_store(|_| {}, |_| None);
-    assert_eq!(told_of_store(|_| {}, |second| Some(rows(second))), []);
-    assert_eq!(none(), [("meminfo of node-[2-4] is not stored on top".to_owned(), 3)]);
-    let hangs = told_of_store(|_| {}, |second| Some(rows(second.min(2))));
-    assert_eq!(hangs, [("no new samples of meminfo of node-[2-4] are stored on top".to_owned(), 3)]);
-    let undone = StoredSet { is_decomposed: true, ..StoredSet::default() };
-    assert_eq!(told_of_store(|_| {}, |_| Some(undone)), none());
-    let dropped = told_of_store(|_| {}, |second| Some(StoredSet { is_dropped: true, ..rows(second) }));
-    assert_eq!(dropped, [("meminfo of node-[1-4] is not stored on top".to_owned(), 4)], "all have the same lists");
+fn nothing_is_reported_while_all_sets_arrive() {
+    assert_eq!(Fixture::replay("good").problems(), []);
 }
 
 #[test]
-fn where_rows_are_not_told_other_metrics_foretell_what_is_not_stored() {
-    let line = |_: &Name, copies: &mut SetCopies| copies.record_stored(&BTreeMap::new(), &BTreeMap::new());
-    let all = |_: &mut Cluster| {};
-    let told = |others: &[&str]| {
-        let metrics_of = |sampler: &Name, _: &str| Some(u64::from(others.contains(&&**sampler)));
-        told_by("good", SECOND, all, line, &metrics_of)
+fn full_memory_is_reported_with_the_missing_sets() {
+    let summary = "there is no memory left on top for metric sets: 14 of 40 are missing, of node-[3-4]";
+    assert_eq!(Fixture::replay("a").problems(), [problem(summary, 14)]);
+}
+
+#[test]
+fn sets_with_the_same_name_are_reported_once() {
+    let summary = "one name, `same/loadavg`, is given to metric sets of node-[1-4]: only those of one of them arrive";
+    assert_eq!(Fixture::replay("d").problems(), [problem(summary, 3)]);
+}
+
+#[test]
+fn schema_without_an_updater_is_reported_if_a_policy_matches_it() {
+    let mut fixture = Fixture::replay("f");
+    let group = fixture.cluster.groups.get_mut(&"agg-[1-2]".into()).unwrap();
+    group.updaters[0].sets = vec![SetMatch { regex: "^(meminfo|loadavg)$".into(), field: MatchField::Schema }];
+
+    let summary = "nobody fetches vmstat of node-[1-4], which policy vmstat of top is to store";
+    assert_eq!(fixture.problems(), [problem(summary, 4)]);
+}
+
+fn stored_samples(samples: u64) -> StoredSet {
+    StoredSet { samples, ..StoredSet::default() }
+}
+
+/// Returns the response to a poll in which every set has a sample that is one second newer.
+fn sets_one_second_later(copies: &SetCopies) -> Vec<CollectedSet> {
+    copies
+        .all()
+        .map(|(set, copy)| CollectedSet {
+            instance: set.to_string(),
+            schema: copy.schema.to_string(),
+            state: if copy.is_ready { SetState::Ready } else { SetState::Unready },
+            producer: copy.producer.to_string(),
+            timestamp_s: Some(copy.sampled_at.map_or(0, WallTime::as_millis) / 1_000 + 1),
+            timestamp_us: None,
+        })
+        .collect()
+}
+
+/// Returns the problems after four seconds in which new samples arrive on `top`. Its meminfo policy stores every sample
+/// of `node-1`. `stored_of_others` takes the elapsed seconds, and returns what the policy reports for the other nodes.
+fn store_problems(stored_of_others: impl Fn(u64) -> Option<StoredSet>) -> Vec<Problem> {
+    let mut fixture = Fixture::replay("good");
+    let copies = fixture.copies.get_mut(&Name::from("top")).unwrap();
+    let policy_status = r#"[{"name":"meminfo","schema":"meminfo","state":"RUNNING"}]"#;
+    let policies = Observation::policies_from(serde_json::from_str(policy_status).unwrap());
+    for second in 1..=4 {
+        let sets = sets_one_second_later(copies);
+        let stored_sets = sets.iter().filter(|set| set.schema == "meminfo").filter_map(|set| {
+            let is_first_node = set.instance.starts_with("node-1/");
+            let stored = if is_first_node { stored_samples(second) } else { stored_of_others(second)? };
+            Some((set.instance.clone(), stored))
+        });
+        let stored = Stored { samples: 0, sets: Some(stored_sets.collect()) };
+        let now = copies.polled_at.unwrap() + SECOND;
+        copies.record(Collected { sets, ..Collected::default() }, now);
+        copies.record_stored(&policies, &[("meminfo".into(), stored)].into());
+    }
+    fixture.problems()
+}
+
+#[test]
+fn nothing_is_reported_while_all_sets_are_stored() {
+    assert_eq!(store_problems(|second| Some(stored_samples(second))), []);
+}
+
+#[test]
+fn sets_that_never_produce_rows_are_reported() {
+    let expected = [problem("meminfo of node-[2-4] is not stored on top", 3)];
+    assert_eq!(store_problems(|_| None), expected);
+    assert_eq!(store_problems(|_| Some(StoredSet { is_decomposed: true, ..StoredSet::default() })), expected);
+}
+
+#[test]
+fn store_that_stops_taking_samples_is_reported() {
+    let problems = store_problems(|second| Some(stored_samples(second.min(2))));
+    assert_eq!(problems, [problem("no new samples of meminfo of node-[2-4] are stored on top", 3)]);
+}
+
+#[test]
+fn dropped_set_with_lists_is_reported_for_its_whole_schema() {
+    let problems = store_problems(|second| Some(StoredSet { is_dropped: true, ..stored_samples(second) }));
+    assert_eq!(problems, [problem("meminfo of node-[1-4] is not stored on top", 4)], "all have the same lists");
+}
+
+#[test]
+fn differing_metrics_predict_unstored_sets_if_the_daemon_reports_no_progress() {
+    let mut fixture = Fixture::replay("good");
+    for copies in fixture.copies.values_mut() {
+        copies.record_stored(&BTreeMap::new(), &BTreeMap::new());
+    }
+    let problems_if_different = |samplers: &[&str]| {
+        fixture.problems_with_metrics(&|sampler, _| Some(u64::from(samplers.contains(&sampler.as_str()))))
     };
-    let what =
+    let summary =
         |samplers| format!("not all of meminfo is stored on top: {samplers} and the others differ in its metrics");
-    assert_eq!(told(&["node-3"]), [(what("node-3"), 1)]);
-    assert_eq!(told(&["node-1", "node-2"]), [(what("node-[3-4]"), 2)], "either half may be the one that is not stored");
+    assert_eq!(problems_if_different(&["node-3"]), [problem(&summary("node-3"), 1)]);
+    assert_eq!(
+        problems_if_different(&["node-1", "node-2"]),
+        [problem(&summary("node-[3-4]"), 2)],
+        "either half may be the one that is not stored"
+    );
 }

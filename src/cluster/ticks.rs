@@ -1,23 +1,28 @@
-//! The moments at which samplers sample and updaters fetch.
+//! The periodic schedules on which samplers sample and updaters fetch.
 
 use std::time::Duration;
 
 use crate::notation::time::micros;
 use crate::notation::{Interval, WallTime};
 
-/// The moments of a schedule: the full multiples of the interval by the wall clock, plus the offset.
+/// A schedule that ticks at each multiple of the interval on the wall clock, plus the offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticks {
-    /// Less than the interval.
+    /// Always less than the interval.
     pub offset_us: u64,
+    /// Never zero.
     pub interval_us: u64,
 }
 
 impl Ticks {
-    /// `None` if only the daemon knows the interval or the offset. A daemon without an offset ticks at the full multiples.
+    /// Returns the schedule for a configured interval and offset. A missing offset counts as zero. Returns `None` if
+    /// the interval is missing or not positive, or if only the daemon knows one of the values.
     pub fn of(interval: Option<&Interval>, offset: Option<&Interval>) -> Option<Ticks> {
         let interval_us = interval?.us().filter(|us| *us > 0)?;
-        let offset_us = offset.map_or(Some(0), Interval::us)?.rem_euclid(interval_us);
+        let offset_us = match offset {
+            Some(offset) => offset.us()?.rem_euclid(interval_us),
+            None => 0,
+        };
         Some(Ticks { offset_us: u64::try_from(offset_us).ok()?, interval_us: u64::try_from(interval_us).ok()? })
     }
 
@@ -40,7 +45,7 @@ impl Ticks {
         self.interval() - self.since_last(time)
     }
 
-    /// How long before a moment the last tick was.
+    /// Returns the microseconds from the latest tick until `wall_us`, which counts from the Unix epoch.
     pub(super) fn since_us(self, wall_us: u64) -> u64 {
         (wall_us + self.interval_us - self.offset_us) % self.interval_us
     }
