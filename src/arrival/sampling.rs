@@ -374,7 +374,7 @@ impl SamplingTracker {
 
     /// Returns whether a poll at or after `since` has proved that a plugin finished a new sample.
     pub fn has_sampled_since(&self, plugin: &Name, since: MonoTime) -> bool {
-        self.plugins.get(plugin).is_some_and(|plugin| plugin.finished_at.unwrap_or(MonoTime::ORIGIN) >= since)
+        self.plugins.get(plugin).and_then(|plugin| plugin.finished_at).is_some_and(|finished_at| finished_at >= since)
     }
 
     /// Returns when a plugin resumed sampling, if it did so after `stopped_at`.
