@@ -87,7 +87,7 @@ impl Conditions {
         self.deadline
     }
 
-    /// Returns all current conditions by key, including `alerts`, or `None` if they have not changed.
+    /// Returns all current conditions by key, including `alerts`, or `None` if no publication is due.
     #[must_use]
     pub(super) fn poll<'a>(
         &mut self,

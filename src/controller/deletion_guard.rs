@@ -8,8 +8,8 @@
 //! the daemon first, and reconnect after the change. That costs each of the daemon's other sets at most one sample.
 //! Connections whose count is half used up are renewed in the same way, because samplers that come and go also use it up.
 //!
-//! The whole workaround is in this file. When no such build is in use any more, only [`DeletionGuard::disconnect`] has to
-//! stay, for handovers ([`crate::ldmsd::operations::moving`]).
+//! When no such build is in use any more, [`DeletionGuard::filter`] and the counting can go. The disconnections must stay,
+//! because handovers need them too ([`crate::ldmsd::operations::moving`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -22,9 +22,10 @@ const FREE_POLLS: u32 = 3;
 
 /// The maximum number of producers in one probe. An urgent order may have to wait behind that many commands anyway.
 const MAX_PRODUCERS_PER_PROBE: usize = 250;
-/// The maximum number of producers that one probe makes an aggregator scan, which takes it about 20 ms.
+/// The maximum number of producers that the routine probe of each second makes an aggregator scan, in about 20 ms.
 ///
-/// An aggregator scans all its producers for each requested set, so it is asked for fewer sets the more it has.
+/// An aggregator scans all its producers for each requested set, which takes 2 ms with 10,000 producers. It is therefore
+/// asked for fewer sets the more producers it has.
 const MAX_SCANNED_PER_PROBE: usize = 100_000;
 
 /// How often a metric set is sampled, and how often it reaches a given group.
@@ -152,8 +153,8 @@ fn timing(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> Opti
 
 /// Advances the flow of one producer by one response.
 ///
-/// `fetch_interval` is the longest time between two fetches of any `watched` set, or `None` if sets are pushed only when
-/// they change. `last_survey` is when the aggregator last listed all its sets.
+/// At least one `watched` set is fetched in each `fetch_interval`, which is `None` if sets are pushed only when they
+/// change. `last_survey` is when the aggregator last listed all its sets.
 fn next_flow(
     previous: Flow,
     progress: &ProducerProgress,
