@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Reconciler, meddling};
+use super::{Reconciler, drift};
 use crate::controller::finding::{Finding, FindingKind, Loss};
 use crate::desired::startup::{NotInForce, not_in_force};
 use crate::desired::{DaemonConfig, Renamed, Site, Strangers};
@@ -10,7 +10,7 @@ use crate::notation::Name;
 
 impl Reconciler {
     pub(super) fn findings(&self, site: &Site, config: &DaemonConfig) -> Vec<Finding> {
-        let mut found: Vec<Finding> = self.contest.is_on().then(meddling::finding).into_iter().collect();
+        let mut found: Vec<Finding> = self.contest.is_on().then(drift::finding).into_iter().collect();
         let Strangers { updaters, producers } = site.strangers(self.name(), config, &self.observed);
         let alone = |harm: &str, command: &str, first: &Name| {
             format!(

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
-use super::meddling::stops_something;
+use super::drift::stops_something;
 use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
 use crate::facts::{Fact, Measured};

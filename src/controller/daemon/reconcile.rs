@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::meddling::stops_something;
-use super::questions::scope_of;
+use super::drift::stops_something;
+use super::polling::scope_of;
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::agent::{Order, Scope};
 use crate::arrival::PluginStats;
