@@ -1,40 +1,41 @@
-//! Temporary fast updaters of one daemon. They shorten the gap in the data after a producer has moved.
+//! Runs temporary fast updaters (boosts), which shorten the gap in the data after a producer has moved.
 //!
-//! A daemon looks a set up only at an updater's tick, and does not update it during its first second
-//! ([`crate::ldmsd::operations::ticks`]). A temporary updater for just the moved sets, with an interval of a tenth of a
-//! second, shortens the gap from several seconds to little more than one. A producer connects within a second, its sets
-//! are looked up at the next tick, and they are updated a second later. By then the boost has done what it can, and
-//! ends. The daemon need not be asked whether that is so.
+//! A daemon looks a set up only at an updater's tick, and does not update the set during its first second
+//! ([`crate::ldmsd::operations::ticks`]). An updater for just the moved sets, with an interval of 0.1 s, shortens the gap from
+//! several seconds to little more than one. A producer connects within a second, its sets are looked up at the next tick,
+//! and they are updated a second later. A boost therefore ends after a fixed time, without a query.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::Updater;
+use crate::cluster::{SetMatch, Updater};
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
 use crate::desired::{BoostConfig, Coverage, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now, micros};
+use crate::notation::time::micros;
+use crate::notation::{MonoTime, Name, Now};
 
-/// How long a temporary updater runs, and how many ticks it has at least.
-const LASTS: Duration = Duration::from_millis(3_500);
-const LEAST_TICKS: u32 = 4;
-/// How long a daemon may take to start a temporary updater. A busy daemon takes seconds, and a daemon that refuses must
-/// not be asked for ever.
-const TO_START: Duration = Duration::from_secs(15);
-/// With more sets than this, the updater takes all that the lasting ones take of its producers: a long regular
-/// expression costs a daemon more than some unnecessary updates ([`crate::ldmsd::operations::updaters`]).
-const MOST_SETS: usize = 500;
-/// So many new producers of an aggregator are fetched twice a second at first, and not ten times: a set is looked up at
-/// one tick, and updated at the second tick after it.
-const MANY_NEW: usize = 100;
-const MANY_NEW_EACH: Duration = Duration::from_micros(JUST_MORE_THAN_A_SECOND_US / 2);
+/// How long a boost runs, unless [`MIN_TICKS`] takes longer.
+const BOOST_DURATION: Duration = Duration::from_millis(3_500);
+const MIN_TICKS: u32 = 4;
+/// How long a daemon may take to start a boost. A busy daemon takes seconds, and a refusal must not be retried forever.
+const START_TIMEOUT: Duration = Duration::from_secs(15);
+/// With more sets than this, a boost selects the same sets as the regular updaters. A long regular expression costs a
+/// daemon more than some unnecessary updates ([`crate::ldmsd::operations::updaters`]).
+const MAX_NAMED_SETS: usize = 500;
+/// From this number of new producers on, a boost is a bulk start, which ticks twice a second instead of ten times. New
+/// producers have no gap to shorten, and all hosts are busy when a large cluster starts.
+const MIN_BULK_PRODUCERS: usize = 100;
+/// The shortest interval of a bulk start. A set is looked up at one tick, and updated at the second tick after that.
+const MIN_BULK_INTERVAL: Duration = Duration::from_micros(JUST_MORE_THAN_A_SECOND_US / 2);
 
+/// The boosts of one daemon.
 #[derive(Debug, Default)]
 pub(super) struct Boosts {
     active: Vec<Boost>,
-    made: u64,
+    /// The number of boosts so far, which makes their names unique.
+    created: u64,
 }
 
 #[derive(Debug)]
@@ -42,18 +43,34 @@ struct Boost {
     config: BoostConfig,
     ends_at: MonoTime,
     has_started: bool,
-    /// It is for many new producers, which may take longer to connect: it goes on while more and more of them have metric sets.
-    is_for_many: bool,
-    /// How many had some when its time was last over.
-    ready: Option<usize>,
+    /// Many new producers may take longer to connect, so a bulk start is extended while more of them become ready.
+    is_bulk_start: bool,
+    /// The number of producers that had a ready set when the boost was last due to end.
+    ready_producers: Option<usize>,
 }
 
-/// A lasting updater with what it is for, which is `None` if only the daemon can tell.
-type Lasting<'a> = (&'a Updater, Option<Coverage>);
+/// An updater from the configuration.
+struct RegularUpdater<'a> {
+    updater: &'a Updater,
+    /// What the updater fetches; `None` if only the daemon can evaluate its expressions.
+    coverage: Option<Coverage>,
+}
+
+impl RegularUpdater<'_> {
+    fn may_include(&self, producer: &Name) -> bool {
+        self.coverage.as_ref().is_none_or(|coverage| coverage.has(producer))
+    }
+
+    fn may_fetch(&self, instance: &str, schema: &str) -> bool {
+        self.coverage.as_ref().is_none_or(|coverage| coverage.may_fetch(instance, schema))
+    }
+}
 
 impl Boosts {
-    /// Has what `updaters` fetch of some producers fetched quickly for a while: of the sets in `sets`, or of all if there
-    /// are none in it. `offered` is how many sets the producers have; `None` for new ones, which nobody has collected yet.
+    /// Adds boosts for what `updaters` fetch from `producers`.
+    ///
+    /// `sets` limits the boosts to some sets, and gives the schema of each; if it is empty, all sets are boosted. `offered`
+    /// is the number of sets of the producers, or `None` for new producers that no aggregator has collected yet.
     pub(super) fn add(
         &mut self,
         updaters: &[Updater],
@@ -62,74 +79,67 @@ impl Boosts {
         offered: Option<usize>,
         now: Now,
     ) {
-        let lasting: Vec<Lasting<'_>> = updaters.iter().map(|updater| (updater, Coverage::of(updater))).collect();
-        let mut alike: BTreeMap<Vec<usize>, BTreeSet<Name>> = BTreeMap::new();
+        let regular: Vec<RegularUpdater<'_>> =
+            updaters.iter().map(|updater| RegularUpdater { updater, coverage: Coverage::of(updater) }).collect();
+        // Producers that have the same updaters share a boost.
+        let mut by_updaters: BTreeMap<Vec<usize>, BTreeSet<Name>> = BTreeMap::new();
         for producer in producers {
-            let is_for = |(_, coverage): &Lasting<'_>| coverage.as_ref().is_none_or(|coverage| coverage.has(&producer));
-            let theirs = (0..lasting.len()).filter(|index| is_for(&lasting[*index])).collect();
-            alike.entry(theirs).or_default().insert(producer);
+            let indices = (0..regular.len()).filter(|index| regular[*index].may_include(&producer)).collect();
+            by_updaters.entry(indices).or_default().insert(producer);
         }
-        for (theirs, producers) in alike {
-            let theirs: Vec<&Lasting<'_>> = theirs.into_iter().map(|index| &lasting[index]).collect();
-            let is_fetched = |(instance, schema): &(&String, &String)| {
-                let may_fetch = |coverage: &Coverage| coverage.may_fetch(instance, schema);
-                theirs.iter().any(|(_, coverage)| coverage.as_ref().is_none_or(may_fetch))
-            };
-            let named: BTreeSet<String> =
-                sets.iter().filter(is_fetched).map(|(instance, _)| instance.clone()).collect();
-            if named.is_empty() && !sets.is_empty() {
-                continue;
-            }
-            let named = if named.len() > MOST_SETS { BTreeSet::new() } else { named };
-            let expected = offered.unwrap_or(producers.len() * ASSUMED_SETS_PER_PRODUCER);
-            let quick = Duration::from_micros(boost_interval_us(named.len(), expected.max(named.len())).unsigned_abs());
-            // New producers have no gap to be shortened, and when a large cluster starts, all hosts have more to do.
-            let is_urgent = offered.is_some() || producers.len() < MANY_NEW;
-            let interval = if is_urgent { quick } else { quick.max(MANY_NEW_EACH) };
-            // A temporary updater that is hardly faster than the usual ones would cost time and gain nothing.
-            let usual_interval = slowest_interval(theirs.iter().map(|(updater, _)| *updater));
-            if usual_interval <= 2 * interval {
-                continue;
-            }
-            let sets = if !named.is_empty() {
-                sets_by_name(&named)
-            } else if theirs.iter().any(|(updater, _)| updater.sets.is_empty()) {
-                // One of the updaters fetches everything.
-                Vec::new()
-            } else {
-                theirs.iter().flat_map(|(updater, _)| updater.sets.iter().cloned()).collect()
-            };
-            self.made += 1;
-            // The time makes the name differ from what an earlier maestro may have left behind.
-            let name = Name::from(format!("{}{}-{}", BoostConfig::PREFIX, now.wall.as_millis(), self.made));
-            let config = BoostConfig { name, producers, sets, interval_us: micros(interval).cast_signed() };
-            self.active.push(Boost {
-                config,
-                ends_at: now.mono + TO_START,
-                has_started: false,
-                is_for_many: !is_urgent,
-                ready: None,
-            });
+        for (indices, producers) in by_updaters {
+            let updaters: Vec<&RegularUpdater<'_>> = indices.into_iter().map(|index| &regular[index]).collect();
+            self.add_one(&updaters, producers, sets, offered, now);
         }
     }
 
-    /// The boosts that the daemon should have now. The time of a boost begins when the daemon is seen to run it.
-    pub(super) fn at(&mut self, observed: &Observation, now: Now) -> Vec<BoostConfig> {
-        for boost in self.active.iter_mut().filter(|boost| !boost.has_started) {
-            if observed.updaters.get(&boost.config.name).is_some_and(|updater| updater.running) {
-                boost.has_started = true;
-                boost.ends_at =
-                    now.mono + LASTS.max(LEAST_TICKS * Duration::from_micros(boost.config.interval_us.unsigned_abs()));
-            }
+    /// Adds a boost for producers that have the same regular updaters, unless it would gain nothing.
+    fn add_one(
+        &mut self,
+        updaters: &[&RegularUpdater<'_>],
+        producers: BTreeSet<Name>,
+        sets: &BTreeMap<String, String>,
+        offered: Option<usize>,
+        now: Now,
+    ) {
+        let mut named: BTreeSet<String> = sets
+            .iter()
+            .filter(|(instance, schema)| updaters.iter().any(|updater| updater.may_fetch(instance, schema)))
+            .map(|(instance, _)| instance.clone())
+            .collect();
+        if named.is_empty() && !sets.is_empty() {
+            return;
         }
-        for boost in self.active.iter_mut().filter(|boost| boost.is_for_many && boost.ends_at <= now.mono) {
-            let found = boost.config.producers.iter().filter_map(|producer| observed.producers.get(producer));
-            let ready = found.filter(|found| found.ready_sets().next().is_some()).count();
-            if boost.ready.replace(ready) < Some(ready) && ready < boost.config.producers.len() {
-                boost.ends_at = now.mono + LASTS;
-            }
+        if named.len() > MAX_NAMED_SETS {
+            named.clear();
         }
-        self.active.retain(|boost| boost.ends_at > now.mono);
+        let expected_sets = offered.unwrap_or(producers.len() * ASSUMED_SETS_PER_PRODUCER).max(named.len());
+        let fastest = Duration::from_micros(boost_interval_us(named.len(), expected_sets).unsigned_abs());
+        let is_bulk_start = offered.is_none() && producers.len() >= MIN_BULK_PRODUCERS;
+        let interval = if is_bulk_start { fastest.max(MIN_BULK_INTERVAL) } else { fastest };
+        // A boost that is hardly faster than the regular updaters is not worth its cost.
+        if slowest_interval(updaters.iter().map(|regular| regular.updater)) <= 2 * interval {
+            return;
+        }
+        self.created += 1;
+        // The time keeps the name apart from any boost that an earlier maestro has left behind.
+        let name = Name::from(format!("{}{}-{}", BoostConfig::PREFIX, now.wall.as_millis(), self.created));
+        let sets = set_matches(&named, updaters);
+        self.active.push(Boost {
+            config: BoostConfig { name, producers, sets, interval_us: micros(interval).cast_signed() },
+            ends_at: now.mono + START_TIMEOUT,
+            has_started: false,
+            is_bulk_start,
+            ready_producers: None,
+        });
+    }
+
+    /// Ends the boosts whose time is up, and returns those that the daemon should have now.
+    pub(super) fn poll(&mut self, observed: &Observation, now: MonoTime) -> Vec<BoostConfig> {
+        for boost in &mut self.active {
+            boost.update_deadline(observed, now);
+        }
+        self.active.retain(|boost| boost.ends_at > now);
         self.active.iter().map(|boost| boost.config.clone()).collect()
     }
 
@@ -142,10 +152,41 @@ impl Boosts {
     }
 }
 
+impl Boost {
+    /// Starts the boost's time when the daemon is first seen to run it, and extends a bulk start that is making progress.
+    fn update_deadline(&mut self, observed: &Observation, now: MonoTime) {
+        if !self.has_started && observed.updaters.get(&self.config.name).is_some_and(|updater| updater.running) {
+            let interval = Duration::from_micros(self.config.interval_us.unsigned_abs());
+            self.has_started = true;
+            self.ends_at = now + BOOST_DURATION.max(MIN_TICKS * interval);
+        }
+        if self.is_bulk_start && self.ends_at <= now {
+            let producers = self.config.producers.iter().filter_map(|name| observed.producers.get(name));
+            let ready = producers.filter(|producer| producer.ready_sets().next().is_some()).count();
+            let has_progressed = self.ready_producers.is_none_or(|previous| previous < ready);
+            self.ready_producers = Some(ready);
+            if has_progressed && ready < self.config.producers.len() {
+                self.ends_at = now + BOOST_DURATION;
+            }
+        }
+    }
+}
+
+/// Returns the match list of a boost: the `named` sets, or else what the regular updaters fetch. An empty list matches all.
+fn set_matches(named: &BTreeSet<String>, updaters: &[&RegularUpdater<'_>]) -> Vec<SetMatch> {
+    if !named.is_empty() {
+        sets_by_name(named)
+    } else if updaters.iter().any(|regular| regular.updater.sets.is_empty()) {
+        Vec::new()
+    } else {
+        updaters.iter().flat_map(|regular| regular.updater.sets.iter().cloned()).collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{MatchField, SetMatch, UpdaterMode};
+    use crate::cluster::{MatchField, UpdaterMode};
     use crate::ldmsd::observation::ObservedUpdater;
     use crate::notation::Interval;
 
@@ -168,7 +209,7 @@ mod tests {
         }
     }
 
-    /// The producers and the sets of each boost, for three producers.
+    /// Returns the producers and the sets of each boost, for three producers.
     fn boosted(updaters: &[Updater], sets: &[(&str, &str)]) -> Vec<String> {
         let sets = sets.iter().map(|(instance, schema)| ((*instance).to_owned(), (*schema).to_owned())).collect();
         let mut boosts = Boosts::default();
@@ -177,11 +218,11 @@ mod tests {
             let sets: Vec<&str> = boost.sets.iter().map(|set| set.regex.as_str()).collect();
             format!("{}: {}", boost.producers.iter().map(Name::as_str).collect::<Vec<_>>().join(" "), sets.join(" "))
         };
-        boosts.at(&Observation::default(), at(SECOND_US)).into_iter().map(text).collect()
+        boosts.poll(&Observation::default(), at(SECOND_US).mono).into_iter().map(text).collect()
     }
 
     #[test]
-    fn only_what_the_lasting_updaters_fetch_is_fetched_quickly() {
+    fn boost_covers_only_what_the_regular_updaters_fetch() {
         let mem = updater("^s-", 10 * SECOND_US, &["mem"]);
         assert_eq!(boosted(std::slice::from_ref(&mem), &[]), ["s-1 s-2: ^mem$"]);
         let sets = [("s-1/a", "mem"), ("s-1/b", "net")];
@@ -191,17 +232,17 @@ mod tests {
         assert_eq!(boosted(&all, &[]), ["s-1 s-2: ^mem$", "gateway: "]);
     }
 
-    /// The interval of a boost for so many sets of some producers, where there is one.
-    fn interval_us(producers: usize, offered: Option<usize>, usual_interval_us: u64) -> Option<i64> {
+    /// Returns the interval of the boost for a number of producers, if they get one.
+    fn interval_us(producers: usize, offered: Option<usize>, regular_interval_us: u64) -> Option<i64> {
         let mut boosts = Boosts::default();
-        let updaters = [updater(".*", usual_interval_us, &[])];
+        let updaters = [updater(".*", regular_interval_us, &[])];
         let producers = (0..producers).map(|number| Name::from(format!("s-{number}"))).collect();
         boosts.add(&updaters, producers, &BTreeMap::new(), offered, at(SECOND_US));
-        boosts.at(&Observation::default(), at(SECOND_US)).first().map(|boost| boost.interval_us)
+        boosts.poll(&Observation::default(), at(SECOND_US).mono).first().map(|boost| boost.interval_us)
     }
 
     #[test]
-    fn what_could_not_be_fetched_faster_than_usual_is_left_to_the_usual_updaters() {
+    fn boost_is_skipped_if_it_would_hardly_be_faster() {
         assert_eq!(interval_us(1, Some(10), SECOND_US), Some(105_000));
         assert_eq!(interval_us(1, Some(9_000), 20 * SECOND_US), Some(210_000));
         assert_eq!(interval_us(1, Some(50_000), SECOND_US), None);
@@ -215,12 +256,12 @@ mod tests {
         assert_eq!(interval_us(100, Some(200), 10 * SECOND_US), Some(105_000), "a lost aggregator had them");
     }
 
-    /// Whether a boost that was asked for at 0 is still wanted at `at_us`, if the daemon runs it since `since_us` or
+    /// Returns whether a boost requested at 0 is still wanted at `at_us`, if the daemon runs it since `since_us` or
     /// never starts it.
     fn is_wanted(at_us: u64, since_us: Option<u64>) -> bool {
         let mut boosts = Boosts::default();
         boosts.add(&[updater(".*", SECOND_US, &[])], ["s-1".into()].into(), &BTreeMap::new(), Some(1), at(0));
-        let wanted = boosts.at(&Observation::default(), at(0));
+        let wanted = boosts.poll(&Observation::default(), at(0).mono);
         let updater = ObservedUpdater {
             name: "u".into(),
             interval_us: 0,
@@ -232,15 +273,15 @@ mod tests {
         };
         let updaters = wanted.iter().map(|boost| (boost.name.clone(), updater.clone())).collect();
         let running = Observation { updaters, ..Observation::default() };
-        let Some(since_us) = since_us else { return !boosts.at(&Observation::default(), at(at_us)).is_empty() };
-        boosts.at(&running, at(since_us));
-        !boosts.at(&running, at(at_us)).is_empty()
+        let Some(since_us) = since_us else { return !boosts.poll(&Observation::default(), at(at_us).mono).is_empty() };
+        boosts.poll(&running, at(since_us).mono);
+        !boosts.poll(&running, at(at_us).mono).is_empty()
     }
 
     #[test]
-    fn a_boost_ends_some_seconds_after_the_daemon_started_it() {
+    fn boost_ends_some_seconds_after_the_daemon_started_it() {
         assert!(is_wanted(3 * SECOND_US, Some(0)) && !is_wanted(4 * SECOND_US, Some(0)));
         assert!(is_wanted(8 * SECOND_US, Some(5 * SECOND_US)) && !is_wanted(9 * SECOND_US, Some(5 * SECOND_US)));
-        assert!(!is_wanted(20 * SECOND_US, None), "a daemon that never starts it is not asked for ever");
+        assert!(!is_wanted(20 * SECOND_US, None), "a boost that never starts times out");
     }
 }

@@ -1,5 +1,5 @@
-//! Whether the clock of a daemon's host is right: its samples carry that time, and whoever compares hosts by it would get a
-//! wrong answer.
+//! Detects a wrong clock on a daemon's host. Samples carry the host's time, so a wrong clock distorts any comparison
+//! between hosts.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use crate::notation::Name;
 use crate::notation::time::{MonoTime, Now, WallTime, millis};
 use crate::notation::words::lasting;
 
-/// A clock that is off by less is right enough.
-const WRONG_FROM: Duration = Duration::from_secs(5);
+/// The smallest skew, or change of the skew, that is reported.
+const MIN_REPORTED_SKEW: Duration = Duration::from_secs(5);
 
 /// The offset of a host's clock from maestro's clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -25,9 +25,9 @@ impl Skew {
     fn of(timestamp: WallTime, earliest: WallTime, latest: WallTime) -> Skew {
         let ahead = timestamp - latest;
         let behind = earliest - timestamp;
-        if ahead >= behind + WRONG_FROM {
+        if ahead >= behind + MIN_REPORTED_SKEW {
             Skew::Ahead(ahead - behind)
-        } else if behind >= ahead + WRONG_FROM {
+        } else if behind >= ahead + MIN_REPORTED_SKEW {
             Skew::Behind(behind - ahead)
         } else {
             Skew::None
@@ -50,12 +50,13 @@ impl Skew {
     }
 }
 
+/// Estimates the skew of a host's clock from the timestamps of its samples.
 #[derive(Debug, Default)]
 pub(super) struct HostClock {
-    /// When the newest sample was taken, by this clock.
+    /// The timestamp of the newest sample, by the host's clock.
     newest: Option<WallTime>,
-    /// When that was last looked at, on maestro's clock.
-    polled_at: MonoTime,
+    /// When the samples were last polled.
+    polled_at: Option<MonoTime>,
     /// The skew that the last new sample suggested.
     suspected: Skew,
     /// The skew that two consecutive samples have shown.
@@ -63,26 +64,33 @@ pub(super) struct HostClock {
 }
 
 impl HostClock {
-    /// The daemon answers again, and may have been without samples meanwhile.
-    pub(super) fn begin_anew(&mut self) {
+    /// Forgets the newest sample, because the daemon may not have sampled while it was down.
+    pub(super) fn on_daemon_up(&mut self) {
         self.newest = None;
     }
 
-    /// Takes in when the newest sample was taken. Says whether the clock is found to be right or wrong now, unlike before.
-    pub(super) fn take_in(&mut self, newest: Option<WallTime>, now: Now) -> bool {
-        let polled_at = std::mem::replace(&mut self.polled_at, now.mono);
+    /// Records the timestamp of the daemon's newest sample. Returns whether the confirmed skew has changed.
+    pub(super) fn record_newest_sample(&mut self, newest: Option<WallTime>, now: Now) -> bool {
+        let previous_poll = self.polled_at.replace(now.mono);
         let previous = std::mem::replace(&mut self.newest, newest);
-        let Some(newest) = newest.filter(|newest| Some(*newest) != previous) else { return false };
-        // The look before has not shown it yet, so it was taken after that.
-        let earliest = if previous.is_some() { now.wall_at(polled_at) } else { WallTime::ORIGIN };
+        let Some(newest) = newest else { return false };
+        if previous == Some(newest) {
+            return false;
+        }
+        let earliest = match previous_poll {
+            // The previous poll showed another sample, so this one was taken later.
+            Some(polled_at) if previous.is_some() => now.wall_at(polled_at),
+            _ => WallTime::ORIGIN,
+        };
         let skew = Skew::of(newest, earliest, now.wall);
-        // One answer may have come late.
-        let is_sure = skew.has_direction_of(std::mem::replace(&mut self.suspected, skew));
-        let is_news = is_sure && skew.distance(self.confirmed) >= WRONG_FROM;
-        if is_news {
+        // A single response may have been late.
+        let is_confirmed = skew.has_direction_of(self.suspected);
+        self.suspected = skew;
+        let has_changed = is_confirmed && skew.distance(self.confirmed) >= MIN_REPORTED_SKEW;
+        if has_changed {
             self.confirmed = skew;
         }
-        is_news
+        has_changed
     }
 
     pub(super) fn finding(&self, daemon: &Name) -> Option<Finding> {
@@ -91,13 +99,15 @@ impl HostClock {
             Skew::Ahead(_) => FindingKind::ClockAhead,
             Skew::Behind(_) => FindingKind::ClockBehind,
         };
-        let off_ms = millis(self.confirmed.size());
-        let cure = format!(
-            "it is {} off on {daemon}, by the clock of maestro's host, and each sample carries that time. `timedatectl` tells \
-             whether a time service sets it",
-            lasting(off_ms + if off_ms > 120_000 { 30_000 } else { 500 })
+        let skew_ms = millis(self.confirmed.size());
+        // The text truncates to minutes or to seconds, so half a unit is added to round it.
+        let rounding_ms = if skew_ms > 120_000 { 30_000 } else { 500 };
+        let fix = format!(
+            "it is {} off on {daemon}, by the clock of maestro's host, and each sample carries that time. \
+             `timedatectl` tells whether a time service sets it",
+            lasting(skew_ms + rounding_ms)
         );
-        Some(Finding { loss: Loss::Time, ..Finding::new(kind, cure) })
+        Some(Finding { loss: Loss::Time, ..Finding::new(kind, fix) })
     }
 }
 
@@ -107,23 +117,23 @@ mod tests {
 
     const SECOND_US: u64 = 1_000_000;
 
-    /// The findings after some looks, one every five seconds. `sampled_s` says when the newest sample was taken, by the clock
-    /// of the host, which began at the same time.
-    fn found(sampled_s: impl Fn(u64) -> u64) -> Option<FindingKind> {
+    /// Returns the finding after some polls, 5 s apart. `sampled_s` maps the time of a poll to the timestamp of the newest
+    /// sample, both in seconds.
+    fn finding_for(sampled_s: impl Fn(u64) -> u64) -> Option<FindingKind> {
         let mut clock = HostClock::default();
         for second in (10_000..10_030).step_by(5) {
             let now = Now::from_micros(second * SECOND_US - 7, second * SECOND_US);
-            clock.take_in(WallTime::from_timestamp(sampled_s(second) * SECOND_US), now);
+            clock.record_newest_sample(WallTime::from_timestamp(sampled_s(second) * SECOND_US), now);
         }
         clock.finding(&"node-2".into()).map(|finding| finding.kind)
     }
 
     #[test]
-    fn a_clock_is_wrong_when_new_samples_come_with_other_times() {
-        assert_eq!(found(|second| second + 3_600), Some(FindingKind::ClockAhead));
-        assert_eq!(found(|second| second - 49), Some(FindingKind::ClockBehind));
-        assert_eq!([found(|second| second + 2), found(|second| second - 4)], [None, None]);
-        assert_eq!(found(|_| 9_000), None, "nothing is sampled any more");
-        assert_eq!(found(|second| if second == 10_020 { 9_500 } else { second }), None, "an answer came late");
+    fn clock_is_wrong_if_new_samples_consistently_have_other_times() {
+        assert_eq!(finding_for(|second| second + 3_600), Some(FindingKind::ClockAhead));
+        assert_eq!(finding_for(|second| second - 49), Some(FindingKind::ClockBehind));
+        assert_eq!([finding_for(|second| second + 2), finding_for(|second| second - 4)], [None, None]);
+        assert_eq!(finding_for(|_| 9_000), None, "nothing is sampled any more");
+        assert_eq!(finding_for(|second| if second == 10_020 { 9_500 } else { second }), None, "an answer came late");
     }
 }

@@ -1,32 +1,35 @@
-//! Deals with somebody else who changes a daemon, most likely another maestro with another configuration.
+//! Handles changes that another writer makes to a daemon, most likely a second maestro with another configuration.
 //!
-//! Each of the two would stop and start the same plugins for ever, and lose samples each time. So after a few rounds
-//! maestro corrects the daemon less and less often. What a new assignment needs is always sent at once: a takeover is
-//! more urgent than peace.
+//! The two would stop and start the same plugins forever, and lose samples each time. After a few rounds,
+//! [`ConflictBackoff`] therefore delays the corrections. A new assignment bypasses the backoff, because a failover is more
+//! urgent.
 //!
-//! After a change by somebody else, maestro doubts what the daemon does not show, and sends it again. A few doubts are
-//! allowed at once, and after that one a minute. A doubt that is not allowed yet is made up for later, because nothing
-//! else would reveal what was undone.
+//! Another writer may also have changed state that the daemon does not report, so maestro sends that state again.
+//! [`ResyncLimiter`] allows a short burst of such resyncs, and then one per minute. A resync that is not allowed yet is
+//! delayed and never dropped, because nothing else would reveal the change.
 
 use std::time::Duration;
 
 use crate::controller::finding::{Finding, FindingKind, Loss};
 use crate::desired::{BoostConfig, Change};
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::ExponentialBackoff;
-use crate::notation::time::{MonoTime, Now};
+use crate::notation::{ExponentialBackoff, MonoTime};
 
-/// A few rounds are an operator at work. After each further one, there is a truce.
-const TRUCES: ExponentialBackoff =
+/// The delay of each correction. The first few are free, because they may be due to an operator at work.
+const CORRECTION_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
-/// A round counts together with those before if it follows so soon after them, or after the last truce.
-const REMEMBERED: Duration = Duration::from_secs(600);
-/// So long after a new assignment, everything is sent.
-const ASSIGNED: Duration = Duration::from_secs(30);
+/// The count of corrections is reset when none has been needed for this long.
+const CONFLICT_TIMEOUT: Duration = Duration::from_secs(600);
+/// How long a new assignment or configuration bypasses the backoff.
+const BYPASS_DURATION: Duration = Duration::from_secs(30);
+/// The number of resyncs that are allowed without a pause.
+const RESYNC_BURST: u32 = 3;
+/// The time after which one more resync is allowed.
+const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A new assignment or configuration bypasses the conflict backoff, so that a failover is not delayed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Bypass {
+enum Bypass {
     #[default]
     Off,
     /// Starts with the next change that stops something.
@@ -44,113 +47,138 @@ impl Bypass {
     }
 }
 
-/// The fight about one daemon, if there is one.
+/// Delays the corrections of a daemon on which another writer keeps reverting maestro's changes.
 #[derive(Debug, Default)]
-pub(super) struct Contest {
-    /// Whether the last change of the daemon was another's, not maestro's.
-    pub(super) has_foreign_change: bool,
-    pub(super) bypass: Bypass,
-    /// How often maestro has had to undo what somebody else did.
-    rounds: u32,
-    /// When it last had to, or when the last truce ended or will end.
-    last_at: MonoTime,
-    /// Nothing of the daemon is stopped until the end of the truce.
-    is_truce: bool,
+pub(super) struct ConflictBackoff {
+    /// The daemon was last changed by another writer.
+    has_foreign_change: bool,
+    bypass: Bypass,
+    /// How often maestro has had to revert the other writer's changes.
+    corrections: u32,
+    /// When the latest correction was allowed, or will be; `None` before the first.
+    correction_at: Option<MonoTime>,
+    /// The latest correction is being held back: nothing is stopped until `correction_at`.
+    is_delaying: bool,
 }
 
-impl Contest {
-    pub(super) fn is_on(&self) -> bool {
-        self.rounds > TRUCES.free_retries
+impl ConflictBackoff {
+    pub(super) fn on_foreign_change(&mut self) {
+        self.has_foreign_change = true;
     }
 
-    /// Whether what is to be sent undoes what somebody else did, and not for another configuration or plan.
-    pub(super) fn is_undoing(&self, now: Now) -> bool {
-        self.has_foreign_change && !self.bypass.is_active(now.mono)
+    /// Records that the daemon matches its desired state, so that no foreign change is left to revert.
+    pub(super) fn on_in_sync(&mut self) {
+        self.has_foreign_change = false;
     }
 
-    /// When the fight is over if nobody goes on with it.
-    pub(super) fn ends_at(&self) -> Option<MonoTime> {
-        self.is_on().then_some(self.last_at + REMEMBERED)
+    /// Exempts the changes for a new assignment or configuration from the backoff.
+    pub(super) fn arm_bypass(&mut self) {
+        self.bypass = Bypass::Armed;
     }
 
-    /// Whether the fight has just ended.
-    pub(super) fn take_end(&mut self, now: Now) -> bool {
-        let is_over = self.ends_at().is_some_and(|ends_at| ends_at <= now.mono);
-        if is_over {
-            self.rounds = 0;
+    /// Returns whether there is a conflict: the free corrections are used up.
+    pub(super) fn is_active(&self) -> bool {
+        self.corrections > CORRECTION_BACKOFF.free_retries
+    }
+
+    /// Returns whether the next changes are due to another writer, and not to a new configuration or plan.
+    pub(super) fn is_reverting(&self, now: MonoTime) -> bool {
+        self.has_foreign_change && !self.bypass.is_active(now)
+    }
+
+    /// Returns when the conflict ends unless the other writer continues it.
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        if !self.is_active() {
+            return None;
         }
-        is_over
+        Some(self.correction_at? + CONFLICT_TIMEOUT)
     }
 
-    /// Until when those of the changes have to wait that stop something; `None` if all are to be sent now.
-    pub(super) fn waits_until(&mut self, changes: &[Change], now: Now) -> Option<MonoTime> {
+    /// Ends a conflict that has timed out. Returns whether it did.
+    pub(super) fn expire(&mut self, now: MonoTime) -> bool {
+        let has_ended = self.next_deadline().is_some_and(|deadline| deadline <= now);
+        if has_ended {
+            self.corrections = 0;
+        }
+        has_ended
+    }
+
+    /// Counts `changes` as a correction if they are one. Returns until when those that stop something must wait, or
+    /// `None` if all can be sent now.
+    pub(super) fn postpone_stops(&mut self, changes: &[Change], now: MonoTime) -> Option<MonoTime> {
         if !changes.iter().any(stops_something) {
             return None;
         }
         if self.bypass == Bypass::Armed {
-            self.bypass = Bypass::Until(now.mono + ASSIGNED);
+            self.bypass = Bypass::Until(now + BYPASS_DURATION);
         }
-        let is_urgent = self.bypass.is_active(now.mono);
-        if self.is_truce && now.mono < self.last_at && !is_urgent {
-            return Some(self.last_at);
+        let is_bypassed = self.bypass.is_active(now);
+        if self.is_delaying && !is_bypassed && self.correction_at.is_some_and(|allowed_at| now < allowed_at) {
+            return self.correction_at;
         }
-        let is_truce_over = std::mem::take(&mut self.is_truce);
-        let undoes = std::mem::take(&mut self.has_foreign_change);
-        if !undoes || is_urgent || is_truce_over {
+        // A delayed correction was counted when its delay began.
+        let is_counted = std::mem::take(&mut self.is_delaying);
+        let is_correction = std::mem::take(&mut self.has_foreign_change);
+        if !is_correction || is_bypassed || is_counted {
             return None;
         }
-        if now.mono > self.last_at + REMEMBERED {
-            self.rounds = 0;
+        if self.correction_at.is_some_and(|previous| now > previous + CONFLICT_TIMEOUT) {
+            self.corrections = 0;
         }
-        self.rounds += 1;
-        self.last_at = now.mono + TRUCES.delay(self.rounds);
-        self.is_truce = self.is_on();
-        self.is_truce.then_some(self.last_at)
+        self.corrections += 1;
+        self.correction_at = Some(now + CORRECTION_BACKOFF.delay(self.corrections));
+        self.is_delaying = self.is_active();
+        if self.is_delaying { self.correction_at } else { None }
+    }
+
+    pub(super) fn finding(&self) -> Option<Finding> {
+        if !self.is_active() {
+            return None;
+        }
+        let fix = "probably another maestro with another configuration. End one of the two. Until then, maestro \
+                   corrects such a daemon less and less often";
+        Some(Finding { loss: Loss::Samples, ..Finding::new(FindingKind::ConflictingWriter, fix) })
     }
 }
 
-/// The finding that somebody else undoes what maestro does to a daemon.
-pub(super) fn finding() -> Finding {
-    let cure = "probably another maestro with another configuration. End one of the two. Until then, maestro corrects \
-                such a daemon less and less often";
-    Finding { loss: Loss::Samples, ..Finding::new(FindingKind::ConflictingWriter, cure) }
-}
-
-/// Whether a change stops something that runs, other than a temporary updater. Mere additions are no fight.
+/// Returns whether a change stops something other than a temporary updater. Mere additions cause no conflict.
 pub(super) fn stops_something(change: &Change) -> bool {
     use Verb::{PrdcrStop, Stop, StrgpStop, Term, UpdtrStop};
-    let is_temporary =
+    let is_boost =
         |command: &Command| command.get(Attribute::Name).is_some_and(|name| name.starts_with(BoostConfig::PREFIX));
-    let stops = |command: &Command| matches!(command.verb, Stop | Term | PrdcrStop | UpdtrStop | StrgpStop);
-    change.steps.iter().any(|step| stops(&step.command) && !is_temporary(&step.command))
+    let is_stop = |command: &Command| matches!(command.verb, Stop | Term | PrdcrStop | UpdtrStop | StrgpStop);
+    change.steps.iter().any(|step| is_stop(&step.command) && !is_boost(&step.command))
 }
 
-/// So many doubts are allowed without a pause.
-const AT_ONCE: u32 = 3;
-/// One more doubt is allowed after this time.
-const AGAIN: Duration = Duration::from_secs(60);
-
+/// A token bucket for resyncs, each of which sends a daemon's write-only state again.
 #[derive(Debug, Default)]
-pub(super) struct Doubts {
-    /// When all `AT_ONCE` doubts are allowed again.
-    all_allowed_at: MonoTime,
-    /// A change by somebody else has not been followed by a doubt yet.
-    pub(super) waiting: bool,
+pub(super) struct ResyncLimiter {
+    /// When the bucket holds [`RESYNC_BURST`] tokens again. It is full from the start.
+    full_at: MonoTime,
+    /// Another writer has changed the daemon since the last resync.
+    is_requested: bool,
 }
 
-impl Doubts {
-    /// When the next doubt is due; may be in the past. `None` if nobody else has changed the daemon since the last
-    /// doubt.
-    pub(super) fn due_at(&self) -> Option<MonoTime> {
-        self.waiting.then_some(self.all_allowed_at - AT_ONCE.saturating_sub(1) * AGAIN)
+impl ResyncLimiter {
+    pub(super) fn request(&mut self) {
+        self.is_requested = true;
     }
 
-    /// Whether a doubt is due. If so, it is counted.
-    pub(super) fn take_due(&mut self, now: Now) -> bool {
-        let is_due = self.due_at().is_some_and(|due_at| due_at <= now.mono);
+    pub(super) fn cancel(&mut self) {
+        self.is_requested = false;
+    }
+
+    /// Returns when the requested resync is allowed, which may be in the past.
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        self.is_requested.then_some(self.full_at - RESYNC_BURST.saturating_sub(1) * RESYNC_INTERVAL)
+    }
+
+    /// Uses up a token if a resync is requested and allowed. Returns whether the caller must resync now.
+    pub(super) fn try_start(&mut self, now: MonoTime) -> bool {
+        let is_due = self.next_deadline().is_some_and(|deadline| deadline <= now);
         if is_due {
-            self.waiting = false;
-            self.all_allowed_at = self.all_allowed_at.max(now.mono) + AGAIN;
+            self.is_requested = false;
+            self.full_at = self.full_at.max(now) + RESYNC_INTERVAL;
         }
         is_due
     }
@@ -161,8 +189,8 @@ mod tests {
     use super::*;
     use crate::desired::Subject;
 
-    fn at(second: u64) -> Now {
-        Now::from_micros(second * 1_000_000, 0)
+    fn at(second: u64) -> MonoTime {
+        MonoTime::from_micros(second * 1_000_000)
     }
 
     fn restart() -> Vec<Change> {
@@ -170,15 +198,15 @@ mod tests {
         vec![Change::visible(Subject::Plugin("meminfo".into()), steps)]
     }
 
-    /// The seconds at which a daemon is corrected, if somebody undoes each correction within ten seconds.
-    fn corrected(contest: &mut Contest, seconds: std::ops::Range<u64>) -> Vec<u64> {
+    /// Returns the seconds at which a daemon is corrected, if another writer reverts each correction within ten seconds.
+    fn correction_times(backoff: &mut ConflictBackoff, seconds: std::ops::Range<u64>) -> Vec<u64> {
         let mut is_wrong = true;
         let is_corrected = |second: &u64| {
             if second.is_multiple_of(10) && !is_wrong {
                 is_wrong = true;
-                contest.has_foreign_change = true;
+                backoff.on_foreign_change();
             }
-            let corrects = is_wrong && contest.waits_until(&restart(), at(*second)).is_none();
+            let corrects = is_wrong && backoff.postpone_stops(&restart(), at(*second)).is_none();
             is_wrong &= !corrects;
             corrects
         };
@@ -186,63 +214,63 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_undoes_again_and_again_is_corrected_less_and_less_often() {
-        let mut contest = Contest::default();
-        assert_eq!(corrected(&mut contest, 1..900), [1, 10, 20, 30, 100, 230, 480]);
-        assert!(contest.is_on());
-        // The last truce ends 480 s after it began.
-        let ends = (900..3_000).filter(|second| contest.take_end(at(*second)));
+    fn repeated_corrections_back_off() {
+        let mut backoff = ConflictBackoff::default();
+        assert_eq!(correction_times(&mut backoff, 1..900), [1, 10, 20, 30, 100, 230, 480]);
+        assert!(backoff.is_active());
+        // The last delay ends 480 s after it began.
+        let ends = (900..3_000).filter(|second| backoff.expire(at(*second)));
         assert_eq!(ends.count(), 1);
-        assert!(!contest.is_on());
+        assert!(!backoff.is_active());
     }
 
     #[test]
-    fn a_takeover_does_not_wait_for_peace() {
-        let mut contest = Contest::default();
-        corrected(&mut contest, 1..50);
-        contest.has_foreign_change = true;
-        assert!(contest.waits_until(&restart(), at(60)).is_some());
-        contest.bypass = Bypass::Armed;
-        assert_eq!(contest.waits_until(&restart(), at(61)), None);
-        assert_eq!(contest.waits_until(&restart(), at(70)), None, "it may take several steps");
+    fn new_assignment_bypasses_the_backoff() {
+        let mut backoff = ConflictBackoff::default();
+        correction_times(&mut backoff, 1..50);
+        backoff.on_foreign_change();
+        assert!(backoff.postpone_stops(&restart(), at(60)).is_some());
+        backoff.arm_bypass();
+        assert_eq!(backoff.postpone_stops(&restart(), at(61)), None);
+        assert_eq!(backoff.postpone_stops(&restart(), at(70)), None, "it may take several steps");
     }
 
     #[test]
-    fn additions_are_no_fight() {
-        let mut contest = Contest::default();
+    fn additions_cause_no_conflict() {
+        let mut backoff = ConflictBackoff::default();
         let addition = [Change::visible(Subject::Plugin("meminfo".into()), vec![Command::new(Verb::Load).into()])];
         for second in 0..100 {
-            contest.has_foreign_change = true;
-            assert_eq!(contest.waits_until(&addition, at(second)), None);
+            backoff.on_foreign_change();
+            assert_eq!(backoff.postpone_stops(&addition, at(second)), None);
         }
     }
 
-    /// The seconds at which a daemon is doubted, if somebody else changes it at the seconds `changed`.
-    fn doubted(changed: impl IntoIterator<Item = u64>) -> Vec<u64> {
+    /// Returns the seconds at which a daemon is resynced, if another writer changes it at the seconds `changed`.
+    fn resync_times(changed: impl IntoIterator<Item = u64>) -> Vec<u64> {
         let mut changed: Vec<u64> = changed.into_iter().collect();
         changed.reverse();
-        let mut doubts = Doubts::default();
+        let mut limiter = ResyncLimiter::default();
         (0..400)
             .filter(|second| {
                 if changed.pop_if(|next| next == second).is_some() {
-                    doubts.waiting = true;
+                    limiter.request();
                 }
-                doubts.take_due(at(5_000 + second))
+                limiter.try_start(at(5_000 + second))
             })
             .collect()
     }
 
     #[test]
-    fn a_few_changes_are_doubted_at_once_and_no_later_one_is_forgotten() {
-        assert_eq!(doubted([10]), [10]);
-        assert_eq!(doubted([10, 15, 20]), [10, 15, 20]);
-        assert_eq!(doubted([10, 15, 20, 25, 30]), [10, 15, 20, 70], "together, a minute after the first");
-        assert_eq!(doubted([10, 15, 20, 25, 100]), [10, 15, 20, 70, 130]);
-        assert_eq!(doubted([10, 15, 20, 350, 351, 352]), [10, 15, 20, 350, 351, 352]);
+    fn resyncs_beyond_the_burst_are_delayed_and_not_dropped() {
+        assert_eq!(resync_times([10]), [10]);
+        assert_eq!(resync_times([10, 15, 20]), [10, 15, 20]);
+        assert_eq!(resync_times([10, 15, 20, 25, 30]), [10, 15, 20, 70], "together, a minute after the first");
+        assert_eq!(resync_times([10, 15, 20, 25, 100]), [10, 15, 20, 70, 130]);
+        assert_eq!(resync_times([10, 15, 20, 350, 351, 352]), [10, 15, 20, 350, 351, 352]);
     }
 
     #[test]
-    fn somebody_who_changes_it_for_ever_is_answered_once_a_minute() {
-        assert_eq!(doubted(10..400), [10, 11, 12, 70, 130, 190, 250, 310, 370]);
+    fn continuous_drift_causes_one_resync_per_minute() {
+        assert_eq!(resync_times(10..400), [10, 11, 12, 70, 130, 190, 250, 310, 370]);
     }
 }

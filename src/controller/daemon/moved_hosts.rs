@@ -15,9 +15,9 @@ use crate::notation::{ExponentialBackoff, Name};
 
 /// For this long after a move, a producer is re-created as soon as it is not connected. This includes the time that
 /// maestro needs to find a dead connection.
-const RECENT: Duration = Duration::from_secs(15);
+const RECENT_MOVE_PERIOD: Duration = Duration::from_secs(15);
 /// How long a producer may fail to connect, in addition to its `reconnect` interval, before it is re-created.
-const RETRIES: ExponentialBackoff =
+const RETRY_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(15), max: Duration::from_secs(1_920) };
 /// The retries take a little more than an hour, which is how long nscd caches a host by default.
 const MAX_RETRIES: u32 = 8;
@@ -30,6 +30,7 @@ pub(super) struct MovedHosts {
     down: BTreeSet<Name>,
 }
 
+/// The progress of one producer since its host moved.
 #[derive(Debug, Default)]
 struct Move {
     /// The producer is to be re-created unless it is connected.
@@ -45,8 +46,8 @@ struct Move {
 impl MovedHosts {
     /// Records a move that was detected `age` ago. A previous leader has probably handled an old move already.
     pub(super) fn insert(&mut self, producer: Name, age: Duration, now: MonoTime) {
-        let is_stale = age < RECENT;
-        self.moves.insert(producer, Move { is_stale, recent_until: Some(now + RECENT), ..Move::default() });
+        let is_stale = age < RECENT_MOVE_PERIOD;
+        self.moves.insert(producer, Move { is_stale, recent_until: Some(now + RECENT_MOVE_PERIOD), ..Move::default() });
     }
 
     pub(super) fn producers(&self) -> impl Iterator<Item = &Name> {
@@ -62,14 +63,14 @@ impl MovedHosts {
     }
 
     /// Updates the moves from the states of the producers, and returns the producers with a stale address.
-    pub(super) fn review(&mut self, config: &DaemonConfig, observed: &Observation, now: MonoTime) -> BTreeSet<Name> {
+    pub(super) fn poll(&mut self, config: &DaemonConfig, observed: &Observation, now: MonoTime) -> BTreeSet<Name> {
         self.moves.retain(|name, entry| {
             let Some(wanted) = config.producers.get(name) else { return false };
             // With `cache_ip: false`, the aggregator resolves the host for each connection.
             if wanted.producer.cache_ip == Some(false) {
                 return false;
             }
-            let state = observed.producers.get(name).map(|found| found.state);
+            let state = observed.producers.get(name).map(|producer| producer.state);
             let reconnect = Duration::from_micros(wanted.producer.reconnect.us().map_or(0, i64::unsigned_abs));
             entry.advance(state, self.down.contains(name), reconnect, now)
         });
@@ -82,10 +83,13 @@ impl MovedHosts {
 }
 
 impl Move {
-    /// Takes in the state of the producer, `None` if it does not exist. Returns whether the move still needs watching.
+    /// Records the producer's state, which is `None` if it does not exist. Returns whether to keep tracking the move.
     fn advance(&mut self, state: Option<ProducerState>, is_down: bool, reconnect: Duration, now: MonoTime) -> bool {
         let retry_at = self.retry_at.take();
-        let is_no_longer_recent = self.recent_until.take_if(|until| *until <= now).is_some();
+        let is_no_longer_recent = self.recent_until.is_some_and(|until| until <= now);
+        if is_no_longer_recent {
+            self.recent_until = None;
+        }
         match state {
             Some(ProducerState::Connected) => {
                 self.is_stale &= !is_no_longer_recent;
@@ -97,16 +101,54 @@ impl Move {
                 if self.retries == MAX_RETRIES {
                     return false;
                 }
-                let retry_at = retry_at.unwrap_or(now + reconnect + RETRIES.delay(self.retries + 1));
+                let retry_at = retry_at.unwrap_or(now + reconnect + RETRY_BACKOFF.delay(self.retries + 1));
                 if now < retry_at {
                     self.retry_at = Some(retry_at);
                 } else {
-                    (self.is_stale, self.retries) = (true, self.retries + 1);
+                    self.is_stale = true;
+                    self.retries += 1;
                 }
             }
             Some(_) => {}
         }
         self.was_disconnected = true;
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, name};
+
+    /// Returns a move that is recorded at second 0.
+    fn move_of_age(age: Duration) -> Move {
+        let mut hosts = MovedHosts::default();
+        hosts.insert(name("s-1"), age, at(0).mono);
+        hosts.moves.remove(&name("s-1")).unwrap()
+    }
+
+    fn advance(entry: &mut Move, state: Option<ProducerState>, second: u64) -> bool {
+        entry.advance(state, false, Duration::from_secs(1), at(second).mono)
+    }
+
+    #[test]
+    fn recently_moved_producer_is_stale_until_it_is_recreated() {
+        let mut entry = move_of_age(Duration::ZERO);
+        assert!(advance(&mut entry, Some(ProducerState::Disconnected), 1));
+        assert!(entry.is_stale);
+        assert!(advance(&mut entry, None, 2));
+        assert!(!entry.is_stale);
+        assert!(!advance(&mut entry, Some(ProducerState::Connected), 3), "a new connection proves the address");
+    }
+
+    #[test]
+    fn producer_that_cannot_connect_becomes_stale_after_the_backoff() {
+        let mut entry = move_of_age(RECENT_MOVE_PERIOD);
+        advance(&mut entry, Some(ProducerState::Disconnected), 0);
+        advance(&mut entry, Some(ProducerState::Disconnected), 15);
+        assert!(!entry.is_stale);
+        advance(&mut entry, Some(ProducerState::Disconnected), 16);
+        assert!(entry.is_stale);
     }
 }

@@ -1,8 +1,8 @@
 //! Keeps the objects of this cluster apart on an aggregator that another cluster has configured before.
 //!
-//! Both maestros call their updaters, storage policies and plugins the same. So whoever comes second has other names
-//! there, which begin with the name of its cluster. The rest of the controller sees these objects without that beginning,
-//! and of those of the other cluster only the updaters.
+//! Both maestros give their updaters, storage policies and plugins the same names. The second maestro therefore prefixes
+//! its names with the name of its cluster. The rest of the controller sees these objects without the prefix. Of the other
+//! cluster's objects, it sees only the updaters.
 
 use std::path::Path;
 
@@ -14,95 +14,108 @@ use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 use crate::notation::Name;
 
 impl Reconciler {
-    /// Reads the names in what the aggregator tells. `cluster` is the name of this cluster in etcd, or the path of its file.
-    /// Returns the news that the aggregator has another cluster.
+    /// Translates the object names in a report to those that the controller uses. Returns an event when it first finds
+    /// that another cluster has configured the aggregator. `cluster` is this cluster's name in etcd, or its file's path.
     pub(in crate::controller) fn strip_name_prefix(
         &mut self,
         report: &mut Report,
         site: &Site,
         cluster: &str,
     ) -> Option<Fact> {
-        let mut news = None;
+        let mut event = None;
         if let Report::Up { numbering: Numbering::V45, observed, .. } = report
             && let (Some(producers), Some(updaters)) = (&observed.producers, &observed.updaters)
-            && (self.beginning.is_none() && self.pid.is_none() && self.cfg_cntr.is_none())
+            && self.identity.is_unknown()
             && site.comes_second(self.name(), producers, updaters)
         {
-            let (name, beginning) = (self.name(), beginning_of(cluster));
+            let name = self.name();
+            let prefix = prefix_of(cluster);
             let what = format!("{name} has the updaters of another cluster, too");
-            let doing = format!("the names of those of this cluster begin with `{beginning}` there");
-            news = Some(Fact::news(what).because(doing).of([name]));
-            self.beginning = Some(beginning.into());
+            let effect = format!("the names of those of this cluster begin with `{prefix}` there");
+            event = Some(Fact::news(what).because(effect).of([name]));
+            self.identity.set_name_prefix(prefix.into());
         }
-        let own = self.beginning.as_deref()?;
+        let prefix = self.identity.name_prefix()?;
         match report {
             Report::Up { observed, .. } | Report::Observed { observed, .. } | Report::Done { observed, .. } => {
-                read(observed, own);
+                strip_from_observation(observed, prefix);
             }
             Report::Sets { collected: Collected { stored: Some(stored), .. }, .. } => {
-                keep_own(stored, own);
+                retain_prefixed(stored, prefix);
             }
             Report::Sets { .. } | Report::Silence(_) | Report::Down { .. } => {}
         }
-        news
+        event
     }
 
-    /// Writes the names into an order.
-    pub(super) fn write_names(&self, order: &mut Order) {
-        let Some(own) = self.beginning.as_deref() else { return };
+    /// Adds this cluster's prefix, if it has one, to the object names in an order.
+    pub(super) fn add_name_prefix(&self, order: &mut Order) {
+        let Some(prefix) = self.identity.name_prefix() else { return };
         let mut changes: Vec<Change> = order.changes.to_vec();
-        changes.iter_mut().flat_map(|change| &mut change.steps).for_each(|step| write(&mut step.command, own));
+        for step in changes.iter_mut().flat_map(|change| &mut change.steps) {
+            add_to_command(&mut step.command, prefix);
+        }
         order.changes = changes.into();
     }
 }
 
-/// `site_` for the cluster `site` or the file `/etc/maestro/site.yaml`.
-fn beginning_of(cluster: &str) -> String {
+/// Returns the prefix of a cluster: `site_` for the cluster `site` or the file `/etc/maestro/site.yaml`.
+fn prefix_of(cluster: &str) -> String {
     let name = Path::new(cluster).file_stem().unwrap_or_default().to_string_lossy();
     let name = name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
     format!("{name}_")
 }
 
-/// Keeps those objects whose names begin like those of this cluster, without that beginning.
-fn keep_own<T, All>(all: &mut All, own: &str)
+/// Keeps only the objects whose names have the prefix, and removes the prefix.
+fn retain_prefixed<T, Map>(objects: &mut Map, prefix: &str)
 where
-    All: Default + IntoIterator<Item = (Name, T)> + FromIterator<(Name, T)>,
+    Map: Default + IntoIterator<Item = (Name, T)> + FromIterator<(Name, T)>,
 {
-    let without = |(name, found): (Name, T)| Some((name.strip_prefix(own)?.into(), found));
-    *all = std::mem::take(all).into_iter().filter_map(without).collect();
+    let strip = |(name, object): (Name, T)| Some((name.strip_prefix(prefix)?.into(), object));
+    *objects = std::mem::take(objects).into_iter().filter_map(strip).collect();
 }
 
-fn read(observed: &mut Observed, own: &str) {
+/// Removes the prefix from this cluster's objects, and hides the other objects except for updaters.
+fn strip_from_observation(observed: &mut Observed, prefix: &str) {
     if let Some(updaters) = &mut observed.updaters {
-        let all = std::mem::take(updaters).into_iter().map(|(name, mut found)| {
-            let anothers = || if is_made_by_maestro(&name) { format!("_{name}").into() } else { name.clone() };
-            found.name = name.strip_prefix(own).map_or_else(anothers, Name::from);
-            (found.name.clone(), found)
-        });
-        *updaters = all.collect();
+        for (name, mut updater) in std::mem::take(updaters) {
+            updater.name = match name.strip_prefix(prefix) {
+                Some(stripped) => Name::from(stripped),
+                // The underscore keeps the other cluster's updaters from being taken for this cluster's.
+                None if is_made_by_maestro(&name) => format!("_{name}").into(),
+                None => name.clone(),
+            };
+            updaters.insert(updater.name.clone(), updater);
+        }
     }
     if let Some(policies) = &mut observed.policies {
-        keep_own(policies, own);
-        policies.iter_mut().for_each(|(name, found)| found.name.clone_from(name));
+        retain_prefixed(policies, prefix);
+        for (name, policy) in policies.iter_mut() {
+            policy.name.clone_from(name);
+        }
     }
     if let Some(plugins) = &mut observed.plugins {
-        keep_own(plugins, own);
-        plugins.iter_mut().for_each(|(name, found)| found.name.clone_from(name));
+        retain_prefixed(plugins, prefix);
+        for (name, plugin) in plugins.iter_mut() {
+            plugin.name.clone_from(name);
+        }
     }
     if let Some(newest) = &mut observed.newest {
-        keep_own(newest, own);
+        retain_prefixed(newest, prefix);
     }
 }
 
-fn write(command: &mut Command, own: &str) {
+fn add_to_command(command: &mut Command, prefix: &str) {
     use Verb::{Config, Load, Start, Stop, StrgpAdd, Term};
-    let (verb, word) = (command.verb, command.verb.to_string());
-    let is_named =
+    let verb = command.verb;
+    let word = verb.to_string();
+    let has_prefixed_name =
         word.starts_with("updtr_") || word.starts_with("strgp_") || matches!(verb, Load | Config | Start | Stop | Term);
     for (attribute, value) in &mut command.attributes {
         // A storage policy names the instance of its plugin.
-        if (*attribute == Attribute::Name && is_named) || (*attribute == Attribute::Plugin && verb == StrgpAdd) {
-            value.insert_str(0, own);
+        if (*attribute == Attribute::Name && has_prefixed_name) || (*attribute == Attribute::Plugin && verb == StrgpAdd)
+        {
+            value.insert_str(0, prefix);
         }
     }
 }
@@ -112,11 +125,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_begin_with_the_cluster_on_their_way_out_and_not_on_their_way_in() {
-        assert_eq!(beginning_of("/etc/maestro/my site.yaml"), "my-site_");
-        let written = |line: &str| {
+    fn prefix_is_added_to_updaters_policies_and_plugins_but_not_to_producers() {
+        assert_eq!(prefix_of("/etc/maestro/my site.yaml"), "my-site_");
+        let prefixed = |line: &str| {
             let mut command = Command::from_words(line.split(" ")).unwrap();
-            write(&mut command, "b_");
+            add_to_command(&mut command, "b_");
             command.to_string()
         };
         for (line, expected) in [
@@ -125,7 +138,7 @@ mod tests {
             ("updtr_prdcr_add name=updtr_0 regex=.*", "updtr_prdcr_add name=b_updtr_0 regex=.*"),
             ("prdcr_stop name=node-1", "prdcr_stop name=node-1"),
         ] {
-            assert_eq!(written(line), expected);
+            assert_eq!(prefixed(line), expected);
         }
     }
 }

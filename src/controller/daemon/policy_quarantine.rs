@@ -1,83 +1,105 @@
-//! Keeps a storing daemon alive that one of its storage policies kills: it gets all the others.
+//! Finds and withholds a storage policy that crashes its daemon, so that the other policies keep storing.
 //!
-//! An empty list in a metric set, for example, kills each ldmsd that stores it without a decomposition, at the second
-//! sample. When a daemon has died so soon after the start of its policies, these are started one after the other, those
-//! for sets with lists last. Who kills it alone, for the second time, is left out until the configuration changes.
+//! For example, an empty list in a metric set crashes every ldmsd that stores the set without a decomposition, at the second
+//! sample. After a crash soon after policies were started, these policies are started one at a time, and those for sets
+//! with lists last. A policy that is the only suspect of its second crash is quarantined until the configuration changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::notation::Name;
-use crate::notation::time::MonoTime;
+use crate::controller::finding::{Finding, FindingKind, Loss};
+use crate::notation::{MonoTime, Name};
 
-/// A policy that was started so long before a daemon died may have killed it. Some samples are stored within this time.
-const TRIED: Duration = Duration::from_secs(6);
+/// A crash within this time after the start of a policy makes the policy a suspect. A few samples are stored meanwhile.
+const TRIAL_PERIOD: Duration = Duration::from_secs(6);
 
+/// The storage policies of one daemon that have crashed it, or are suspected of that.
 #[derive(Debug, Default)]
-pub(super) struct Suspects {
-    /// When each policy was started in this run of the daemon, on the monotonic clock.
+pub(super) struct PolicyQuarantine {
+    /// When each policy was started in the daemon's current process.
     started_at: BTreeMap<Name, MonoTime>,
-    /// How often in succession the daemon has died soon after the start of a policy.
-    deaths: BTreeMap<Name, u32>,
-    lost_at: Option<MonoTime>,
-    /// The policies that have killed the daemon.
-    pub(super) killers: BTreeSet<Name>,
+    /// The suspects, each with the number of consecutive crashes during its trial period.
+    crashes: BTreeMap<Name, u32>,
+    /// When the daemon went down; `None` while it is up.
+    down_since: Option<MonoTime>,
+    quarantined: BTreeSet<Name>,
 }
 
-impl Suspects {
-    pub(super) fn start(&mut self, policy: Name, now: MonoTime) {
+impl PolicyQuarantine {
+    pub(super) fn on_policy_started(&mut self, policy: Name, now: MonoTime) {
         self.started_at.insert(policy, now);
     }
 
-    pub(super) fn lose(&mut self, now: MonoTime) {
-        self.lost_at.get_or_insert(now);
+    pub(super) fn on_daemon_down(&mut self, now: MonoTime) {
+        self.down_since.get_or_insert(now);
     }
 
-    /// The daemon answers again. If it has not restarted, it has not died.
-    pub(super) fn come_up(&mut self, has_restarted: bool) {
-        let Some(lost_at) = self.lost_at.take().filter(|_| has_restarted) else { return };
-        let mut last = Vec::new();
+    /// Records that the same process is responding again, so it has not crashed.
+    pub(super) fn on_reconnected(&mut self) {
+        self.down_since = None;
+    }
+
+    /// Records that the daemon is back as a new process, and blames the policies that were on trial when it went down.
+    pub(super) fn on_restarted(&mut self) {
+        let Some(crashed_at) = self.down_since.take() else { return };
+        let mut on_trial = Vec::new();
         for (policy, started_at) in std::mem::take(&mut self.started_at) {
-            if lost_at < started_at + TRIED {
-                *self.deaths.entry(policy.clone()).or_default() += 1;
-                last.push(policy);
+            if crashed_at < started_at + TRIAL_PERIOD {
+                *self.crashes.entry(policy.clone()).or_default() += 1;
+                on_trial.push(policy);
             } else {
-                self.deaths.remove(&policy);
+                self.crashes.remove(&policy);
             }
         }
-        if let [only] = &last[..]
-            && self.deaths.get(only).is_some_and(|deaths| *deaths > 1)
+        if let [culprit] = &on_trial[..]
+            && self.crashes.get(culprit).is_some_and(|crashes| *crashes > 1)
         {
-            self.killers.insert(only.clone());
-            self.deaths.clear();
+            self.quarantined.insert(culprit.clone());
+            self.crashes.clear();
         }
     }
 
-    /// The policies that are not to run now, of all that the daemon should have, and when another may be started.
-    /// `has_lists` says whether a policy is for metric sets with lists.
-    pub(super) fn withheld(
+    /// Clears the suspects that have passed their trial, and returns the policies that must not run now.
+    ///
+    /// `policies` are the configured ones. `has_lists` returns whether a policy stores metric sets with lists.
+    pub(super) fn select_withheld(
         &mut self,
         policies: &BTreeSet<Name>,
         has_lists: impl Fn(&Name) -> bool,
         now: MonoTime,
-    ) -> (BTreeSet<Name>, Option<MonoTime>) {
-        let tried_until = |policy: &Name| self.started_at.get(policy).map(|started_at| *started_at + TRIED);
-        self.deaths.retain(|policy, _| tried_until(policy).is_none_or(|until| now < until));
-        let waiting =
-            policies.iter().filter(|policy| self.deaths.contains_key(*policy) && tried_until(policy).is_none());
-        let mut waiting: Vec<(bool, &Name)> = waiting.map(|policy| (has_lists(policy), policy)).collect();
-        waiting.sort_unstable();
-        let is_first_death = self.deaths.values().all(|deaths| *deaths == 1);
-        let at_once = match waiting.iter().filter(|(has_lists, _)| !has_lists).count() {
-            several if is_first_death && several < waiting.len() => several.max(1),
-            _ => 1,
+    ) -> BTreeSet<Name> {
+        self.crashes.retain(|policy, _| self.started_at.get(policy).is_none_or(|start| now < *start + TRIAL_PERIOD));
+        let is_untried = |policy: &&Name| self.crashes.contains_key(*policy) && !self.started_at.contains_key(*policy);
+        let mut untried: Vec<&Name> = policies.iter().filter(is_untried).collect();
+        untried.sort_by_key(|policy| has_lists(policy));
+
+        let without_lists = untried.iter().filter(|policy| !has_lists(policy)).count();
+        let is_first_crash = self.crashes.values().all(|crashes| *crashes == 1);
+        let is_trial_running = self.next_deadline().is_some();
+        let to_start = if is_trial_running {
+            0
+        } else if is_first_crash && without_lists < untried.len() {
+            // Lists are the likely cause, so the policies without lists are tried together.
+            without_lists.max(1)
+        } else {
+            1
         };
-        let until = self.deaths.keys().filter_map(tried_until).max();
-        let next = if until.is_none() { at_once } else { 0 };
-        let waiting = waiting.into_iter().skip(next).map(|(_, policy)| policy);
-        let withheld: BTreeSet<Name> = waiting.chain(&self.killers).cloned().collect();
-        // Those that begin now are told when they have been started.
-        (withheld, until)
+        untried.into_iter().skip(to_start).chain(&self.quarantined).cloned().collect()
+    }
+
+    /// Returns when the current trial ends, and the next suspect may start. A trial begins once its policy has started.
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        let latest_start = self.crashes.keys().filter_map(|policy| self.started_at.get(policy)).max()?;
+        Some(*latest_start + TRIAL_PERIOD)
+    }
+
+    pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
+        self.quarantined.iter().map(|policy| {
+            let fix = "the other policies store. If its metric sets have lists, one may be empty: add a `decomposition` \
+                       of the type `as_is`. maestro tries it again when the configuration changes";
+            let loss = Loss::NotStored { policy: policy.clone(), sets: 1 };
+            Finding { loss, ..Finding::new(FindingKind::CrashingPolicy(policy.clone()), fix) }
+        })
     }
 }
 
@@ -85,50 +107,55 @@ impl Suspects {
 mod tests {
     use super::*;
 
-    /// Lives through starts of a daemon that dies two seconds after one of its policies was started. Returns the policies
-    /// that it has at last, and how often it died.
-    fn outlived(policies: &[&str], killer: &str) -> (BTreeSet<Name>, usize) {
+    /// Simulates a daemon that crashes 2 s after `culprit` starts. Returns its final policies, and the number of crashes.
+    fn simulate(policies: &[&str], culprit: &str) -> (BTreeSet<Name>, usize) {
         let all: BTreeSet<Name> = policies.iter().map(|policy| Name::from(*policy)).collect();
-        let (mut suspects, mut running, mut dies, mut deaths) = (Suspects::default(), BTreeSet::new(), None, 0);
+        let mut quarantine = PolicyQuarantine::default();
+        let mut running = BTreeSet::new();
+        let mut crash_at = None;
+        let mut crashes = 0;
         for now in (0..300_000_000).step_by(500_000).map(MonoTime::from_micros) {
-            if dies.is_some_and(|dies| now >= dies) {
-                suspects.lose(now);
-                suspects.come_up(true);
-                (running, dies, deaths) = (BTreeSet::new(), None, deaths + 1);
+            if crash_at.is_some_and(|time| now >= time) {
+                quarantine.on_daemon_down(now);
+                quarantine.on_restarted();
+                running.clear();
+                crash_at = None;
+                crashes += 1;
             }
-            let (withheld, _) = suspects.withheld(&all, |policy| policy.starts_with("list"), now);
+            let withheld = quarantine.select_withheld(&all, |policy| policy.starts_with("list"), now);
             for policy in all.difference(&withheld) {
                 if running.insert(policy.clone()) {
-                    suspects.start(policy.clone(), now);
-                    dies = if **policy == *killer { Some(now + Duration::from_secs(2)) } else { dies };
+                    quarantine.on_policy_started(policy.clone(), now);
+                    if **policy == *culprit {
+                        crash_at = Some(now + Duration::from_secs(2));
+                    }
                 }
             }
         }
-        (running, deaths)
+        (running, crashes)
     }
 
     #[test]
-    fn a_daemon_gets_all_policies_but_the_one_that_kills_it() {
+    fn only_the_crashing_policy_is_quarantined() {
         let all = ["a", "b", "c", "list-1", "list-2"];
-        let but =
-            |killer: &str| all.iter().filter(|policy| **policy != killer).map(|policy| Name::from(*policy)).collect();
-        assert_eq!(outlived(&all, "list-1"), (but("list-1"), 2));
-        assert_eq!(outlived(&all, "b"), (but("b"), 3));
-        assert_eq!(outlived(&["a", "b"], "b"), ([Name::from("a")].into(), 2));
-        assert_eq!(outlived(&all, "none").1, 0);
+        let except =
+            |culprit: &str| all.iter().filter(|policy| **policy != culprit).map(|policy| Name::from(*policy)).collect();
+        assert_eq!(simulate(&all, "list-1"), (except("list-1"), 2));
+        assert_eq!(simulate(&all, "b"), (except("b"), 3));
+        assert_eq!(simulate(&["a", "b"], "b"), ([Name::from("a")].into(), 2));
+        assert_eq!(simulate(&all, "none").1, 0);
     }
 
     #[test]
-    fn a_daemon_that_died_of_something_else_has_all_policies_soon() {
+    fn crash_after_the_trial_period_withholds_nothing() {
         let all: BTreeSet<Name> = ["a", "b"].map(Name::from).into();
-        let mut suspects = Suspects::default();
-        all.iter().for_each(|policy| suspects.start(policy.clone(), MonoTime::ORIGIN));
-        suspects.lose(MonoTime::ORIGIN + TRIED);
-        suspects.come_up(true);
-        assert_eq!(
-            suspects.withheld(&all, |_| false, MonoTime::ORIGIN),
-            (BTreeSet::new(), None),
-            "it had worked for a while"
-        );
+        let mut quarantine = PolicyQuarantine::default();
+        for policy in &all {
+            quarantine.on_policy_started(policy.clone(), MonoTime::ORIGIN);
+        }
+        quarantine.on_daemon_down(MonoTime::ORIGIN + TRIAL_PERIOD);
+        quarantine.on_restarted();
+        assert_eq!(quarantine.select_withheld(&all, |_| false, MonoTime::ORIGIN), BTreeSet::new());
+        assert_eq!(quarantine.next_deadline(), None);
     }
 }

@@ -1,165 +1,229 @@
-//! Decides what a daemon is asked, and how often, while maestro waits for the progress of producers.
+//! Decides which producers are polled, and how often, while maestro waits for their progress.
 //!
-//! While a producer is handed over or stopped for a moment, no cheap question shows how far it is: `prdcr_stats` counts
-//! connections and sets, but not how many of these are ready. So the daemon is asked for the status of just these
-//! producers, when the answer can have changed. An aggregator of 100 000 sets would do little else than answer (a fifth
-//! of a second and 10 MB for each answer), so it is asked for some thousand sets at a time, in rounds.
+//! No cheap query shows the progress of a producer that is being handed over or restarted: `prdcr_stats` counts connections
+//! and sets, but not the ready sets. So maestro polls the status of just these producers, when it can have changed. An
+//! aggregator with 100,000 sets would do little else than respond (0.2 s and 10 MB per response), so it is polled in
+//! rounds, a few thousand sets at a time.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::agent::Scope;
-use crate::desired::{Change, DaemonConfig, Run, Subject};
+use super::{Activity, ReconcileOutcome, Reconciler};
+use crate::agent::{Order, Scope};
+use crate::controller::update_schedule::until_next_tick;
+use crate::controller::view::{CollectionState, ProducerView};
+use crate::desired::{Assignment, Site};
+use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
-use crate::ldmsd::{Observation, Verb};
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now};
+use crate::notation::time::times;
+use crate::notation::{MonoTime, Name, Now};
 
-/// With more producers than this, asking for all of them costs less than asking for each.
-pub(super) const MOST_PRODUCERS_BY_NAME: usize = 250;
-/// So it does with most of the producers of a short status, unless they are so few.
+/// How often a producer is polled while it is stopping or reconnecting.
+const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How often producers without a connection or a ready set are polled. No cheap query shows that they have recovered if
+/// others have failed meanwhile.
+const UNREADY_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of unready producers that are polled at a time, unless the group is waiting for their sets.
+const MAX_UNREADY_PER_POLL: usize = 50;
+/// A set becomes ready at a tick, and is polled this much later.
+const DELAY_AFTER_TICK: Duration = Duration::from_millis(60);
+/// The limits of the poll interval for a producer that is being handed over.
+const MIN_HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_HANDOVER_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Replaces [`MAX_HANDOVER_POLL_INTERVAL`] while a temporary updater is looking sets up.
+const MAX_BOOSTED_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Above this number of producers, one query for all costs less than a query for each.
+const MAX_PRODUCERS_BY_NAME: usize = 250;
+/// Up to this number of producers are queried by name even if they are the majority of a short status.
 const FEW_PRODUCERS: usize = 20;
-/// How many entries of a status (producers and sets) are asked for at a time, if producers are asked for by name.
-const MOST_ENTRIES: usize = 5_000;
-/// A daemon whose whole status has no more entries than this is asked for all of it, instead of for many producers by
-/// name. 30 000 producers with one set each have so many entries.
-const MOST_ENTRIES_IN_ALL: usize = 60_000;
-/// The pause after an answer, for each of its entries: a daemon takes some microseconds to tell an entry, and has other
-/// things to do.
-const PAUSE: Duration = Duration::from_micros(20);
+/// The number of status entries (producers and sets) in one batch of queries by name.
+const MAX_ENTRIES_PER_BATCH: usize = 5_000;
+/// The longest status that is queried in full instead of in batches. It fits 30,000 producers with one set each.
+const MAX_ENTRIES_IN_FULL: usize = 60_000;
+/// The pause after a response, per entry. A daemon needs a few microseconds to report an entry, and has other work.
+const COOLDOWN_PER_ENTRY: Duration = Duration::from_micros(20);
 
-/// How far one daemon has been asked.
-#[derive(Debug, Default)]
-pub(super) struct Questions {
-    /// When the daemon is asked again; `None` while no producer is awaited.
-    due_at: Option<MonoTime>,
-    /// Until when it rests after a long answer.
-    rests_until: MonoTime,
-    /// The last producer that was asked for, if the present round has not ended.
-    reached: Option<Name>,
-    round_began_at: MonoTime,
-    /// When the last complete round began. Every awaited producer has been asked for since then.
-    pub(super) last_round_at: MonoTime,
+impl Reconciler {
+    /// Queries a daemon that needs no change for what maestro is waiting for: its sets, its command counter, or the
+    /// progress of producers.
+    pub(super) fn poll(&mut self, site: &Site, assignment: &Assignment, outcome: &mut ReconcileOutcome, now: Now) {
+        let mut awaited = self.stopping_or_reconnecting_producers();
+        let is_restarting = !awaited.is_empty();
+        awaited.extend(assignment.awaited.iter().cloned());
+        let is_at_rest = awaited.is_empty();
+        outcome.checkpoint = Some(if is_at_rest { Activity::AtRest } else { Activity::Busy });
+        awaited.extend(self.unready_producers().cloned());
+        awaited.extend(self.advertisers.disconnected(site, self.name()).map(|(advertiser, _)| advertiser.clone()));
+
+        let step = if let Some(scope) = self.refresh.take_due(now.mono) {
+            PollStep::Query(scope)
+        } else {
+            let interval = if is_restarting {
+                RESTART_POLL_INTERVAL
+            } else if is_at_rest && !self.awaits_sets {
+                UNREADY_POLL_INTERVAL
+            } else {
+                self.handover_poll_interval(site, now)
+            };
+            self.poller.poll(&awaited, &self.observed, interval, now.mono)
+        };
+        match step {
+            PollStep::Idle => {}
+            PollStep::WaitUntil(deadline) => outcome.requeue_by(deadline),
+            PollStep::Query(scope) => {
+                outcome.order = Some(Order { session: self.session, changes: Arc::default(), scope, within: None });
+            }
+        }
+        outcome.requeue_by(self.refresh.next_deadline());
+    }
+
+    fn stopping_or_reconnecting_producers(&self) -> BTreeSet<Name> {
+        let stopping = self.observed.producers.iter().filter(|(_, producer)| producer.state == ProducerState::Stopping);
+        stopping.map(|(name, _)| name).chain(self.reconnections.producers()).cloned().collect()
+    }
+
+    /// Returns the producers to poll because they have no ready set. Of too many, selects those polled longest ago.
+    fn unready_producers(&self) -> impl Iterator<Item = &Name> {
+        let is_unready = |view: &ProducerView| {
+            matches!(view.state(), CollectionState::Connecting | CollectionState::NoSets | CollectionState::NotReady)
+        };
+        let mut unready: Vec<_> = self.view.producers.iter().filter(|(_, view)| is_unready(view)).collect();
+        if !self.awaits_sets && unready.len() > MAX_UNREADY_PER_POLL {
+            unready.select_nth_unstable_by_key(MAX_UNREADY_PER_POLL, |(_, view)| view.seen_at);
+            unready.truncate(MAX_UNREADY_PER_POLL);
+        }
+        unready.into_iter().map(|(name, _)| name)
+    }
+
+    /// Returns the time until another set may be ready. Updaters look sets up at their ticks.
+    fn handover_poll_interval(&self, site: &Site, now: Now) -> Duration {
+        let updaters = site.group_of(self.name()).map(|group| group.updaters.as_slice()).unwrap_or_default();
+        let is_boosted = self.boosts.next_deadline().is_some();
+        let max = if is_boosted { MAX_BOOSTED_POLL_INTERVAL } else { MAX_HANDOVER_POLL_INTERVAL };
+        (until_next_tick(updaters, now.wall) + DELAY_AFTER_TICK).clamp(MIN_HANDOVER_POLL_INTERVAL, max)
+    }
 }
 
-impl Questions {
-    /// The next question, while some producers are awaited; if it is not time yet, when it will be. No answer changes
-    /// before `pause` have passed.
-    pub(super) fn next(
+/// What to do next about the awaited producers.
+#[derive(Debug)]
+enum PollStep {
+    /// No producer is awaited.
+    Idle,
+    WaitUntil(MonoTime),
+    Query(Scope),
+}
+
+/// One query for producers.
+struct Batch {
+    scope: Scope,
+    /// The expected number of producers and sets in the response.
+    entries: usize,
+}
+
+/// Paces the polls of one daemon's producers, and divides them into batches.
+#[derive(Debug, Default)]
+pub(super) struct ProducerPoller {
+    /// `None` while no producer is awaited.
+    next_poll_at: Option<MonoTime>,
+    /// The end of the pause after the last response; `None` before the first poll.
+    cooldown_until: Option<MonoTime>,
+    /// The last producer that was polled, while a round is incomplete.
+    cursor: Option<Name>,
+    round_started_at: MonoTime,
+    /// When the last complete round started. Before the first round, this is the earliest time.
+    all_polled_since: MonoTime,
+}
+
+impl ProducerPoller {
+    /// Returns the time since which every awaited producer has been polled.
+    pub(super) fn all_polled_since(&self) -> MonoTime {
+        self.all_polled_since
+    }
+
+    /// Returns the next step. `interval` is the time within which no response is expected to change.
+    fn poll(
         &mut self,
         awaited: &BTreeSet<Name>,
-        known: &Observation,
-        pause: Duration,
-        now: Now,
-    ) -> Result<Scope, Option<MonoTime>> {
+        observed: &Observation,
+        interval: Duration,
+        now: MonoTime,
+    ) -> PollStep {
         if awaited.is_empty() {
-            self.due_at = None;
-            return Err(None);
+            self.next_poll_at = None;
+            return PollStep::Idle;
         }
-        // The producers awaited now may have to be known sooner than those before.
-        let soonest = (now.mono + pause).max(self.rests_until);
-        let due_at = self.due_at.map_or(soonest, |due_at| due_at.min(soonest));
-        self.due_at = Some(due_at);
-        if now.mono < due_at {
-            return Err(Some(due_at));
+        // The producers that are awaited now may be more urgent than the previous ones.
+        let earliest = self.earliest_poll(interval, now);
+        let deadline = self.next_poll_at.map_or(earliest, |scheduled| scheduled.min(earliest));
+        if now < deadline {
+            self.next_poll_at = Some(deadline);
+            return PollStep::WaitUntil(deadline);
         }
-        let (scope, entries) = self.portion(awaited, known, now);
-        let rest = PAUSE.saturating_mul(u32::try_from(entries).unwrap_or(u32::MAX));
-        self.rests_until = now.mono + rest;
-        self.due_at = Some(self.rests_until.max(now.mono + pause));
-        Ok(scope)
+        let batch = self.next_batch(awaited, observed, now);
+        self.cooldown_until = Some(now + times(COOLDOWN_PER_ENTRY, batch.entries));
+        self.next_poll_at = Some(self.earliest_poll(interval, now));
+        PollStep::Query(batch.scope)
     }
 
-    /// As many of the awaited producers as may be asked for at a time, beginning where the last question ended; and the
-    /// number of their entries.
-    fn portion(&mut self, awaited: &BTreeSet<Name>, known: &Observation, now: Now) -> (Scope, usize) {
-        if is_cheaper_for_all(awaited.len(), known) {
-            let entries = entries_of(known);
-            if entries <= MOST_ENTRIES_IN_ALL {
-                self.reached = None;
-                (self.round_began_at, self.last_round_at) = (now.mono, now.mono);
-                return (Scope { all_producers: true, ..Scope::default() }, entries);
+    fn earliest_poll(&self, interval: Duration, now: MonoTime) -> MonoTime {
+        (now + interval).max(self.cooldown_until.unwrap_or(now))
+    }
+
+    /// Returns a query for as many awaited producers as are allowed at a time, continuing after the previous batch.
+    fn next_batch(&mut self, awaited: &BTreeSet<Name>, observed: &Observation, now: MonoTime) -> Batch {
+        if is_full_query_cheaper(awaited.len(), observed) {
+            let entries = status_entries(observed);
+            if entries <= MAX_ENTRIES_IN_FULL {
+                self.cursor = None;
+                self.round_started_at = now;
+                self.all_polled_since = now;
+                return Batch { scope: Scope { all_producers: true, ..Scope::default() }, entries };
             }
         }
-        let is_left = |producer: &&Name| self.reached.as_ref().is_some_and(|reached| *producer > reached);
-        let mut left: Vec<&Name> = awaited.iter().filter(is_left).collect();
-        if left.is_empty() {
-            self.round_began_at = now.mono;
-            left = awaited.iter().collect();
+        let is_after_cursor = |producer: &&Name| self.cursor.as_ref().is_some_and(|cursor| *producer > cursor);
+        let mut remaining: Vec<&Name> = awaited.iter().filter(is_after_cursor).collect();
+        if remaining.is_empty() {
+            self.round_started_at = now;
+            remaining = awaited.iter().collect();
         }
-        let mut entries = 0;
-        let mut producers = Vec::new();
-        for producer in &left {
-            let more = 1 + known.producers.get(*producer).map_or(0, |found| found.sets.len());
-            if !producers.is_empty() && (entries + more > MOST_ENTRIES || producers.len() == MOST_PRODUCERS_BY_NAME) {
-                break;
-            }
-            entries += more;
-            producers.push((*producer).clone());
+        let batch = fill_batch(&remaining, observed);
+        if batch.scope.producers.len() < remaining.len() {
+            self.cursor = batch.scope.producers.last().cloned();
+        } else {
+            self.cursor = None;
+            self.all_polled_since = self.round_started_at;
         }
-        self.reached = producers.last().filter(|_| producers.len() < left.len()).cloned();
-        if self.reached.is_none() {
-            self.last_round_at = self.round_began_at;
-        }
-        (Scope { producers, ..Scope::default() }, entries)
+        batch
     }
 }
 
-/// Whether one question for all producers of a daemon costs less than one for each of so many.
-fn is_cheaper_for_all(producers: usize, known: &Observation) -> bool {
-    let are_most = producers > FEW_PRODUCERS.max(known.producers.len() / 2);
-    producers > MOST_PRODUCERS_BY_NAME || are_most && entries_of(known) <= MOST_ENTRIES
-}
-
-fn entries_of(known: &Observation) -> usize {
-    known.producers.values().map(|producer| 1 + producer.sets.len()).sum()
-}
-
-/// The parts that may look different after `changes`, on a daemon that was as `observed` and should become `config`.
-pub(super) fn scope_of(changes: &[Change], config: &DaemonConfig, observed: &Observation) -> Scope {
-    let mut scope = Scope::default();
-    let mut producers = BTreeSet::new();
-    for change in changes {
-        match &change.subject {
-            Subject::ProducerStopped(name) | Subject::Producer(name) | Subject::Advertiser(name) => {
-                producers.insert(name.clone());
-            }
-            Subject::ProducersStarted(_) => producers.extend(to_start(config, observed)),
-            Subject::Updater(_) | Subject::Boost(_) => scope.updaters = true,
-            Subject::ProducerListener(_) => scope.listeners = true,
-            Subject::StoragePolicy(_) => scope.policies = true,
-            Subject::Plugin(_) => {
-                scope.plugins = true;
-                // When a store is made anew, its storage policies are deleted first.
-                scope.policies |= change.steps.iter().any(|step| step.command.verb == Verb::StrgpDel);
-            }
-            Subject::AuthDomain(_)
-            | Subject::Listener(_)
-            | Subject::Environment(_)
-            | Subject::Setting(_)
-            | Subject::LogFile
-            | Subject::Service(_)
-            | Subject::Subscription(_) => {}
+/// Returns a query by name for the first candidates that fit. The first one is included even if it is too large.
+fn fill_batch(candidates: &[&Name], observed: &Observation) -> Batch {
+    let mut entries = 0;
+    let mut producers = Vec::new();
+    for &name in candidates {
+        let added = 1 + observed.producers.get(name).map_or(0, |producer| producer.sets.len());
+        let is_full = entries + added > MAX_ENTRIES_PER_BATCH || producers.len() == MAX_PRODUCERS_BY_NAME;
+        if is_full && !producers.is_empty() {
+            break;
         }
+        entries += added;
+        producers.push(name.clone());
     }
-    if is_cheaper_for_all(producers.len(), observed) {
-        scope.all_producers = true;
-    } else {
-        scope.producers = producers.into_iter().collect();
-    }
-    scope
+    Batch { scope: Scope { producers, ..Scope::default() }, entries }
 }
 
-/// The producers that are started together by one regular expression.
-fn to_start(config: &DaemonConfig, observed: &Observation) -> BTreeSet<Name> {
-    let runs = |name: &Name| {
-        let found = observed.producers.get(name).map(|found| found.state);
-        found.is_some_and(|state| !matches!(state, ProducerState::Stopped | ProducerState::Standby))
-    };
-    let configured = config.producers.iter().map(|(name, wanted)| (name, wanted.run));
-    let all = configured.chain(config.advertised.iter().map(|(name, run)| (name, *run)));
-    let meant = all.filter(|(name, run)| matches!(run, Run::Started | Run::Standby) && !runs(name));
-    meant.map(|(name, _)| name.clone()).collect()
+/// Returns whether one query for all producers of a daemon costs less than `count` queries by name.
+pub(super) fn is_full_query_cheaper(count: usize, observed: &Observation) -> bool {
+    let is_majority = count > FEW_PRODUCERS.max(observed.producers.len() / 2);
+    count > MAX_PRODUCERS_BY_NAME || (is_majority && status_entries(observed) <= MAX_ENTRIES_PER_BATCH)
+}
+
+/// Counts the producers and sets in a daemon's full producer status.
+fn status_entries(observed: &Observation) -> usize {
+    observed.producers.values().map(|producer| 1 + producer.sets.len()).sum()
 }
 
 #[cfg(test)]
@@ -169,45 +233,45 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// The questions within some time to a daemon whose `producers` producers have `sets` sets each.
-    fn asked(producers: usize, sets: usize, within: Duration) -> Vec<(MonoTime, Scope)> {
+    /// Returns the queries that are sent within some time to a daemon whose `producers` producers have `sets` sets each.
+    fn simulate(producers: usize, sets: usize, within: Duration) -> Vec<(MonoTime, Scope)> {
         let name = |number: usize| Name::from(format!("s-{number}"));
-        let known = Observation {
+        let observed = Observation {
             producers: (1..=producers).map(|number| (name(number), producer(true, sets, 0))).collect(),
             ..Observation::default()
         };
         let awaited = (1..=producers).map(name).collect();
-        let mut questions = Questions::default();
-        let mut asked = Vec::new();
-        let mut now = Now::from_micros(1_000_000, 1_000_000);
-        while now.mono < MonoTime::ORIGIN + SECOND + within {
-            match questions.next(&awaited, &known, SECOND / 10, now) {
-                Err(None) => break,
-                Err(Some(at)) => now.mono = at,
-                Ok(scope) => asked.push((now.mono, scope)),
+        let mut poller = ProducerPoller::default();
+        let mut queries = Vec::new();
+        let mut now = MonoTime::ORIGIN + SECOND;
+        while now < MonoTime::ORIGIN + SECOND + within {
+            match poller.poll(&awaited, &observed, SECOND / 10, now) {
+                PollStep::Idle => break,
+                PollStep::WaitUntil(deadline) => now = deadline,
+                PollStep::Query(scope) => queries.push((now, scope)),
             }
         }
-        asked
+        queries
     }
 
     #[test]
-    fn very_many_sets_are_asked_for_in_portions_and_each_in_its_turn() {
-        let asked = asked(100, 200, SECOND);
-        assert!(asked.iter().all(|(_, scope)| !scope.all_producers && scope.producers.len() * 200 <= 5_000));
-        assert!(asked.len() <= 11, "{}", asked.len());
-        let all: BTreeSet<&Name> = asked.iter().flat_map(|(_, scope)| &scope.producers).collect();
+    fn many_sets_are_polled_in_batches_that_cover_all_producers() {
+        let queries = simulate(100, 200, SECOND);
+        assert!(queries.iter().all(|(_, scope)| !scope.all_producers && scope.producers.len() * 200 <= 5_000));
+        assert!(queries.len() <= 11, "{}", queries.len());
+        let all: BTreeSet<&Name> = queries.iter().flat_map(|(_, scope)| &scope.producers).collect();
         assert_eq!(all.len(), 100);
     }
 
     #[test]
-    fn a_producer_with_very_many_sets_is_asked_for_less_often() {
-        let times: Vec<MonoTime> = asked(1, 30_000, 3 * SECOND).iter().map(|(at, _)| *at).collect();
+    fn producer_with_many_sets_is_polled_less_often() {
+        let times: Vec<MonoTime> = simulate(1, 30_000, 3 * SECOND).iter().map(|(at, _)| *at).collect();
         assert!(times.len() >= 3 && times.windows(2).all(|pair| pair[1] - pair[0] >= SECOND / 2), "{times:?}");
     }
 
     #[test]
-    fn many_producers_with_few_sets_are_asked_for_all_at_once() {
-        let asked = asked(600, 2, SECOND);
-        assert!(asked.len() >= 8 && asked.iter().all(|(_, scope)| scope.all_producers));
+    fn many_producers_with_few_sets_are_polled_in_one_query() {
+        let queries = simulate(600, 2, SECOND);
+        assert!(queries.len() >= 8 && queries.iter().all(|(_, scope)| scope.all_producers));
     }
 }

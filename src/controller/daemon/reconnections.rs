@@ -1,11 +1,9 @@
-//! Finds the producers that an aggregator has to connect to again, because a service was switched on too late.
+//! Restarts the producers of an aggregator whose connections are dead, or were made before a service was enabled.
 //!
-//! A subscription takes effect when the connection is made, and only if the stream or message service is on by then
-//! ([`crate::ldmsd::operations::subscriptions`]). A daemon that restarts is empty until maestro has switched its
-//! services on, and its aggregators may connect to it before that. No daemon tells that such a subscription has no
-//! effect, and sending it again does not help: only a new connection does. So an aggregator that was already connected
-//! when the service was switched on connects again. The message tags that it subscribed to on the former connection are
-//! forgotten, and are subscribed to once more.
+//! A subscription takes effect when the connection is made, and only if the stream or message service is enabled by then
+//! ([`crate::ldmsd::operations::subscriptions`]). A restarted daemon has no services until maestro enables them, and its
+//! aggregators may connect before that. No daemon reports that such a subscription has no effect, and repeating it does not
+//! help: only a new connection does. The message tags of the previous connection are lost, and are subscribed to again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,91 +12,135 @@ use crate::cluster::Service;
 use crate::desired::{Assignment, LastApplied, Subject};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::Name;
-use crate::notation::time::MonoTime;
+use crate::notation::{MonoTime, Name};
 
-/// The producers of one aggregator that may have been connected too early.
+/// The producers of one aggregator that need a new connection, or may need one.
 #[derive(Debug, Default)]
 pub(super) struct Reconnections {
-    doubtful: BTreeMap<Name, Stage>,
+    pending: BTreeMap<Name, Stage>,
 }
 
-/// Whether a producer was connected in time, as far as that is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// The services were switched on at this time. What the aggregator says after it will tell.
-    Asked { since: MonoTime },
-    /// The producer was connected too early, or its connection is dead: it is stopped, and then started again.
+    /// The services were enabled at `since`. The next poll shows whether the producer is already connected.
+    Checking { since: MonoTime },
+    /// The producer is being stopped. The assignment then starts it again.
     Stopping,
 }
 
+impl Stage {
+    /// Returns the next stage, or `None` if nothing is left to do. `state` is `None` if the producer does not exist.
+    fn next(self, state: Option<ProducerState>, is_assigned: bool, polled_since: MonoTime) -> Option<Stage> {
+        match self {
+            Stage::Checking { since } if polled_since < since => Some(self),
+            _ if !is_assigned => None,
+            Stage::Checking { .. } => match state? {
+                ProducerState::Connected => Some(Stage::Stopping),
+                // It is unknown whether the services were enabled when this attempt to connect began.
+                ProducerState::Connecting => Some(self),
+                _ => None,
+            },
+            Stage::Stopping => {
+                let state = state?;
+                (state.is_started() || state == ProducerState::Stopping).then_some(self)
+            }
+        }
+    }
+}
+
 impl Reconnections {
-    /// A producer may have been connected before the services were switched on.
-    pub(super) fn doubt(&mut self, producer: Name, since: MonoTime) {
-        self.doubtful.insert(producer, Stage::Asked { since });
+    /// Restarts a producer if it turns out to be connected, because its services were enabled only at `since`.
+    pub(super) fn request_check(&mut self, producer: Name, since: MonoTime) {
+        self.pending.insert(producer, Stage::Checking { since });
     }
 
-    /// The connection to a producer is dead: it is stopped, and then started again.
-    pub(super) fn begin(&mut self, producer: Name) {
-        self.doubtful.insert(producer, Stage::Stopping);
+    /// Restarts a producer whose connection is dead.
+    pub(super) fn request_restart(&mut self, producer: Name) {
+        self.pending.insert(producer, Stage::Stopping);
     }
 
-    /// The producers whose state has to be asked for.
+    /// Returns the producers whose state must be polled.
     pub(super) fn producers(&self) -> impl Iterator<Item = &Name> {
-        self.doubtful.keys()
+        self.pending.keys()
     }
 
-    /// Forgets producers that the configuration no longer has.
-    pub(super) fn keep(&mut self, is_known: impl Fn(&Name) -> bool) {
-        self.doubtful.retain(|producer, _| is_known(producer));
+    pub(super) fn retain(&mut self, is_configured: impl Fn(&Name) -> bool) {
+        self.pending.retain(|producer, _| is_configured(producer));
     }
 
-    /// The assignment, changed so that producers that have to connect again are stopped for a moment.
-    pub(super) fn applied_to(&self, assignment: &Arc<Assignment>) -> Arc<Assignment> {
-        let stopping = self.doubtful.iter().filter(|(_, stage)| **stage == Stage::Stopping);
+    /// Returns the assignment with the producers that are being restarted marked as stopped.
+    pub(super) fn apply_to(&self, assignment: &Arc<Assignment>) -> Arc<Assignment> {
+        let stopping = self.pending.iter().filter(|(_, stage)| **stage == Stage::Stopping);
         let stopping: BTreeSet<&Name> = stopping.map(|(producer, _)| producer).collect();
         if stopping.is_empty() {
             return Arc::clone(assignment);
         }
-        let mut applied = (**assignment).clone();
-        applied.started.retain(|producer| !stopping.contains(producer));
-        applied.kept.retain(|producer| !stopping.contains(producer));
-        applied.stopped.extend(stopping.into_iter().cloned());
-        Arc::new(applied)
+        let mut adjusted = Assignment::clone(assignment);
+        adjusted.started.retain(|producer| !stopping.contains(producer));
+        adjusted.kept.retain(|producer| !stopping.contains(producer));
+        adjusted.stopped.extend(stopping.into_iter().cloned());
+        Arc::new(adjusted)
     }
 
-    /// Looks at what the aggregator has said of these producers, for which it was last asked at `queried_at`. Says
-    /// whether one of them has stopped, which means that its subscriptions have been forgotten.
-    pub(super) fn review(&mut self, observed: &Observation, assignment: &Assignment, queried_at: MonoTime) -> bool {
+    /// Advances each producer by its observed state, which is no older than `polled_since`. Returns whether a producer
+    /// has finished stopping, and so has lost its subscriptions.
+    pub(super) fn advance(&mut self, observed: &Observation, assignment: &Assignment, polled_since: MonoTime) -> bool {
         let mut has_stopped = false;
-        self.doubtful.retain(|producer, stage| {
-            let found = observed.producers.get(producer).map(|found| found.state);
-            let is_ours = assignment.started.contains(producer);
-            let before = *stage;
-            let stays = match (before, found) {
-                (Stage::Asked { since }, _) if queried_at < since => true,
-                (Stage::Asked { .. }, Some(ProducerState::Connected)) if is_ours => {
-                    *stage = Stage::Stopping;
-                    true
-                }
-                // The connection is just being made. Whether the services were on when that began is not known.
-                (Stage::Asked { .. }, Some(ProducerState::Connecting)) => is_ours,
-                (Stage::Asked { .. }, _) => false,
-                (Stage::Stopping, Some(found)) => is_ours && (found.is_started() || found == ProducerState::Stopping),
-                (Stage::Stopping, None) => false,
+        self.pending.retain(|name, stage| {
+            let state = observed.producers.get(name).map(|producer| producer.state);
+            let Some(next) = stage.next(state, assignment.started.contains(name), polled_since) else {
+                has_stopped |= *stage == Stage::Stopping;
+                return false;
             };
-            has_stopped |= before == Stage::Stopping && !stays;
-            stays
+            *stage = next;
+            true
         });
         has_stopped
     }
 }
 
-/// Whether one of the services that the configuration wants is not on yet: because nothing has been configured on the
-/// daemon, or because this run of it was never asked for the service, which came into the configuration while no maestro
-/// ran.
-pub(super) fn is_lacking(observed: &Observation, last_applied: &LastApplied, wanted: &BTreeSet<Service>) -> bool {
-    let is_empty = observed.plugins.is_empty() && observed.producers.is_empty() && observed.updaters.is_empty();
-    let lacks = |service: &Service| !last_applied.knows(&Subject::Service(*service));
-    is_empty || (!last_applied.is_empty() && wanted.iter().any(lacks))
+/// Returns whether a wanted service may still be disabled. Either the daemon is unconfigured, or its process was never sent
+/// a service that was added to the configuration while no maestro was running.
+pub(super) fn lacks_services(observed: &Observation, last_applied: &LastApplied, wanted: &BTreeSet<Service>) -> bool {
+    let is_unconfigured = observed.plugins.is_empty() && observed.producers.is_empty() && observed.updaters.is_empty();
+    let was_never_sent = |service: &Service| !last_applied.knows(&Subject::Service(*service));
+    is_unconfigured || (!last_applied.is_empty() && wanted.iter().any(was_never_sent))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, name, producer};
+
+    fn observation(is_connected: bool) -> Observation {
+        Observation { producers: [(name("s-1"), producer(is_connected, 0, 0))].into(), ..Observation::default() }
+    }
+
+    fn assignment() -> Arc<Assignment> {
+        Arc::new(Assignment { started: [name("s-1")].into(), ..Assignment::default() })
+    }
+
+    #[test]
+    fn producer_that_connected_too_early_is_stopped_and_started_again() {
+        let assignment = assignment();
+        let mut reconnections = Reconnections::default();
+        reconnections.request_check(name("s-1"), at(10).mono);
+
+        assert!(!reconnections.advance(&observation(true), &assignment, at(9).mono));
+        assert!(reconnections.apply_to(&assignment).stopped.is_empty(), "an older poll proves nothing");
+
+        assert!(!reconnections.advance(&observation(true), &assignment, at(11).mono));
+        assert!(reconnections.apply_to(&assignment).stopped.contains(&name("s-1")));
+
+        assert!(reconnections.advance(&observation(false), &assignment, at(12).mono));
+        assert!(reconnections.apply_to(&assignment).started.contains(&name("s-1")));
+    }
+
+    #[test]
+    fn producer_without_a_connection_is_not_restarted() {
+        let mut reconnections = Reconnections::default();
+        reconnections.request_check(name("s-1"), at(10).mono);
+        assert!(!reconnections.advance(&observation(false), &assignment(), at(11).mono));
+        assert_eq!(reconnections.producers().count(), 0);
+    }
 }

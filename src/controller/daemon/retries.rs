@@ -1,5 +1,4 @@
-//! Remembers how the changes of a daemon went: says when one is tried again, and what the operator is told of a
-//! refusal.
+//! Records the result of each change to a daemon, and decides when the change is retried and which refusals are reported.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,226 +11,292 @@ use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
 use crate::facts::{Fact, Measured};
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now};
+use crate::notation::{MonoTime, Name, Now};
 use crate::status::Refusal;
 
-/// EBUSY.
-const BUSY: i32 = 16;
-/// EEXIST.
-const EXISTS: i32 = 17;
-/// EINVAL.
-const INVALID: i32 = 22;
-/// The first delay after EBUSY, which passes by itself, and the first delay after any other outcome.
-const BUSY_DELAY: Duration = Duration::from_millis(100);
-const REFUSED_DELAY: Duration = Duration::from_secs(1);
-const LONGEST_DELAY: Duration = Duration::from_secs(60);
-/// A change that stops something costs samples each time, so it is not repeated every minute if the daemon does not
-/// keep it.
-const LONGEST_DELAY_OF_A_STOP: Duration = Duration::from_secs(3_600);
-/// How long a change that is not wanted any more is remembered, from the time of its next try.
-const REMEMBERED: Duration = Duration::from_secs(60);
-/// After three rounds of two changes each, such as a deletion and an addition, the next change of an object waits.
-const FORGIVEN: u32 = 6;
-/// An object that has been as wanted for so long has been kept by the daemon.
-const KEPT: Duration = Duration::from_secs(10);
-/// An object that is still refused as busy at this delay is taken to stay busy.
-const BUSY_FOR_GOOD: Duration = BUSY_DELAY.saturating_mul(8);
+const EBUSY: i32 = 16;
+const EEXIST: i32 = 17;
+const EINVAL: i32 = 22;
 
-/// The last tries of the changes of one daemon.
+/// The first delay after EBUSY, which usually clears on its own.
+const INITIAL_BUSY_DELAY: Duration = Duration::from_millis(100);
+/// The first delay after any other result.
+const INITIAL_DELAY: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(60);
+/// The longest delay of an accepted change that stops something. Each repetition loses samples, so a minute is too short.
+const MAX_STOP_DELAY: Duration = Duration::from_secs(3_600);
+/// An object that is still busy at this delay is considered permanently busy.
+const PERMANENTLY_BUSY_DELAY: Duration = INITIAL_BUSY_DELAY.saturating_mul(8);
+/// How long a change that is no longer needed is remembered, counted from its retry time.
+const RETENTION: Duration = Duration::from_secs(60);
+/// After this number of changes to an object, any further change waits. That allows three rounds of two changes each, such
+/// as a deletion and an addition.
+const FREE_ATTEMPTS: u32 = 6;
+/// An object that has stayed in its desired state for this long starts with a new count of attempts.
+const STABLE_PERIOD: Duration = Duration::from_secs(10);
+
+/// The last attempt to change each object of a daemon.
 #[derive(Debug, Default)]
 pub(super) struct Retries {
     attempts: LiteMap<Subject, Box<Attempt>>,
 }
 
-/// The last try of a change, so that neither a refusal nor a change without effect is repeated at once.
+/// The last attempt to change an object. It keeps a refused or ineffective change from being repeated immediately.
 #[derive(Debug)]
 struct Attempt {
-    /// A hash of its steps: all of them, for thousands of daemons, would take much memory.
-    steps: u64,
-    /// Its first command, if it is tried in vain.
-    in_vain: Option<Command>,
-    /// The refusal that the operator has been told, and its result code.
-    refusal: Option<Box<(i32, Refusal)>>,
-    is_wanted: bool,
-    /// Since when the object has been as wanted; only of use while that is so.
-    right_since: MonoTime,
-    /// How many changes of the object, of whatever kind, were sent without bringing it to where it is wanted for good.
-    tries: u32,
-    /// The daemon accepted the last one.
+    /// The steps themselves would take too much memory with thousands of daemons.
+    steps_hash: u64,
+    /// The first command of the change, once the free attempts are used up.
+    ineffective_command: Option<Command>,
+    reported: Option<Box<ReportedRefusal>>,
+    /// The object still needs a change.
+    is_needed: bool,
+    /// Since when the object has been in its desired state. Meaningful only while no change is needed.
+    in_sync_since: MonoTime,
+    /// The number of changes of any kind that were sent without bringing the object to a stable desired state.
+    count: u32,
     was_accepted: bool,
-    next_try_at: MonoTime,
+    /// The earliest time of a retry. [`RETENTION`] counts from here too, so "immediately" is a time in the past.
+    retry_at: MonoTime,
     delay: Duration,
 }
 
+/// A refusal that has been reported to the operator.
+#[derive(Debug)]
+struct ReportedRefusal {
+    code: i32,
+    refusal: Refusal,
+}
+
+/// A daemon's refusal of a change.
+struct RefusedChange<'a> {
+    subject: &'a Subject,
+    /// The refused command; `None` if the result refers to a step that the change does not have.
+    command: Option<&'a Command>,
+    code: i32,
+    text: &'a str,
+    is_permanently_busy: bool,
+}
+
 impl Attempt {
-    /// The next change is a new matter. What was refused goes on waiting.
-    fn begin_anew(&mut self) {
-        self.tries = 0;
-        if self.was_accepted {
-            (self.next_try_at, self.delay) = (MonoTime::ORIGIN, Duration::ZERO);
+    /// Returns the attempt that follows `previous`, with its backoff.
+    fn after(previous: Option<Attempt>, change: &Change, result: &Outcome, now: MonoTime) -> Attempt {
+        let was_accepted = matches!(result, Outcome::Applied | Outcome::AlreadyApplied);
+        let is_busy = matches!(result, Outcome::Refused { code: EBUSY, .. });
+        let initial_delay = if is_busy { INITIAL_BUSY_DELAY } else { INITIAL_DELAY };
+        let max_delay = if was_accepted && stops_something(change) { MAX_STOP_DELAY } else { MAX_DELAY };
+        // `ExponentialBackoff` does not fit: the limits depend on the result, so the previous delay is doubled instead.
+        let delay = match &previous {
+            Some(previous) if previous.delays(change) => {
+                previous.delay.saturating_mul(2).clamp(initial_delay, max_delay)
+            }
+            _ => initial_delay,
+        };
+        let count = previous.as_ref().map_or(1, |previous| previous.count + 1);
+        let ineffective_command =
+            if count >= FREE_ATTEMPTS { change.steps.first().map(|step| step.command.clone()) } else { None };
+        Attempt {
+            steps_hash: hash_of(&change.steps),
+            ineffective_command,
+            reported: previous.and_then(|previous| previous.reported),
+            is_needed: true,
+            in_sync_since: now,
+            count,
+            was_accepted,
+            retry_at: now + delay,
+            delay,
         }
     }
 
-    fn is_fruitless(&self) -> bool {
-        self.tries >= FORGIVEN
+    /// Treats the next change as unrelated to this attempt. A refused change keeps its backoff.
+    fn reset(&mut self) {
+        self.count = 0;
+        if self.was_accepted {
+            self.retry_at = MonoTime::ORIGIN;
+            self.delay = Duration::ZERO;
+        }
     }
 
-    /// Whether a change of the same object is the same trouble as before.
-    fn is_followed_by(&self, change: &Change) -> bool {
-        self.steps == hash_of(&change.steps) || self.is_fruitless()
+    fn is_exhausted(&self) -> bool {
+        self.count >= FREE_ATTEMPTS
+    }
+
+    /// Returns whether the backoff of this attempt applies to another change of the same object.
+    fn delays(&self, change: &Change) -> bool {
+        self.steps_hash == hash_of(&change.steps) || self.is_exhausted()
+    }
+}
+
+impl RefusedChange<'_> {
+    fn has_verb(&self, verb: Verb) -> bool {
+        self.command.is_some_and(|command| command.verb == verb)
+    }
+
+    fn is_existing_listener(&self) -> bool {
+        self.code == EEXIST && matches!(self.subject, Subject::Listener(_))
+    }
+
+    fn lacks_log_file(&self) -> bool {
+        self.code == EINVAL && *self.subject == Subject::LogFile
+    }
+
+    /// Records what the refusal reveals about the daemon's current process.
+    fn record_in(&self, last_applied: &mut LastApplied) {
+        match self.subject {
+            Subject::Producer(producer) if self.is_permanently_busy && self.has_verb(Verb::PrdcrDel) => {
+                last_applied.enter(undeletable(producer));
+            }
+            Subject::Listener(_) if self.command.is_some() && !self.is_existing_listener() => {
+                last_applied.enter(failed_to_listen(self.subject));
+            }
+            Subject::LogFile if self.lacks_log_file() => last_applied.enter(no_log_file()),
+            _ => {}
+        }
+    }
+
+    /// Returns whether the operator already knows this refusal. After failing to listen on an address, a daemon responds
+    /// to the retry with EEXIST.
+    fn repeats(&self, reported: &ReportedRefusal) -> bool {
+        reported.code == self.code || self.is_existing_listener()
+    }
+
+    /// Returns whether this is an EBUSY that may still clear. An updater stays busy for as long as a fetch from an
+    /// unreachable host is outstanding, which does no harm.
+    fn is_harmlessly_busy(&self) -> bool {
+        self.code == EBUSY && (!self.is_permanently_busy || self.has_verb(Verb::UpdtrDel))
     }
 }
 
 impl Retries {
-    /// The wanted changes that are refused, as far as the operator has been told.
+    /// Returns the reported refusals of the changes that are still needed.
     pub(super) fn refusals(&self) -> impl Iterator<Item = (&Subject, &Refusal)> {
-        let wanted = self.attempts.iter().filter(|(_, attempt)| attempt.is_wanted);
-        wanted.filter_map(|(subject, attempt)| Some((subject, &attempt.refusal.as_ref()?.1)))
+        let needed = self.attempts.iter().filter(|(_, attempt)| attempt.is_needed);
+        needed.filter_map(|(subject, attempt)| Some((subject, &attempt.reported.as_ref()?.refusal)))
     }
 
-    /// The wanted changes that the daemon accepts again and again, each with its first command.
-    pub(super) fn not_kept(&self) -> impl Iterator<Item = (&Subject, &Command)> {
-        let is_not_kept = |attempt: &Attempt| attempt.is_wanted && attempt.was_accepted && attempt.is_fruitless();
-        let not_kept = self.attempts.iter().filter(move |(_, attempt)| is_not_kept(attempt));
-        not_kept.filter_map(|(subject, attempt)| Some((subject, attempt.in_vain.as_ref()?)))
+    /// Returns the changes that the daemon keeps accepting without effect, each with its first command.
+    pub(super) fn ineffective(&self) -> impl Iterator<Item = (&Subject, &Command)> {
+        self.attempts
+            .iter()
+            .filter(|(_, attempt)| attempt.is_needed && attempt.was_accepted && attempt.is_exhausted())
+            .filter_map(|(subject, attempt)| Some((subject, attempt.ineffective_command.as_ref()?)))
     }
 
-    /// Something else is wanted of the daemon from now on. What it has accepted may be sent again at once, so that no
-    /// takeover waits.
-    pub(super) fn begin_anew(&mut self) {
-        self.attempts.iter_mut().for_each(|(_, attempt)| attempt.begin_anew());
-    }
-
-    /// Has every change tried at once. Refusals that the operator was told of stay known, so that their end is told too.
-    pub(super) fn clear(&mut self, now: Now) {
-        self.attempts.retain(|_, attempt| attempt.refusal.is_some());
+    /// Allows accepted changes to be sent again immediately, so that no failover waits.
+    pub(super) fn on_desired_state_changed(&mut self) {
         for (_, attempt) in self.attempts.iter_mut() {
-            (attempt.steps, attempt.tries) = (0, 0);
-            (attempt.next_try_at, attempt.delay) = (now.mono, Duration::ZERO);
+            attempt.reset();
         }
     }
 
-    /// Takes note of which changes are wanted now.
-    pub(super) fn note_wanted(&mut self, wanted: &[Change], now: Now) {
-        let subjects: BTreeSet<&Subject> = wanted.iter().map(|change| &change.subject).collect();
+    /// Allows all changes immediately. Reported refusals are kept, so that their end is reported too.
+    pub(super) fn on_daemon_up(&mut self, now: MonoTime) {
+        self.attempts.retain(|_, attempt| attempt.reported.is_some());
+        for (_, attempt) in self.attempts.iter_mut() {
+            attempt.steps_hash = 0;
+            attempt.count = 0;
+            attempt.retry_at = now;
+            attempt.delay = Duration::ZERO;
+        }
+    }
+
+    /// Records which changes the daemon currently needs.
+    pub(super) fn set_needed(&mut self, needed: &[Change], now: MonoTime) {
+        let subjects: BTreeSet<&Subject> = needed.iter().map(|change| &change.subject).collect();
         for (subject, attempt) in self.attempts.iter_mut() {
-            let was_wanted = std::mem::replace(&mut attempt.is_wanted, subjects.contains(subject));
-            match (was_wanted, attempt.is_wanted) {
-                (true, false) => attempt.right_since = now.mono,
-                (false, true) if now.mono >= attempt.right_since + KEPT => attempt.begin_anew(),
-                _ => {}
+            let is_needed = subjects.contains(subject);
+            if attempt.is_needed && !is_needed {
+                attempt.in_sync_since = now;
+            } else if !attempt.is_needed && is_needed && now >= attempt.in_sync_since + STABLE_PERIOD {
+                attempt.reset();
             }
+            attempt.is_needed = is_needed;
         }
-        self.forget(now);
+        self.expire(now);
     }
 
-    /// Forgets changes that have not been wanted for a while. A change that is wanted again soon is the same trouble as
-    /// before.
-    pub(super) fn forget(&mut self, now: Now) {
-        let is_recent = |attempt: &Attempt| now.mono < attempt.next_try_at + REMEMBERED;
-        self.attempts.retain(|_, attempt| attempt.is_wanted || is_recent(attempt));
+    /// Forgets the changes that have not been needed for a while. A change that is needed again sooner keeps its backoff.
+    pub(super) fn expire(&mut self, now: MonoTime) {
+        self.attempts.retain(|_, attempt| attempt.is_needed || now < attempt.retry_at + RETENTION);
         if self.attempts.is_empty() {
+            // Frees the capacity.
             self.attempts = LiteMap::new();
         }
     }
 
-    /// When a change may be tried; `None` for at once.
-    pub(super) fn postponed_until(&self, change: &Change, now: Now) -> Option<MonoTime> {
-        let attempt = self.attempts.get(&change.subject).filter(|attempt| attempt.is_followed_by(change))?;
-        Some(attempt.next_try_at).filter(|at| *at > now.mono)
+    /// Returns when a change may be retried, or `None` if it may be sent now.
+    pub(super) fn postponed_until(&self, change: &Change, now: MonoTime) -> Option<MonoTime> {
+        let attempt = self.attempts.get(&change.subject)?;
+        (attempt.delays(change) && attempt.retry_at > now).then_some(attempt.retry_at)
     }
 
-    /// Whether a storage policy is for a plugin that the daemon refuses.
-    fn lacks_plugin(&self, command: &Command) -> bool {
-        let plugin = command.get(Attribute::Plugin).filter(|_| command.verb == Verb::StrgpAdd);
-        let attempt = plugin.and_then(|plugin| self.attempts.get(&Subject::Plugin(plugin.into())));
-        attempt.is_some_and(|attempt| attempt.refusal.is_some())
-    }
-
-    /// Remembers how a change went. Returns what the operator has not been told yet.
-    pub(super) fn note(
+    /// Records the result of a change, here and in `last_applied`. Returns an event if the operator needs one.
+    pub(super) fn record_result(
         &mut self,
         daemon: &Name,
         change: &Change,
-        outcome: Outcome,
+        result: Outcome,
         last_applied: &mut LastApplied,
         now: Now,
     ) -> Option<Fact> {
-        let before = self.attempts.remove(&change.subject).map(|before| *before);
-        let same_again = before.as_ref().filter(|attempt| attempt.is_followed_by(change));
-        let (code, refused) = match &outcome {
-            Outcome::Applied | Outcome::AlreadyApplied => (0, None),
-            Outcome::Refused { step, code, .. } => {
-                last_applied.refuse(change, *step);
-                (*code, change.steps.get(*step).map(|step| &step.command))
-            }
-        };
-        let first_delay = if code == BUSY { BUSY_DELAY } else { REFUSED_DELAY };
-        let tries = before.as_ref().map_or(1, |attempt| attempt.tries + 1);
-        let longest = if outcome == Outcome::Applied && stops_something(change) {
-            LONGEST_DELAY_OF_A_STOP
-        } else {
-            LONGEST_DELAY
-        };
-        // This is no `ExponentialBackoff`: the limits change with the outcome, so the last delay is doubled, whatever it was for.
-        let delay =
-            same_again.map_or(first_delay, |attempt| attempt.delay.saturating_mul(2).clamp(first_delay, longest));
-        let refusal = before.and_then(|attempt| attempt.refusal);
-        let first = change.steps.first().filter(|_| tries >= FORGIVEN);
-        let mut attempt = Attempt {
-            steps: hash_of(&change.steps),
-            in_vain: first.map(|step| step.command.clone()),
-            refusal,
-            is_wanted: true,
-            right_since: now.mono,
-            tries,
-            was_accepted: outcome == Outcome::Applied,
-            next_try_at: now.mono + delay,
-            delay,
-        };
-        let is_refused = |verb: Verb| refused.is_some_and(|command| command.verb == verb);
-        let is_busy_for_good = code == BUSY && delay >= BUSY_FOR_GOOD;
-        let is_taken = code == EXISTS && matches!(change.subject, Subject::Listener(_));
-        match &change.subject {
-            Subject::Producer(producer) if is_busy_for_good && is_refused(Verb::PrdcrDel) => {
-                last_applied.enter(undeletable(producer));
-            }
-            Subject::Listener(_) if refused.is_some() && !is_taken => {
-                last_applied.enter(failed_to_listen(&change.subject));
-            }
-            _ => {}
-        }
-        let fact = match outcome {
+        let previous = self.attempts.remove(&change.subject).map(|previous| *previous);
+        let mut attempt = Attempt::after(previous, change, &result, now.mono);
+        let event = match result {
             Outcome::Applied | Outcome::AlreadyApplied => {
                 if let Some(entry) = change.remember.clone() {
                     last_applied.enter(entry);
                 }
-                let was_refused = attempt.refusal.take().is_some();
+                let was_refused = attempt.reported.take().is_some();
                 was_refused.then(|| Fact::news(format!("{daemon} has accepted {}", change.subject)))
             }
-            Outcome::Refused { code: INVALID, .. } if change.subject == Subject::LogFile => {
-                last_applied.enter(no_log_file());
-                let what = format!("{daemon} writes no log file: `log_rotation` has no effect there");
-                Some(Fact::news(what))
+            Outcome::Refused { step, code, text } => {
+                last_applied.refuse(change, step);
+                let refused = RefusedChange {
+                    subject: &change.subject,
+                    command: change.steps.get(step).map(|step| &step.command),
+                    code,
+                    text: &text,
+                    is_permanently_busy: code == EBUSY && attempt.delay >= PERMANENTLY_BUSY_DELAY,
+                };
+                refused.record_in(last_applied);
+                self.report_refusal(daemon, &refused, &mut attempt, now)
             }
-            // The operator has been told. The daemon also answers EEXIST for an address that it failed to listen on.
-            Outcome::Refused { .. } if attempt.refusal.as_ref().is_some_and(|told| told.0 == code || is_taken) => None,
-            // EBUSY passes by itself. The operator is told only if it does not. An updater is busy for as long as a fetch from
-            // a host that has vanished is outstanding, which harms nobody.
-            Outcome::Refused { .. } if code == BUSY && (!is_busy_for_good || is_refused(Verb::UpdtrDel)) => None,
-            // If it is for a plugin that the daemon lacks, the operator has been told of that.
-            Outcome::Refused { text, .. } => refused.filter(|command| !self.lacks_plugin(command)).map(|command| {
-                let since_ms = attempt.refusal.as_ref().map_or(now.wall.as_millis(), |told| told.1.since_ms);
-                let (subject, words) = (change.subject.to_string(), command.without_secrets());
-                let refusal = Refusal::by(daemon, subject, words, (code, &text), since_ms);
-                let fact = refusal.begins().measured(Measured::Refusal(command.verb.word()));
-                attempt.refusal = Some(Box::new((code, refusal)));
-                fact
-            }),
         };
         self.attempts.insert(change.subject.clone(), Box::new(attempt));
-        fact
+        event
+    }
+
+    /// Returns the event for a refusal, unless the refusal is harmless or the operator already knows its cause.
+    fn report_refusal(
+        &self,
+        daemon: &Name,
+        refused: &RefusedChange<'_>,
+        attempt: &mut Attempt,
+        now: Now,
+    ) -> Option<Fact> {
+        if refused.lacks_log_file() {
+            return Some(Fact::news(format!("{daemon} writes no log file: `log_rotation` has no effect there")));
+        }
+        let command = refused.command?;
+        let is_repeated = attempt.reported.as_ref().is_some_and(|reported| refused.repeats(reported));
+        if is_repeated || refused.is_harmlessly_busy() || self.needs_refused_plugin(command) {
+            return None;
+        }
+        let since_ms = attempt.reported.as_ref().map_or(now.wall.as_millis(), |reported| reported.refusal.since_ms);
+        let subject = refused.subject.to_string();
+        let refusal = Refusal::by(daemon, subject, command.without_secrets(), (refused.code, refused.text), since_ms);
+        let event = refusal.begins().measured(Measured::Refusal(command.verb.word()));
+        attempt.reported = Some(Box::new(ReportedRefusal { code: refused.code, refusal }));
+        Some(event)
+    }
+
+    /// Returns whether a command adds a storage policy for a plugin whose refusal has been reported.
+    fn needs_refused_plugin(&self, command: &Command) -> bool {
+        if command.verb != Verb::StrgpAdd {
+            return false;
+        }
+        let Some(plugin) = command.get(Attribute::Plugin) else { return false };
+        self.attempts.get(&Subject::Plugin(plugin.into())).is_some_and(|attempt| attempt.reported.is_some())
     }
 }
 
@@ -256,16 +321,15 @@ mod tests {
         Now::from_micros(mono_us, mono_us)
     }
 
-    /// Sends whatever is due for an object that a daemon never keeps as it was wanted, for a while. Returns how many
-    /// changes were sent.
-    fn send_in_turn(retries: &mut Retries, (from_us, to_us): (u64, u64)) -> usize {
+    /// Deletes and adds a producer in turn, as often as the backoff allows. Returns the number of changes.
+    fn delete_and_add(retries: &mut Retries, from_us: u64, to_us: u64) -> usize {
         let mut sent = 0;
         for now in (from_us..to_us).step_by(10_000).map(at) {
             let verb = if sent % 2 == 0 { Verb::PrdcrDel } else { Verb::PrdcrAdd };
             let wanted = change(verb, "node-1");
-            retries.note_wanted(std::slice::from_ref(&wanted), now);
-            if retries.postponed_until(&wanted, now).is_none() {
-                retries.note(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
+            retries.set_needed(std::slice::from_ref(&wanted), now.mono);
+            if retries.postponed_until(&wanted, now.mono).is_none() {
+                retries.record_result(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
                 sent += 1;
             }
         }
@@ -273,42 +337,43 @@ mod tests {
     }
 
     #[test]
-    fn an_object_that_a_daemon_does_not_keep_is_changed_less_and_less_often_until_something_else_is_wanted() {
+    fn ineffective_changes_back_off_until_the_desired_state_changes() {
         let mut retries = Retries::default();
         let minutes = [0, 1, 2, 10].map(|minute| minute * 60 * SECOND_US);
-        let sent: Vec<usize> = minutes.windows(2).map(|pair| send_in_turn(&mut retries, (pair[0], pair[1]))).collect();
+        let sent: Vec<usize> = minutes.windows(2).map(|pair| delete_and_add(&mut retries, pair[0], pair[1])).collect();
         assert!(sent[0] <= 12 && sent[1] <= 2 && sent[2] <= 8, "{sent:?}");
-        let not_kept: Vec<String> = retries.not_kept().map(|(subject, _)| subject.to_string()).collect();
-        assert_eq!(not_kept, ["producer node-1"]);
-        retries.begin_anew();
-        assert!(retries.postponed_until(&change(Verb::PrdcrDel, "node-1"), at(minutes[3])).is_none());
-        assert_eq!(retries.not_kept().count(), 0);
+        let ineffective: Vec<String> = retries.ineffective().map(|(subject, _)| subject.to_string()).collect();
+        assert_eq!(ineffective, ["producer node-1"]);
+        retries.on_desired_state_changed();
+        assert!(retries.postponed_until(&change(Verb::PrdcrDel, "node-1"), at(minutes[3]).mono).is_none());
+        assert_eq!(retries.ineffective().count(), 0);
     }
 
     #[test]
-    fn what_a_daemon_keeps_for_a_while_may_be_changed_at_once_again_and_again() {
+    fn stable_object_is_changed_without_delay() {
         let mut retries = Retries::default();
         for round in 0..20 {
-            let (now, later) = (at(round * 30 * SECOND_US), at((round * 30 + 1) * SECOND_US));
+            let now = at(round * 30 * SECOND_US);
+            let later = at((round * 30 + 1) * SECOND_US);
             let wanted = change(Verb::PrdcrAdd, "node-1");
-            retries.note_wanted(std::slice::from_ref(&wanted), now);
-            assert_eq!(retries.postponed_until(&wanted, now), None, "round {round}");
-            retries.note(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
-            retries.note_wanted(&[], later);
+            retries.set_needed(std::slice::from_ref(&wanted), now.mono);
+            assert_eq!(retries.postponed_until(&wanted, now.mono), None, "round {round}");
+            retries.record_result(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
+            retries.set_needed(&[], later.mono);
         }
     }
 
     #[test]
-    fn a_plugin_that_is_missing_is_told_once_however_many_policies_are_for_it() {
+    fn missing_plugin_is_reported_once_and_not_for_its_policies() {
         let mut retries = Retries::default();
         let refused = || Outcome::Refused { step: 0, code: 2, text: "no such library".to_owned() };
         let load = Command::new(Verb::Load).with(Attribute::Name, "sos");
         let add = Command::new(Verb::StrgpAdd).with(Attribute::Name, "mem").with(Attribute::Plugin, "sos");
         let changes = [(Subject::Plugin("sos".into()), load), (Subject::StoragePolicy("mem".into()), add)];
-        let told = changes.map(|(subject, command)| {
+        let reported = changes.map(|(subject, command)| {
             let change = Change::visible(subject, vec![command.into()]);
-            retries.note(&"agg-1".into(), &change, refused(), &mut LastApplied::default(), at(0)).is_some()
+            retries.record_result(&"agg-1".into(), &change, refused(), &mut LastApplied::default(), at(0)).is_some()
         });
-        assert_eq!((told, retries.refusals().count()), ([true, false], 1));
+        assert_eq!((reported, retries.refusals().count()), ([true, false], 1));
     }
 }

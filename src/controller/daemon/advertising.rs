@@ -1,0 +1,85 @@
+//! Finds the advertisers of a daemon that must be restarted, because their aggregators have no connection to the daemon.
+//!
+//! Such an advertiser may still report that it is connected, so only the aggregator's side reveals the problem.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::controller::view::{DaemonView, ProducerView};
+use crate::desired::Site;
+use crate::notation::{MonoTime, Name};
+
+/// An aggregator that has accepted an advertisement is known to be connected within this time.
+const ACCEPT_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// What the aggregators to which a daemon advertises itself report about their connections to it.
+#[derive(Debug, Default)]
+pub(super) struct AdvertiserHealth {
+    /// The aggregators that have no connection to the daemon, and since when that is known.
+    disconnected_since: BTreeMap<Name, MonoTime>,
+    /// The aggregators that have closed the advertiser's connection, because it was dead.
+    closed_by: BTreeSet<Name>,
+}
+
+impl AdvertiserHealth {
+    /// Sets the aggregators to which the daemon has advertised itself, and which have no connection to it.
+    pub(super) fn set_disconnected(&mut self, aggregators: BTreeSet<Name>, now: MonoTime) {
+        self.disconnected_since.retain(|aggregator, _| aggregators.contains(aggregator));
+        for aggregator in aggregators {
+            self.disconnected_since.entry(aggregator).or_insert(now);
+        }
+    }
+
+    pub(super) fn on_daemon_up(&mut self) {
+        self.disconnected_since.clear();
+    }
+
+    pub(super) fn on_closed_by(&mut self, aggregator: Name) {
+        self.closed_by.insert(aggregator);
+    }
+
+    /// Returns the advertisers whose aggregators have no connection to the daemon, each with since when that is known.
+    pub(super) fn disconnected<'a>(
+        &'a self,
+        site: &'a Site,
+        daemon: &Name,
+    ) -> impl Iterator<Item = (&'a Name, MonoTime)> + use<'a> {
+        advertisers_of(site, daemon)
+            .filter_map(|(advertiser, aggregator)| Some((advertiser, *self.disconnected_since.get(aggregator)?)))
+    }
+
+    /// Returns the advertisers to stop. They remain configured, so they are started again once they have stopped.
+    pub(super) fn select_restarts(&mut self, site: &Site, daemon: &Name, view: &DaemonView) -> Vec<Name> {
+        let mut restarts = Vec::new();
+        for (advertiser, since) in self.disconnected(site, daemon) {
+            if view.producers.get(advertiser).is_some_and(|advertiser| is_rejected(advertiser, since)) {
+                restarts.push(advertiser.clone());
+            }
+        }
+        // A closed connection is remembered until its advertiser has stopped.
+        let closed_by = std::mem::take(&mut self.closed_by);
+        for (advertiser, aggregator) in advertisers_of(site, daemon) {
+            if closed_by.contains(aggregator) && view.producers.get(advertiser).is_some_and(|view| view.is_started) {
+                restarts.push(advertiser.clone());
+                self.closed_by.insert(aggregator.clone());
+            }
+        }
+        restarts
+    }
+}
+
+/// Returns the advertisers of a daemon, each with the aggregator to which it advertises.
+fn advertisers_of<'a>(site: &'a Site, daemon: &Name) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
+    site.advertisers.get(daemon).into_iter().flatten().filter_map(|(name, wanted)| {
+        Some((name, site.relations.aggregator_at(&wanted.target.host, wanted.target.port)?))
+    })
+}
+
+/// Returns whether an advertiser keeps reporting a connection that its aggregator does not have.
+///
+/// After a restart that did not help, the timeout is as long as the problem has lasted, so the restarts back off.
+fn is_rejected(advertiser: &ProducerView, disconnected_since: MonoTime) -> bool {
+    let connected_at = advertiser.connection_since.map_or(disconnected_since, |since| since.max(disconnected_since));
+    let timeout = ACCEPT_TIMEOUT.max(connected_at - disconnected_since);
+    advertiser.is_connected && advertiser.seen_at >= Some(connected_at + timeout)
+}

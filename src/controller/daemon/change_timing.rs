@@ -1,0 +1,191 @@
+//! Decides which of a daemon's needed changes are sent now, and which wait.
+//!
+//! | Change | Waits for |
+//! |---|---|
+//! | Was refused, or had no effect | Its retry ([`super::retries`]) |
+//! | Stops something during a conflict with another writer | The end of the backoff ([`super::drift`]) |
+//! | Deletes metric sets (`prdcr_stop`, `term`) | A gap between updater ticks |
+//! | Stops a producer that is confirmed to be stuck | No gap |
+//! | Removes an updater that is being replaced | The tick that the new updater misses |
+//!
+//! On the development branch, a storing aggregator crashes if a set is deleted while it is fetching that set
+//! ([`crate::ldmsd::operations::deadly`]). That is why deletions wait until no fetch is under way. A stuck producer is the
+//! exception: its fetch hangs, so none of its samples is on the way to a store, and every moment of waiting loses samples.
+
+use std::time::Duration;
+
+use super::drift::stops_something;
+use super::{Activity, ReconcileOutcome, Reconciler};
+use crate::controller::update_schedule::{
+    TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
+};
+use crate::controller::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, ProducerView};
+use crate::desired::{Change, DaemonConfig, Site, Subject, belongs_to};
+use crate::ldmsd::{Attribute, Verb};
+use crate::notation::{Name, Now};
+
+/// How long a producer may take to offer its first metric sets.
+const FIRST_SETS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The changes to send now, and why others are waiting.
+#[derive(Default)]
+pub(super) struct DueChanges {
+    pub(super) changes: Vec<Change>,
+    /// The changes revert those of another writer.
+    pub(super) reverts_drift: bool,
+    /// Other changes may wait for long, because the daemon refused them or another writer reverts them.
+    pub(super) is_backing_off: bool,
+    /// Other changes are waiting for a moment between two ticks.
+    pub(super) awaits_tick: bool,
+}
+
+impl Reconciler {
+    /// Selects the changes to send now, and requeues the daemon for the others. `deletion_delay` is the time until metric
+    /// sets can be deleted safely.
+    pub(super) fn select_due(
+        &mut self,
+        needed: Vec<Change>,
+        config: &DaemonConfig,
+        deletion_delay: Duration,
+        outcome: &mut ReconcileOutcome,
+        now: Now,
+    ) -> DueChanges {
+        self.retries.set_needed(&needed, now.mono);
+        let reverts_drift = self.view.in_sync && self.conflicts.is_reverting(now.mono);
+        let mut due = DueChanges { reverts_drift, ..DueChanges::default() };
+        for change in needed {
+            let tick_delay = self.tick_delay(&change, config, deletion_delay, now);
+            if let Some(retry_at) = self.retries.postponed_until(&change, now.mono) {
+                due.is_backing_off = true;
+                outcome.requeue_by(retry_at);
+            } else if !tick_delay.is_zero() {
+                due.awaits_tick = true;
+                outcome.requeue_by(now.mono + tick_delay);
+            } else {
+                due.changes.push(change);
+            }
+        }
+        if let Some(backoff_end) = self.conflicts.postpone_stops(&due.changes, now.mono) {
+            due.changes.retain(|change| !stops_something(change));
+            due.is_backing_off = true;
+            outcome.requeue_by(backoff_end);
+        }
+        due
+    }
+
+    /// Returns how long a change must wait because of updater ticks.
+    fn tick_delay(&self, change: &Change, config: &DaemonConfig, deletion_delay: Duration, now: Now) -> Duration {
+        if self.stops_stuck_producer(change) {
+            // The fetch hangs, so no sample is on its way to a store. Waiting would only lose more samples.
+            Duration::ZERO
+        } else if deletes_sets(change) {
+            deletion_delay
+        } else {
+            updater_removal_delay(change, config, now)
+        }
+    }
+
+    fn stops_stuck_producer(&self, change: &Change) -> bool {
+        let Subject::ProducerStopped(producer) = &change.subject else { return false };
+        let state = self.view.producers.get(producer).map(ProducerView::state);
+        state == Some(CollectionState::Stuck { is_confirmed: true })
+    }
+
+    /// Returns the time until the next gap between the ticks of all updaters that fetch the daemon's sets.
+    pub(super) fn deletion_delay(&self, site: &Site, schedule: &UpdateSchedule, now: Now) -> Duration {
+        // A process that was suspended first serves the fetches that have queued up meanwhile.
+        let catch_up = self.up_since + TICK_MARGIN - now.mono;
+        let ticks = schedule.ticks_affecting(&site.relations, self.name());
+        catch_up + until_deletion_is_safe(now.wall + catch_up, &ticks)
+    }
+
+    /// Returns the number of metric sets that changes delete. Errs on the high side for sets that are not reported yet.
+    pub(in crate::controller) fn sets_deleted_by(&self, changes: &[Change], now: Now) -> usize {
+        let counts = changes.iter().filter(|change| deletes_sets(change)).map(|change| match &change.subject {
+            Subject::Plugin(plugin) => self.observed.plugins.get(plugin).map_or(0, |observed| observed.sets.len()),
+            Subject::ProducerStopped(name) if self.may_have_unreported_sets(name, now) => ASSUMED_SETS_PER_PRODUCER,
+            Subject::ProducerStopped(name) | Subject::Producer(name) => {
+                // A set that was never looked up is only a name.
+                self.observed.producers.get(name).map_or(0, |observed| observed.ready_sets().count())
+            }
+            _ => 0,
+        });
+        counts.sum()
+    }
+
+    fn may_have_unreported_sets(&self, producer: &Name, now: Now) -> bool {
+        let Some(view) = self.view.producers.get(producer) else { return false };
+        let has_no_sets = matches!(view.state(), CollectionState::Connecting | CollectionState::NoSets);
+        has_no_sets && now.mono < view.unready_since + FIRST_SETS_TIMEOUT
+    }
+}
+
+impl ReconcileOutcome {
+    /// Removes the changes that delete metric sets from the order, so that they wait.
+    pub(in crate::controller) fn remove_deletions(&mut self) {
+        let Some(order) = &mut self.order else { return };
+        order.changes = order.changes.iter().filter(|change| !deletes_sets(change)).cloned().collect();
+        if order.changes.is_empty() {
+            self.order = None;
+            self.checkpoint = Some(Activity::Busy);
+        }
+    }
+}
+
+/// Returns whether a change deletes metric sets, which is unsafe near a tick.
+pub(super) fn deletes_sets(change: &Change) -> bool {
+    change.steps.iter().any(|step| matches!(step.command.verb, Verb::PrdcrStop | Verb::Term))
+}
+
+/// Returns the updater that a change removes, if any.
+pub(super) fn removed_updater(change: &Change) -> Option<Name> {
+    let first = change.steps.first().filter(|step| step.command.verb == Verb::UpdtrStop)?;
+    first.command.get(Attribute::Name).map(Name::from)
+}
+
+/// Returns how long the removal of an updater must wait, so that it still makes the tick that its successor misses.
+/// Returns zero for any other change.
+fn updater_removal_delay(change: &Change, config: &DaemonConfig, now: Now) -> Duration {
+    let Some(removed) = removed_updater(change) else { return Duration::ZERO };
+    let successors = config.updaters.iter().filter(|wanted| belongs_to(&removed, &wanted.name));
+    successors.map(|successor| until_current_tick_done(successor, now.wall)).max().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{Updater, UpdaterMode};
+    use crate::ldmsd::Command;
+    use crate::notation::Interval;
+
+    /// Returns an updater that ticks 300 ms after the full second.
+    fn updater() -> Updater {
+        Updater {
+            name: "updtr_0".into(),
+            mode: UpdaterMode::Pull,
+            interval: Interval::from_us(1_000_000),
+            offset: Some(Interval::from_us(300_000)),
+            perm: None,
+            producers: vec![".*".into()],
+            sets: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn updater_removal_waits_for_the_tick_only_with_a_successor() {
+        let config = DaemonConfig { updaters: vec![updater().into()], ..DaemonConfig::default() };
+        let now = Now::from_micros(0, 7_100_000);
+        let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name).into();
+        let removal = |name: &str| {
+            Change::visible(
+                Subject::Updater(name.into()),
+                vec![command(Verb::UpdtrStop, name), command(Verb::UpdtrDel, name)],
+            )
+        };
+        assert_eq!(updater_removal_delay(&removal("updtr_0.1"), &config, now), Duration::from_millis(300));
+        assert_eq!(updater_removal_delay(&removal("updtr_1"), &config, now), Duration::ZERO, "nothing takes its place");
+        assert_eq!(updater_removal_delay(&removal("boost-1"), &config, now), Duration::ZERO);
+        let start = Change::visible(Subject::Updater("updtr_0".into()), vec![command(Verb::UpdtrStart, "updtr_0")]);
+        assert_eq!(updater_removal_delay(&start, &config, now), Duration::ZERO);
+    }
+}

@@ -1,0 +1,160 @@
+//! Tracks the metric sets that a daemon collects or samples, and finds the plugins that do not sample.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::Reconciler;
+use crate::agent::Collected;
+use crate::arrival::{PluginStats, ProducerProgress, SamplingFault, SamplingTracker, SetCopies};
+use crate::cluster::Ticks;
+use crate::controller::view::{CollectionState, Flow, ProducerView};
+use crate::desired::Subject;
+use crate::ldmsd::observation::ObservedPlugin;
+use crate::notation::{MonoTime, Name, Now};
+use crate::status::Refusal;
+
+/// The name prefixes of plugins that sample only when a job, a mount or a message appears.
+const EVENT_DRIVEN_PLUGINS: [&str; 9] = [
+    "app_sampler",
+    "linux_proc_sampler",
+    "jobinfo",
+    "hello_",
+    "blob_",
+    "stream_",
+    "json_stream_sampler",
+    "slurm_sampler",
+    "lustre_",
+];
+
+/// A plugin that should be sampling and is not.
+#[derive(Debug)]
+pub(in crate::controller) struct PluginFault {
+    pub(in crate::controller) plugin: Name,
+    pub(in crate::controller) fault: SamplingFault,
+    /// The names of the plugin's metric sets.
+    pub(in crate::controller) sets: Vec<String>,
+    /// The schedule on which the plugin should have sampled, if it is known.
+    pub(in crate::controller) sampled: Option<Ticks>,
+    pub(in crate::controller) since: MonoTime,
+}
+
+impl Reconciler {
+    pub(in crate::controller) fn copies(&self) -> &SetCopies {
+        &self.copies
+    }
+
+    pub(in crate::controller) fn take_copies(&mut self) -> SetCopies {
+        std::mem::take(&mut self.copies)
+    }
+
+    pub(in crate::controller) fn sampling(&self) -> &SamplingTracker {
+        &self.sampling
+    }
+
+    /// Returns the metric sets to query for a quick check of a producer.
+    pub(in crate::controller) fn watched_sets(&self, producer: &Name) -> Vec<String> {
+        let watched: Vec<String> = self.copies.watched(producer).map(|(set, _)| set.to_string()).collect();
+        if !watched.is_empty() {
+            return watched;
+        }
+        let sets = self.observed.producers.get(producer).into_iter().flat_map(|observed| &observed.sets);
+        sets.filter(|set| set.state.is_ready()).take(1).map(|set| set.instance.clone()).collect()
+    }
+
+    /// Records the metric sets that the daemon has listed. Returns the progress of each producer.
+    pub(in crate::controller) fn record_collected(
+        &mut self,
+        collected: Collected,
+        now: Now,
+    ) -> BTreeMap<Name, ProducerProgress> {
+        let stored = collected.stored.clone();
+        let progress = self.copies.record(collected, now.mono);
+        if let Some(stored) = stored {
+            self.copies.record_stored(&self.observed.policies, &stored);
+        }
+        progress
+    }
+
+    /// Sets the flows of some producers. Returns whether one of them has entered or left a stuck state.
+    pub(in crate::controller) fn update_flows(&mut self, flows: Vec<(Name, Flow)>) -> bool {
+        let mut has_changed = false;
+        for (producer, flow) in flows {
+            let Some(view) = self.view.producers.get_mut(&producer) else { continue };
+            let before = stuck_state(view);
+            view.flow = flow;
+            has_changed |= stuck_state(view) != before;
+        }
+        has_changed
+    }
+
+    /// Forgets the flow of a producer whose daemon is back. Only later polls can show whether its connection is dead.
+    pub(in crate::controller) fn reset_flow(&mut self, producer: &Name) {
+        self.copies.reset_pending_fetches(producer);
+        if let Some(view) = self.view.producers.get_mut(producer) {
+            view.flow = Flow::default();
+        }
+    }
+
+    /// Returns the plugin that produces a metric set, and its interval: from the set's hint, or else as it was started.
+    pub(in crate::controller) fn plugin_of_set(&self, set: &str) -> Option<(&Name, Duration)> {
+        let produces_set = |plugin: &ObservedPlugin| plugin.sets.iter().any(|produced| produced.instance == set);
+        let (plugin, _) = self.observed.plugins.iter().find(|(_, plugin)| produces_set(plugin))?;
+        let interval = match self.observed.published.get(set).and_then(|published| published.hint) {
+            Some(hint) => Duration::from_micros(hint.interval_us),
+            None => self.sampling.interval(plugin)?,
+        };
+        Some((plugin, interval))
+    }
+
+    /// Returns the reported refusals of a daemon that is up, except for plugins that have nothing to sample on its host.
+    pub(in crate::controller) fn refusals(
+        &self,
+        plugin_stats: &PluginStats,
+    ) -> impl Iterator<Item = (&Subject, &Refusal)> {
+        let absent = self.faults(plugin_stats).into_iter().filter(|plugin| plugin.fault == SamplingFault::Absent);
+        let absent: Vec<Subject> = absent.map(|fault| Subject::Plugin(fault.plugin)).collect();
+        self.retries.refusals().filter(move |(subject, _)| self.is_up() && !absent.contains(subject))
+    }
+
+    /// Returns the plugins that should be sampling and are not.
+    pub(in crate::controller) fn faults(&self, plugin_stats: &PluginStats) -> Vec<PluginFault> {
+        if !self.is_up() {
+            return Vec::new();
+        }
+        let refused = self.refused_plugins();
+        let mut faults = Vec::new();
+        for (plugin, fault, sampled, since) in self.sampling.faults(plugin_stats, &refused) {
+            let has_never_sampled =
+                fault == SamplingFault::Silent || (fault == SamplingFault::Blocked && sampled.is_none());
+            // A refused plugin has been reported already, and an event-driven plugin may have had no event yet.
+            if has_never_sampled && (refused.contains(plugin) || self.is_event_driven(plugin)) {
+                continue;
+            }
+            let sets = self.observed.plugins.get(plugin).into_iter().flat_map(|observed| &observed.sets);
+            let sets = sets.map(|set| set.instance.clone()).collect();
+            faults.push(PluginFault { plugin: plugin.clone(), fault, sets, sampled, since });
+        }
+        faults
+    }
+
+    fn refused_plugins(&self) -> BTreeSet<Name> {
+        let plugins = self.retries.refusals().filter_map(|(subject, _)| match subject {
+            Subject::Plugin(plugin) => Some(plugin.clone()),
+            _ => None,
+        });
+        plugins.collect()
+    }
+
+    /// Returns whether a plugin waits for events. For a plugin that has never sampled anywhere, only its name shows that.
+    fn is_event_driven(&self, plugin: &Name) -> bool {
+        let library =
+            self.observed.plugins.get(plugin).and_then(|observed| observed.plugin.as_deref()).unwrap_or(plugin);
+        EVENT_DRIVEN_PLUGINS.iter().any(|prefix| library.starts_with(prefix))
+    }
+}
+
+/// Returns the state of a producer, if it is stuck.
+fn stuck_state(producer: &ProducerView) -> Option<CollectionState> {
+    let state = producer.state();
+    matches!(state, CollectionState::Stuck { .. }).then_some(state)
+}

@@ -1,0 +1,35 @@
+//! The input of a reconciler.
+
+use std::collections::BTreeSet;
+
+use crate::arrival::PluginStats;
+use crate::controller::update_schedule::UpdateSchedule;
+use crate::desired::Site;
+use crate::ldmsd::Numbering;
+use crate::notation::{Name, Now};
+
+/// An agent's connection to its daemon.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::controller) struct AgentSession {
+    /// Distinguishes this connection from earlier ones, whose reports are ignored.
+    pub(in crate::controller) id: u64,
+    /// The daemon's process ID; `None` on LDMS 4.4, which does not report it.
+    pub(in crate::controller) pid: Option<u32>,
+    pub(in crate::controller) numbering: Numbering,
+}
+
+/// What a reconciler may know about the rest of the cluster.
+pub(in crate::controller) struct ReconcileContext<'a> {
+    pub(in crate::controller) site: &'a Site,
+    pub(in crate::controller) schedule: &'a UpdateSchedule,
+    pub(in crate::controller) plugin_stats: &'a PluginStats,
+    /// Whether a planner needs the weights of the daemon's metric sets.
+    pub(in crate::controller) is_weighed: bool,
+    /// Whether the operator has paused the daemon, so that it gets no commands.
+    pub(in crate::controller) is_paused: bool,
+    /// The aggregators to which the daemon has advertised itself, and which have no connection to it.
+    pub(in crate::controller) disconnected_aggregators: BTreeSet<Name>,
+    /// The daemon's producers whose hosts have changed address and whose daemons are down.
+    pub(in crate::controller) moved_and_down: BTreeSet<Name>,
+    pub(in crate::controller) now: Now,
+}

@@ -1,0 +1,72 @@
+//! The results of a reconciler, which the controller applies.
+
+use crate::agent::Order;
+use crate::controller::finding::Finding;
+use crate::facts::Fact;
+use crate::notation::time::earlier;
+use crate::notation::{MonoTime, Name};
+
+/// What a report of an agent means for the rest of the controller.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct ObserveOutcome {
+    /// The report contains nothing new, so the daemon need not be reconciled.
+    pub(in crate::controller) is_unchanged: bool,
+    /// The group must be planned again: the view has changed, or the report covers a producer that the plan awaits.
+    pub(in crate::controller) needs_replan: bool,
+    /// Some producers offer more or fewer sets than before.
+    pub(in crate::controller) set_count_changed: bool,
+    /// Something has changed that the downstream aggregators must know.
+    pub(in crate::controller) source_changed: bool,
+    /// The daemon has applied or refused the changes in flight.
+    pub(in crate::controller) order_completed: bool,
+    /// The number of ready metric sets that have disappeared from producers that are still to be collected.
+    pub(in crate::controller) sets_deleted: usize,
+    /// The producers to which the daemon has connected since the previous report.
+    pub(in crate::controller) connected: Vec<Name>,
+    /// The plugins with a new sample, and whether the sample is on time; `None` if samples were not queried.
+    pub(in crate::controller) samples: Option<Vec<(Name, bool)>>,
+    /// Set if a service was enabled, possibly after aggregators had connected. Lists the daemon's own producers, to which
+    /// it may also have connected too early.
+    pub(in crate::controller) started_before_services: Option<Vec<Name>>,
+    /// The daemon went down with changes in flight. The checkpoint must record which of them may have been applied,
+    /// because the daemon does not report everything.
+    pub(in crate::controller) order_interrupted: bool,
+    /// The event that the daemon has come up or gone down. Once an aggregator's group has a plan, the planner's event is
+    /// more informative.
+    pub(in crate::controller) health_event: Option<Fact>,
+    /// Other events for operators.
+    pub(in crate::controller) facts: Vec<Fact>,
+}
+
+/// The result of comparing a daemon with its desired state.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct ReconcileOutcome {
+    /// The changes or the query to send.
+    pub(in crate::controller) order: Option<Order>,
+    /// Events for operators.
+    pub(in crate::controller) facts: Vec<Fact>,
+    /// When to reconcile again even if nothing changes.
+    pub(in crate::controller) requeue_at: Option<MonoTime>,
+    /// The group must be planned again, because the daemon's view has changed.
+    pub(in crate::controller) needs_replan: bool,
+    /// Something has changed that the downstream aggregators must know.
+    pub(in crate::controller) source_changed: bool,
+    /// All current findings of the daemon; `None` while it is changing, so that the previous findings stand.
+    pub(in crate::controller) findings: Option<Vec<Finding>>,
+    /// Set if no change is due, so that the checkpoint can record the daemon.
+    pub(in crate::controller) checkpoint: Option<Activity>,
+}
+
+impl ReconcileOutcome {
+    /// Requests another reconciliation no later than `deadline`.
+    pub(in crate::controller) fn requeue_by(&mut self, deadline: impl Into<Option<MonoTime>>) {
+        self.requeue_at = earlier(self.requeue_at, deadline.into());
+    }
+}
+
+/// Whether a daemon with nothing to send is still waiting for producers to stop or to be handed over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum Activity {
+    AtRest,
+    Busy,
+}

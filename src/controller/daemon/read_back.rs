@@ -1,0 +1,60 @@
+//! Decides which parts of a daemon are queried after changes, so that the observation shows their effect.
+
+use std::collections::BTreeSet;
+
+use super::polling::is_full_query_cheaper;
+use crate::agent::Scope;
+use crate::desired::{Change, DaemonConfig, Run, Subject};
+use crate::ldmsd::observation::ProducerState;
+use crate::ldmsd::{Observation, Verb};
+use crate::notation::Name;
+
+/// Returns the parts of a daemon that `changes` may affect on the way from `observed` to `config`.
+pub(super) fn scope_after(changes: &[Change], config: &DaemonConfig, observed: &Observation) -> Scope {
+    let mut scope = Scope::default();
+    let mut producers = BTreeSet::new();
+    for change in changes {
+        match &change.subject {
+            Subject::ProducerStopped(name) | Subject::Producer(name) | Subject::Advertiser(name) => {
+                producers.insert(name.clone());
+            }
+            Subject::ProducersStarted(_) => producers.extend(producers_to_start(config, observed)),
+            Subject::Updater(_) | Subject::Boost(_) => scope.updaters = true,
+            Subject::ProducerListener(_) => scope.listeners = true,
+            Subject::StoragePolicy(_) => scope.policies = true,
+            Subject::Plugin(_) => {
+                scope.plugins = true;
+                // When a store is re-created, its storage policies are deleted first.
+                scope.policies |= change.steps.iter().any(|step| step.command.verb == Verb::StrgpDel);
+            }
+            Subject::AuthDomain(_)
+            | Subject::Listener(_)
+            | Subject::Environment(_)
+            | Subject::Setting(_)
+            | Subject::LogFile
+            | Subject::Service(_)
+            | Subject::Subscription(_) => {}
+        }
+    }
+    if is_full_query_cheaper(producers.len(), observed) {
+        scope.all_producers = true;
+    } else {
+        scope.producers = producers.into_iter().collect();
+    }
+    scope
+}
+
+/// Returns the producers that are about to be started. The change itself names them only in a regular expression.
+fn producers_to_start(config: &DaemonConfig, observed: &Observation) -> BTreeSet<Name> {
+    let is_running = |name: &Name| {
+        let state = observed.producers.get(name).map(|producer| producer.state);
+        state.is_some_and(|state| !matches!(state, ProducerState::Stopped | ProducerState::Standby))
+    };
+    let configured = config.producers.iter().map(|(name, wanted)| (name, wanted.run));
+    let advertised = config.advertised.iter().map(|(name, run)| (name, *run));
+    configured
+        .chain(advertised)
+        .filter(|(name, run)| matches!(run, Run::Started | Run::Standby) && !is_running(name))
+        .map(|(name, _)| name.clone())
+        .collect()
+}

@@ -1,0 +1,53 @@
+//! Schedules one-off queries for a daemon's metric sets and for its command counter.
+
+use std::time::Duration;
+
+use crate::agent::Scope;
+use crate::notation::MonoTime;
+use crate::notation::time::earlier;
+
+/// The shortest time between two requested polls of a sampler's metric sets.
+const MIN_SET_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The pending one-off queries of a daemon.
+#[derive(Debug, Default)]
+pub(super) struct RefreshRequests {
+    set_poll_at: Option<MonoTime>,
+    last_set_poll_at: Option<MonoTime>,
+    counter_read_at: Option<MonoTime>,
+}
+
+impl RefreshRequests {
+    /// Requests a poll of the plugins and their metric sets, as soon as [`MIN_SET_POLL_INTERVAL`] allows.
+    pub(super) fn request_set_poll(&mut self, now: MonoTime) {
+        let earliest = self.last_set_poll_at.map_or(now, |last| last + MIN_SET_POLL_INTERVAL);
+        self.set_poll_at.get_or_insert(earliest.max(now));
+    }
+
+    pub(super) fn request_counter_read(&mut self, time: MonoTime) {
+        self.counter_read_at = Some(time);
+    }
+
+    pub(super) fn is_counter_read_pending(&self) -> bool {
+        self.counter_read_at.is_some()
+    }
+
+    /// Removes one request that is due, and returns its scope.
+    pub(super) fn take_due(&mut self, now: MonoTime) -> Option<Scope> {
+        if self.set_poll_at.is_some_and(|deadline| deadline <= now) {
+            self.set_poll_at = None;
+            self.last_set_poll_at = Some(now);
+            Some(Scope { plugins: true, ..Scope::default() })
+        } else if self.counter_read_at.is_some_and(|deadline| deadline <= now) {
+            self.counter_read_at = None;
+            // Even a query with an empty scope reads the counter.
+            Some(Scope::default())
+        } else {
+            None
+        }
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        earlier(self.set_poll_at, self.counter_read_at)
+    }
+}

@@ -1,0 +1,134 @@
+//! Records what other components want of a daemon. These methods send nothing: the next reconciliation acts on them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Reconciler;
+use super::policy_quarantine::PolicyQuarantine;
+use crate::agent::Target;
+use crate::desired::{Assignment, Site, Subject};
+use crate::notation::{MonoTime, Name, NameSet, Now, Shared};
+
+impl Reconciler {
+    /// Sets a new assignment. It bypasses the backoffs that could delay a failover.
+    pub(in crate::controller) fn assign(&mut self, assignment: Arc<Assignment>) {
+        let has_same_producers = self.assignment.as_ref().is_some_and(|current| current.gives_the_same_as(&assignment));
+        if !has_same_producers {
+            self.retries.on_desired_state_changed();
+        }
+        self.assignment = Some(assignment);
+        self.view.in_sync = false;
+        self.conflicts.arm_bypass();
+    }
+
+    /// Sets the assignment that the planner has already made, without resetting any backoff.
+    pub(in crate::controller) fn restore_assignment(&mut self, assignment: Option<Arc<Assignment>>) {
+        self.assignment = assignment;
+    }
+
+    /// Adapts to a new configuration, which also gives quarantined storage policies another chance.
+    pub(in crate::controller) fn reconfigure(&mut self, before: &Site, after: &Site) {
+        self.quarantine = PolicyQuarantine::default();
+        self.on_plugins_changed();
+        let previous_services = before.relations.services_of(&before.cluster, self.name());
+        let services = after.relations.services_of(&after.cluster, self.name());
+        self.lacks_services |= !services.is_subset(&previous_services);
+        let group = after.group_of(&self.target.daemon);
+        let is_configured = |producer: &Name| group.is_some_and(|group| group.producers.contains_key(producer));
+        self.reconnections.retain(is_configured);
+        self.moved_hosts.retain(is_configured);
+    }
+
+    /// Records that the configured schedules or options of some plugins have changed.
+    pub(in crate::controller) fn on_plugins_changed(&mut self) {
+        self.conflicts.arm_bypass();
+        self.retries.on_desired_state_changed();
+    }
+
+    /// Replaces the target by one that differs only in its observed sections.
+    pub(in crate::controller) fn set_target(&mut self, target: Shared<Target>) {
+        self.target = target;
+    }
+
+    /// Sets whether the daemon's group is waiting for metric sets. Returns whether that has changed.
+    pub(in crate::controller) fn set_awaits_sets(&mut self, awaits_sets: bool) -> bool {
+        std::mem::replace(&mut self.awaits_sets, awaits_sets) != awaits_sets
+    }
+
+    /// Sets the advertisers to which this aggregator has no connection. Returns the previous ones if they have changed.
+    pub(in crate::controller) fn replace_disconnected_advertisers(&mut self, advertisers: NameSet) -> Option<NameSet> {
+        let current = &mut self.view.source.disconnected_advertisers;
+        if *current == advertisers {
+            return None;
+        }
+        Some(std::mem::replace(current, advertisers))
+    }
+
+    /// Records that the daemon responds, but keeps counting as down because it is in a crash loop.
+    pub(in crate::controller) fn on_crash_backoff(&mut self) {
+        self.view.is_since_unknown = true;
+    }
+
+    /// Records that an aggregator has closed a dead connection from this daemon's advertiser.
+    pub(in crate::controller) fn on_disconnected_by(&mut self, aggregator: &Name) {
+        self.advertisers.on_closed_by(aggregator.clone());
+    }
+
+    /// Records that the host of a producer lost an address `age` ago.
+    pub(in crate::controller) fn on_producer_host_moved(&mut self, producer: &Name, age: Duration, now: Now) {
+        self.moved_hosts.insert(producer.clone(), age, now.mono);
+    }
+
+    /// Requests a restart of a producer whose connection is dead.
+    pub(in crate::controller) fn reconnect(&mut self, producer: &Name) {
+        self.reconnections.request_restart(producer.clone());
+    }
+
+    /// Requests a check of whether a producer connected before its services were enabled.
+    pub(in crate::controller) fn recheck_subscription(&mut self, producer: &Name, now: Now) {
+        let is_started = self.observed.producers.get(producer).is_some_and(|observed| observed.state.is_started());
+        // Producers are started by regular expression, so a start in flight may include any assigned producer.
+        if is_started || (self.is_assigned(producer) && self.has_producer_start_in_flight()) {
+            self.reconnections.request_check(producer.clone(), now.mono);
+        }
+    }
+
+    fn has_producer_start_in_flight(&self) -> bool {
+        let changes = self.in_flight.as_deref().unwrap_or_default();
+        changes.iter().any(|change| matches!(change.subject, Subject::ProducersStarted(_)))
+    }
+
+    /// Requests a temporary fast updater for some producers. For the arguments, see [`super::boosts::Boosts::add`].
+    pub(in crate::controller) fn boost(
+        &mut self,
+        site: &Site,
+        producers: BTreeSet<Name>,
+        sets: &BTreeMap<String, String>,
+        offered: Option<usize>,
+        now: Now,
+    ) {
+        if self.is_up()
+            && let Some(group) = site.group_of(self.name())
+        {
+            self.boosts.add(&group.updaters, producers, sets, offered, now);
+        }
+    }
+
+    /// Requests a poll of this sampler's metric sets, because an aggregator sees other sets than the sampler reported.
+    pub(in crate::controller) fn request_set_poll(&mut self, now: Now) {
+        self.refresh.request_set_poll(now.mono);
+    }
+
+    /// Requests a read of the command counter at `time`, because the daemon counts subscriptions as commands.
+    pub(in crate::controller) fn request_counter_read(&mut self, time: MonoTime) {
+        self.refresh.request_counter_read(time);
+    }
+
+    /// Marks the daemon as being in its desired state, for tests of other components.
+    #[cfg(test)]
+    pub(in crate::controller) fn pretend_in_sync(&mut self) {
+        self.view.in_sync = true;
+        self.view.source.is_configured = true;
+    }
+}

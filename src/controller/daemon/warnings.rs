@@ -1,0 +1,33 @@
+//! Remembers which warnings about a daemon have been reported, so that the operator gets each only once.
+
+use std::collections::BTreeSet;
+
+use crate::facts::Fact;
+use crate::notation::Name;
+
+#[derive(Debug, Default)]
+pub(super) struct ReportedWarnings {
+    /// The objects that have left the configuration, and that the daemon keeps until it restarts.
+    kept_until_restart: BTreeSet<String>,
+    /// The ways in which the daemon deviates from the configuration because of its LDMS version.
+    deviations: BTreeSet<&'static str>,
+}
+
+impl ReportedWarnings {
+    /// Returns a warning that the daemon deviates from the configuration, unless this deviation has been reported.
+    pub(super) fn report_deviation(&mut self, daemon: &Name, what: &'static str, why: &str) -> Option<Fact> {
+        let is_new = self.deviations.insert(what);
+        is_new.then(|| Fact::warning(format!("{daemon} {what}")).because(why))
+    }
+
+    /// Sets the objects that only a restart removes. Returns a warning for each new one.
+    pub(super) fn report_kept_until_restart(&mut self, daemon: &Name, objects: BTreeSet<String>) -> Vec<Fact> {
+        let mut warnings = Vec::new();
+        for kept in objects.difference(&self.kept_until_restart) {
+            let what = format!("{kept} has left the configuration of {daemon}, which keeps it until it restarts");
+            warnings.push(Fact::warning(what));
+        }
+        self.kept_until_restart = objects;
+        warnings
+    }
+}
