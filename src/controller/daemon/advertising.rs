@@ -1,4 +1,4 @@
-//! Finds the advertisers of a daemon that must be restarted, because their aggregators have no connection to the daemon.
+//! Finds the advertisers that must be restarted, because their aggregators have no connection to the daemon.
 //!
 //! Such an advertiser may still report that it is connected, so only the aggregator's side reveals the problem.
 

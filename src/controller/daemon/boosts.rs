@@ -1,9 +1,9 @@
 //! Runs temporary fast updaters (boosts), which shorten the gap in the data after a producer has moved.
 //!
 //! A daemon looks a set up only at an updater's tick, and does not update the set during its first second
-//! ([`crate::ldmsd::operations::ticks`]). An updater for just the moved sets, with an interval of 0.1 s, shortens the gap from
-//! several seconds to little more than one. A producer connects within a second, its sets are looked up at the next tick,
-//! and they are updated a second later. A boost therefore ends after a fixed time, without a query.
+//! ([`crate::ldmsd::operations::ticks`]). An updater for just the moved sets, with an interval of 0.1 s, shortens the
+//! gap from several seconds to little more than one. A producer connects within a second, its sets are looked up at the
+//! next tick, and they are updated a second later. A boost therefore ends after a fixed time, without a query.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -69,8 +69,9 @@ impl RegularUpdater<'_> {
 impl Boosts {
     /// Adds boosts for what `updaters` fetch from `producers`.
     ///
-    /// `sets` limits the boosts to some sets, and gives the schema of each; if it is empty, all sets are boosted. `offered`
-    /// is the number of sets of the producers, or `None` for new producers that no aggregator has collected yet.
+    /// `sets` limits the boosts to some sets, and gives the schema of each; if it is empty, all sets are
+    /// boosted. `offered` is the number of sets of the producers, or `None` for new producers that no aggregator
+    /// has collected yet.
     pub(super) fn add(
         &mut self,
         updaters: &[Updater],
@@ -153,7 +154,8 @@ impl Boosts {
 }
 
 impl Boost {
-    /// Starts the boost's time when the daemon is first seen to run it, and extends a bulk start that is making progress.
+    /// Starts the boost's time when the daemon is first seen to run it, and extends a bulk start that
+    /// is making progress.
     fn update_deadline(&mut self, observed: &Observation, now: MonoTime) {
         if !self.has_started && observed.updaters.get(&self.config.name).is_some_and(|updater| updater.running) {
             let interval = Duration::from_micros(self.config.interval_us.unsigned_abs());
@@ -172,7 +174,8 @@ impl Boost {
     }
 }
 
-/// Returns the match list of a boost: the `named` sets, or else what the regular updaters fetch. An empty list matches all.
+/// Returns the match list of a boost: the `named` sets, or else what the regular updaters fetch. An
+/// empty list matches all.
 fn set_matches(named: &BTreeSet<String>, updaters: &[&RegularUpdater<'_>]) -> Vec<SetMatch> {
     if !named.is_empty() {
         sets_by_name(named)

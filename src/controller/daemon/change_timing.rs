@@ -9,8 +9,9 @@
 //! | Removes an updater that is being replaced | The tick that the new updater misses |
 //!
 //! On the development branch, a storing aggregator crashes if a set is deleted while it is fetching that set
-//! ([`crate::ldmsd::operations::deadly`]). That is why deletions wait until no fetch is under way. A stuck producer is the
-//! exception: its fetch hangs, so none of its samples is on the way to a store, and every moment of waiting loses samples.
+//! ([`crate::ldmsd::operations::deadly`]). That is why deletions wait until no fetch is under way. A stuck
+//! producer is the exception: its fetch hangs, so none of its samples is on the way to a store, and every moment
+//! of waiting loses samples.
 
 use std::time::Duration;
 
@@ -40,8 +41,8 @@ pub(super) struct DueChanges {
 }
 
 impl Reconciler {
-    /// Selects the changes to send now, and requeues the daemon for the others. `deletion_delay` is the time until metric
-    /// sets can be deleted safely.
+    /// Selects the changes to send now, and requeues the daemon for the others. `deletion_delay` is the time until
+    /// metric sets can be deleted safely.
     pub(super) fn select_due(
         &mut self,
         needed: Vec<Change>,

@@ -117,8 +117,8 @@ mod tests {
 
     const SECOND_US: u64 = 1_000_000;
 
-    /// Returns the finding after some polls, 5 s apart. `sampled_s` maps the time of a poll to the timestamp of the newest
-    /// sample, both in seconds.
+    /// Returns the finding after some polls, 5 s apart. `sampled_s` maps the time of a poll to the timestamp of the
+    /// newest sample, both in seconds.
     fn finding_for(sampled_s: impl Fn(u64) -> u64) -> Option<FindingKind> {
         let mut clock = HostClock::default();
         for second in (10_000..10_030).step_by(5) {

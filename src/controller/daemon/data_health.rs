@@ -106,7 +106,8 @@ impl Reconciler {
         Some((plugin, interval))
     }
 
-    /// Returns the reported refusals of a daemon that is up, except for plugins that have nothing to sample on its host.
+    /// Returns the reported refusals of a daemon that is up, except for plugins that have nothing to
+    /// sample on its host.
     pub(in crate::controller) fn refusals(
         &self,
         plugin_stats: &PluginStats,
@@ -145,7 +146,8 @@ impl Reconciler {
         plugins.collect()
     }
 
-    /// Returns whether a plugin waits for events. For a plugin that has never sampled anywhere, only its name shows that.
+    /// Returns whether a plugin waits for events. For a plugin that has never sampled anywhere, only
+    /// its name shows that.
     fn is_event_driven(&self, plugin: &Name) -> bool {
         let library =
             self.observed.plugins.get(plugin).and_then(|observed| observed.plugin.as_deref()).unwrap_or(plugin);

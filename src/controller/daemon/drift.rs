@@ -1,8 +1,8 @@
 //! Handles changes that another writer makes to a daemon, most likely a second maestro with another configuration.
 //!
 //! The two would stop and start the same plugins forever, and lose samples each time. After a few rounds,
-//! [`ConflictBackoff`] therefore delays the corrections. A new assignment bypasses the backoff, because a failover is more
-//! urgent.
+//! [`ConflictBackoff`] therefore delays the corrections. A new assignment bypasses the backoff, because a
+//! failover is more urgent.
 //!
 //! Another writer may also have changed state that the daemon does not report, so maestro sends that state again.
 //! [`ResyncLimiter`] allows a short burst of such resyncs, and then one per minute. A resync that is not allowed yet is
@@ -198,7 +198,8 @@ mod tests {
         vec![Change::visible(Subject::Plugin("meminfo".into()), steps)]
     }
 
-    /// Returns the seconds at which a daemon is corrected, if another writer reverts each correction within ten seconds.
+    /// Returns the seconds at which a daemon is corrected, if another writer reverts each correction
+    /// within ten seconds.
     fn correction_times(backoff: &mut ConflictBackoff, seconds: std::ops::Range<u64>) -> Vec<u64> {
         let mut is_wrong = true;
         let is_corrected = |second: &u64| {

@@ -56,8 +56,8 @@ impl Reconciler {
     fn ineffective_commands(&self) -> impl Iterator<Item = Finding> {
         self.retries.ineffective().map(|(subject, command)| {
             let fix = format!(
-                "the last one was `{}`. Something undoes that there, or the daemon takes another value than it is given; \
-                 its log may say why. Maestro sends it less and less often",
+                "the last one was `{}`. Something undoes that there, or the daemon takes another value than it is \
+                 given; its log may say why. Maestro sends it less and less often",
                 command.without_secrets()
             );
             Finding::new(FindingKind::IneffectiveCommands(subject.clone()), fix)

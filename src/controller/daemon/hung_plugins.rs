@@ -1,7 +1,7 @@
 //! Withholds configuration changes from sampler plugins that hang.
 //!
-//! `stop` and `term` wait for the current sample in a thread that also serves aggregators, so sending them to a hung plugin
-//! can cost all samples of the daemon ([`crate::ldmsd::operations::blocking`]).
+//! `stop` and `term` wait for the current sample in a thread that also serves aggregators, so sending them to a hung
+//! plugin can cost all samples of the daemon ([`crate::ldmsd::operations::blocking`]).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use crate::desired::{Change, Subject};
 use crate::ldmsd::Verb;
 use crate::notation::{MonoTime, Name};
 
-/// `stop` needs an observation that was at most this old when the change became necessary. In a large cluster, the regular
-/// observations are minutes apart.
+/// `stop` needs an observation that was at most this old when the change became necessary. In a large cluster, the
+/// regular observations are minutes apart.
 const MAX_OBSERVATION_AGE: Duration = Duration::from_millis(100);
 /// A plugin that stays in one sample for this long no longer delays the changes of other plugins, and is reported.
 const HANG_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,8 +44,8 @@ impl HungPluginGuard {
     pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         // Changes without `stop` only repeat commands that the daemon has probably had.
         self.hung.iter().filter(|plugin| self.pending_stops.contains_key(*plugin)).map(|plugin| {
-            let fix = "the plugin hangs or is blocked, and changing or removing it could block the whole ldmsd. maestro \
-                        applies the changes when the plugin recovers or when you restart the ldmsd";
+            let fix = "the plugin hangs or is blocked, and changing or removing it could block the whole ldmsd. \
+                       maestro applies the changes when the plugin recovers or when you restart the ldmsd";
             Finding::new(FindingKind::PluginChangesWithheld(plugin.clone()), fix)
         })
     }

@@ -93,7 +93,8 @@ impl ProcessIdentity {
     }
 }
 
-/// Returns whether a restart since a record would be noticed. If not, what the record says of the process is unreliable.
+/// Returns whether a restart since a record would be noticed. If not, what the record says of the
+/// process is unreliable.
 pub(super) fn can_detect_restart(record: &DaemonRecord) -> bool {
     record.pid.is_some() || record.cfg_cntr.is_some()
 }

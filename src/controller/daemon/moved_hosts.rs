@@ -1,8 +1,8 @@
 //! Decides when an aggregator's producers are re-created because their hosts have changed address.
 //!
 //! ldmsd resolves a producer's host in `prdcr_add` and caches the address. Each lookup can block the aggregator
-//! ([`crate::ldmsd::operations::blocking`]), so maestro causes one only right after a move, or while the producer cannot
-//! connect to a daemon that is up. The retries cover a resolver that still returns the previous address.
+//! ([`crate::ldmsd::operations::blocking`]), so maestro causes one only right after a move, or while the producer
+//! cannot connect to a daemon that is up. The retries cover a resolver that still returns the previous address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

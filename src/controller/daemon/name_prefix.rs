@@ -1,8 +1,8 @@
 //! Keeps the objects of this cluster apart on an aggregator that another cluster has configured before.
 //!
-//! Both maestros give their updaters, storage policies and plugins the same names. The second maestro therefore prefixes
-//! its names with the name of its cluster. The rest of the controller sees these objects without the prefix. Of the other
-//! cluster's objects, it sees only the updaters.
+//! Both maestros give their updaters, storage policies and plugins the same names. The second maestro therefore
+//! prefixes its names with the name of its cluster. The rest of the controller sees these objects without the prefix.
+//! Of the other cluster's objects, it sees only the updaters.
 
 use std::path::Path;
 
@@ -14,8 +14,9 @@ use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 use crate::notation::Name;
 
 impl Reconciler {
-    /// Translates the object names in a report to those that the controller uses. Returns an event when it first finds
-    /// that another cluster has configured the aggregator. `cluster` is this cluster's name in etcd, or its file's path.
+    /// Translates the object names in a report to those that the controller uses. Returns an event when it
+    /// first finds that another cluster has configured the aggregator. `cluster` is this cluster's name in
+    /// etcd, or its file's path.
     pub(in crate::controller) fn strip_name_prefix(
         &mut self,
         report: &mut Report,

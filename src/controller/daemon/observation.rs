@@ -132,7 +132,8 @@ impl Reconciler {
         ProducerView { is_idle: is_idle(&view, name, &self.observed), ..view }
     }
 
-    /// Weighs a sampler's metric sets by size and sampling interval. The fetch interval stands in for an unknown interval.
+    /// Weighs a sampler's metric sets by size and sampling interval. The fetch interval stands in for
+    /// an unknown interval.
     pub(super) fn weigh_sets(&self, site: &Site) -> SetsView {
         let collector = site.relations.collected_by(self.name()).first();
         let group = collector.and_then(|(group, _)| site.cluster.groups.get(group));

@@ -25,14 +25,14 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) connected: Vec<Name>,
     /// The plugins with a new sample, and whether the sample is on time; `None` if samples were not queried.
     pub(in crate::controller) samples: Option<Vec<(Name, bool)>>,
-    /// Set if a service was enabled, possibly after aggregators had connected. Lists the daemon's own producers, to which
-    /// it may also have connected too early.
+    /// Set if a service was enabled, possibly after aggregators had connected. Lists the daemon's own producers, to
+    /// which it may also have connected too early.
     pub(in crate::controller) started_before_services: Option<Vec<Name>>,
     /// The daemon went down with changes in flight. The checkpoint must record which of them may have been applied,
     /// because the daemon does not report everything.
     pub(in crate::controller) order_interrupted: bool,
-    /// The event that the daemon has come up or gone down. Once an aggregator's group has a plan, the planner's event is
-    /// more informative.
+    /// The event that the daemon has come up or gone down. Once an aggregator's group has a plan, the planner's event
+    /// is more informative.
     pub(in crate::controller) health_event: Option<Fact>,
     /// Other events for operators.
     pub(in crate::controller) facts: Vec<Fact>,

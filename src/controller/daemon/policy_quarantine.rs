@@ -1,8 +1,9 @@
 //! Finds and withholds a storage policy that crashes its daemon, so that the other policies keep storing.
 //!
-//! For example, an empty list in a metric set crashes every ldmsd that stores the set without a decomposition, at the second
-//! sample. After a crash soon after policies were started, these policies are started one at a time, and those for sets
-//! with lists last. A policy that is the only suspect of its second crash is quarantined until the configuration changes.
+//! For example, an empty list in a metric set crashes every ldmsd that stores the set without a decomposition, at the
+//! second sample. After a crash soon after policies were started, these policies are started one at a time, and those
+//! for sets with lists last. A policy that is the only suspect of its second crash is quarantined until the
+//! configuration changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -95,8 +96,8 @@ impl PolicyQuarantine {
 
     pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         self.quarantined.iter().map(|policy| {
-            let fix = "the other policies store. If its metric sets have lists, one may be empty: add a `decomposition` \
-                       of the type `as_is`. maestro tries it again when the configuration changes";
+            let fix = "the other policies store. If its metric sets have lists, one may be empty: add a \
+                       `decomposition` of the type `as_is`. maestro tries it again when the configuration changes";
             let loss = Loss::NotStored { policy: policy.clone(), sets: 1 };
             Finding { loss, ..Finding::new(FindingKind::CrashingPolicy(policy.clone()), fix) }
         })
@@ -107,7 +108,8 @@ impl PolicyQuarantine {
 mod tests {
     use super::*;
 
-    /// Simulates a daemon that crashes 2 s after `culprit` starts. Returns its final policies, and the number of crashes.
+    /// Simulates a daemon that crashes 2 s after `culprit` starts. Returns its final policies, and the
+    /// number of crashes.
     fn simulate(policies: &[&str], culprit: &str) -> (BTreeSet<Name>, usize) {
         let all: BTreeSet<Name> = policies.iter().map(|policy| Name::from(*policy)).collect();
         let mut quarantine = PolicyQuarantine::default();

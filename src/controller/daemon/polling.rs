@@ -1,9 +1,9 @@
 //! Decides which producers are polled, and how often, while maestro waits for their progress.
 //!
-//! No cheap query shows the progress of a producer that is being handed over or restarted: `prdcr_stats` counts connections
-//! and sets, but not the ready sets. So maestro polls the status of just these producers, when it can have changed. An
-//! aggregator with 100,000 sets would do little else than respond (0.2 s and 10 MB per response), so it is polled in
-//! rounds, a few thousand sets at a time.
+//! No cheap query shows the progress of a producer that is being handed over or restarted: `prdcr_stats` counts
+//! connections and sets, but not the ready sets. So maestro polls the status of just these producers, when it can have
+//! changed. An aggregator with 100,000 sets would do little else than respond (0.2 s and 10 MB per response), so it is
+//! polled in rounds, a few thousand sets at a time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -233,7 +233,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Returns the queries that are sent within some time to a daemon whose `producers` producers have `sets` sets each.
+    /// Returns the queries that are sent within some time to a daemon whose `producers` producers
+    /// have `sets` sets each.
     fn simulate(producers: usize, sets: usize, within: Duration) -> Vec<(MonoTime, Scope)> {
         let name = |number: usize| Name::from(format!("s-{number}"));
         let observed = Observation {

@@ -14,7 +14,8 @@ use crate::facts::Fact;
 use crate::notation::Now;
 
 impl Reconciler {
-    /// Returns the changes that bring the daemon closer to its desired state. If none is due, may return a query instead.
+    /// Returns the changes that bring the daemon closer to its desired state. If none is due, may
+    /// return a query instead.
     ///
     /// The caller passes the returned order through [`Reconciler::dispatch`] before sending it.
     pub(in crate::controller) fn reconcile(&mut self, context: ReconcileContext<'_>) -> ReconcileOutcome {
@@ -66,7 +67,8 @@ impl Reconciler {
         order
     }
 
-    /// Invalidates the write-only state after another writer's change, so that it is sent again. Resyncs are rate-limited.
+    /// Invalidates the write-only state after another writer's change, so that it is sent again.
+    /// Resyncs are rate-limited.
     fn resync_after_drift(&mut self, site: &Site, outcome: &mut ReconcileOutcome, now: Now) {
         if self.resync.try_start(now.mono) {
             self.last_applied.doubt();
@@ -142,7 +144,8 @@ impl Reconciler {
         }
     }
 
-    /// Publishes that the daemon has had all changes that can be sent now, and the weights of its sets if they are needed.
+    /// Publishes that the daemon has had all changes that can be sent now, and the weights of its sets
+    /// if they are needed.
     fn mark_configured(&mut self, site: &Site, is_weighed: bool, outcome: &mut ReconcileOutcome) {
         outcome.source_changed = !self.view.source.is_configured;
         self.view.source.is_configured = true;

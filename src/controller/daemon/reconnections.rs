@@ -1,9 +1,10 @@
 //! Restarts the producers of an aggregator whose connections are dead, or were made before a service was enabled.
 //!
-//! A subscription takes effect when the connection is made, and only if the stream or message service is enabled by then
-//! ([`crate::ldmsd::operations::subscriptions`]). A restarted daemon has no services until maestro enables them, and its
-//! aggregators may connect before that. No daemon reports that such a subscription has no effect, and repeating it does not
-//! help: only a new connection does. The message tags of the previous connection are lost, and are subscribed to again.
+//! A subscription takes effect when the connection is made, and only if the stream or message service is enabled by
+//! then ([`crate::ldmsd::operations::subscriptions`]). A restarted daemon has no services until maestro enables them,
+//! and its aggregators may connect before that. No daemon reports that such a subscription has no effect, and repeating
+//! it does not help: only a new connection does. The message tags of the previous connection are lost, and are
+//! subscribed to again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -99,8 +100,8 @@ impl Reconnections {
     }
 }
 
-/// Returns whether a wanted service may still be disabled. Either the daemon is unconfigured, or its process was never sent
-/// a service that was added to the configuration while no maestro was running.
+/// Returns whether a wanted service may still be disabled. Either the daemon is unconfigured, or its process was never
+/// sent a service that was added to the configuration while no maestro was running.
 pub(super) fn lacks_services(observed: &Observation, last_applied: &LastApplied, wanted: &BTreeSet<Service>) -> bool {
     let is_unconfigured = observed.plugins.is_empty() && observed.producers.is_empty() && observed.updaters.is_empty();
     let was_never_sent = |service: &Service| !last_applied.knows(&Subject::Service(*service));

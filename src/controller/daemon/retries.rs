@@ -1,4 +1,4 @@
-//! Records the result of each change to a daemon, and decides when the change is retried and which refusals are reported.
+//! Records the result of each change, and decides when it is retried and which refusals are reported.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -23,14 +23,15 @@ const INITIAL_BUSY_DELAY: Duration = Duration::from_millis(100);
 /// The first delay after any other result.
 const INITIAL_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(60);
-/// The longest delay of an accepted change that stops something. Each repetition loses samples, so a minute is too short.
+/// The longest delay of an accepted change that stops something. Each repetition loses samples, so a
+/// minute is too short.
 const MAX_STOP_DELAY: Duration = Duration::from_secs(3_600);
 /// An object that is still busy at this delay is considered permanently busy.
 const PERMANENTLY_BUSY_DELAY: Duration = INITIAL_BUSY_DELAY.saturating_mul(8);
 /// How long a change that is no longer needed is remembered, counted from its retry time.
 const RETENTION: Duration = Duration::from_secs(60);
-/// After this number of changes to an object, any further change waits. That allows three rounds of two changes each, such
-/// as a deletion and an addition.
+/// After this number of changes to an object, any further change waits. That allows three rounds of two changes each,
+/// such as a deletion and an addition.
 const FREE_ATTEMPTS: u32 = 6;
 /// An object that has stayed in its desired state for this long starts with a new count of attempts.
 const STABLE_PERIOD: Duration = Duration::from_secs(10);
@@ -154,8 +155,8 @@ impl RefusedChange<'_> {
         }
     }
 
-    /// Returns whether the operator already knows this refusal. After failing to listen on an address, a daemon responds
-    /// to the retry with EEXIST.
+    /// Returns whether the operator already knows this refusal. After failing to listen on an address, a daemon
+    /// responds to the retry with EEXIST.
     fn repeats(&self, reported: &ReportedRefusal) -> bool {
         reported.code == self.code || self.is_existing_listener()
     }
@@ -215,7 +216,8 @@ impl Retries {
         self.expire(now);
     }
 
-    /// Forgets the changes that have not been needed for a while. A change that is needed again sooner keeps its backoff.
+    /// Forgets the changes that have not been needed for a while. A change that is needed again sooner
+    /// keeps its backoff.
     pub(super) fn expire(&mut self, now: MonoTime) {
         self.attempts.retain(|_, attempt| attempt.is_needed || now < attempt.retry_at + RETENTION);
         if self.attempts.is_empty() {
