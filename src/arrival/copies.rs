@@ -275,7 +275,7 @@ impl SetCopies {
     }
 
     /// Returns whether the next poll may show that a set is not stored.
-    pub fn has_suspect_rows(&self) -> bool {
+    pub fn has_suspect_stores(&self) -> bool {
         self.store_progress.values().flat_map(HashMap::values).any(StoreProgress::is_suspect)
     }
 }

@@ -34,7 +34,7 @@ pub use memory::{memory_warning, producer_limits};
 pub use messages::{MissingSets, group_by_cause};
 pub use plugin_stats::PluginStats;
 pub use policy_filter::schemas_of;
-pub use sampling::SamplingTracker;
+pub use sampling::{OverduePlugin, Restart, SamplingTracker};
 
 /// Returns the metric sets that a group does not collect or does not store, and the sets that have reached it, by name.
 pub fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {

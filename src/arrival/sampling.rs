@@ -15,6 +15,7 @@ use litemap::LiteMap;
 use super::plugin_stats::MIN_SAMPLES_TO_CLASSIFY;
 use super::{PluginStats, SamplingFault};
 use crate::cluster::Ticks;
+use crate::desired::SamplerPlugin;
 use crate::ldmsd::observation::NewestSample;
 use crate::notation::shared::Dense;
 use crate::notation::time::{MonoTime, WallTime, fraction};
@@ -33,6 +34,26 @@ const MIN_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Returns whether a plugin that should sample every `interval` is overdue after `stalled_for` without a sample.
 fn is_late(stalled_for: Duration, interval: Duration) -> bool {
     stalled_for > 2 * interval + LATE_MARGIN
+}
+
+/// How an interrupted plugin is restarted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Restart {
+    /// Send `start`.
+    Start,
+    /// Unload the plugin, load it again, and start it.
+    Reload,
+}
+
+/// A plugin that should have sampled.
+#[derive(Debug)]
+pub struct OverduePlugin<'a> {
+    pub name: &'a Name,
+    pub fault: SamplingFault,
+    /// When the plugin should sample; `None` if it has never sampled.
+    pub schedule: Option<Ticks>,
+    /// An estimate, on maestro's clock.
+    pub last_sample_at: MonoTime,
 }
 
 /// The sampling history of the plugins of one daemon.
@@ -148,11 +169,10 @@ impl PluginState {
 }
 
 impl SamplingTracker {
-    /// Sets the plugins that should sample. Each item has the name, the interval, and whether the plugin has an
-    /// exclusive thread. Plugins that were already configured keep their history.
-    pub fn note_wanted(&mut self, plugins: impl Iterator<Item = (Name, Duration, bool)>, now: MonoTime) {
+    /// Sets the plugins that should sample. Plugins that were already configured keep their history.
+    pub fn set_plugins(&mut self, plugins: impl Iterator<Item = SamplerPlugin>, now: MonoTime) {
         let mut previous = std::mem::take(&mut self.plugins);
-        let configured = plugins.map(|(name, interval, has_exclusive_thread)| {
+        let configured = plugins.map(|SamplerPlugin { name, interval, has_exclusive_thread }| {
             let plugin = match previous.remove(&name) {
                 Some(plugin) if plugin.interval == interval => plugin,
                 Some(plugin) => PluginState { interval, waiting_since: now, ..plugin },
@@ -166,7 +186,7 @@ impl SamplingTracker {
     }
 
     /// Handles a new connection to the daemon. Only polls from now on count as evidence of a fault.
-    pub fn begin_anew(&mut self, now: MonoTime) {
+    pub fn on_connected(&mut self, now: MonoTime) {
         for (_, plugin) in self.plugins.iter_mut() {
             plugin.waiting_since = now;
             plugin.estimated_sampled_at = now;
@@ -178,8 +198,8 @@ impl SamplingTracker {
 
     /// Records the newest sample of each plugin. Returns the plugins that have a new sample to compare with an earlier
     /// one, each with whether the new sample is on schedule.
-    pub fn take_in(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<(Name, bool)> {
-        let previous_poll = self.observed_at();
+    pub fn record_poll(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<(Name, bool)> {
+        let previous_poll = self.last_poll();
         self.polled_at = Some(now);
         self.record_unfinished(newest, now);
         let mut new_samples = Vec::new();
@@ -225,11 +245,11 @@ impl SamplingTracker {
     }
 
     /// Records that a plugin was sent `start`. `was_running` means that the daemon refused the command as busy.
-    pub fn start(&mut self, name: &Name, was_reloaded: bool, was_running: bool, now: MonoTime) {
+    pub fn record_start(&mut self, name: &Name, restart: Restart, was_running: bool, now: MonoTime) {
         let Some(plugin) = self.plugins.get_mut(name) else { return };
         plugin.waiting_since = now;
         plugin.start_attempts += 1;
-        if was_reloaded {
+        if restart == Restart::Reload {
             plugin.reloaded_at = Some(now);
         }
         if !plugin.is_interrupted {
@@ -245,13 +265,19 @@ impl SamplingTracker {
         }
     }
 
-    /// Marks a plugin as interrupted, and decides whether to restart it now. Returns `None` to wait, `Some(false)` to
-    /// start the plugin, and `Some(true)` to reload it first. A plugin that has never sampled is left alone.
+    /// Marks a plugin as interrupted, and decides whether to restart it now. Returns `None` to wait. A plugin that has
+    /// never sampled is left alone.
     ///
     /// Unless `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped is
     /// restarted.
-    pub fn cure(&mut self, name: &Name, fault: SamplingFault, start_is_safe: bool, now: MonoTime) -> Option<bool> {
-        let polled_at = self.observed_at();
+    pub fn decide_restart(
+        &mut self,
+        name: &Name,
+        fault: SamplingFault,
+        start_is_safe: bool,
+        now: MonoTime,
+    ) -> Option<Restart> {
+        let polled_at = self.last_poll();
         let has_unfinished_sample = self.unfinished.contains_key(name);
         let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_at.is_some())?;
         plugin.is_interrupted = true;
@@ -267,18 +293,18 @@ impl SamplingTracker {
             return None;
         }
         let may_reload = plugin.reloaded_at.is_none_or(|reloaded_at| now >= reloaded_at + MIN_RELOAD_INTERVAL);
-        Some(plugin.run_state == RunState::Stopped && !has_unfinished_sample && may_reload)
+        let needs_reload = plugin.run_state == RunState::Stopped && !has_unfinished_sample;
+        Some(if needs_reload && may_reload { Restart::Reload } else { Restart::Start })
     }
 
-    /// Returns the plugins that are overdue since their last sample or start. Each item has the name, the fault, the
-    /// sampling schedule if it is known, and the estimated time of the last sample.
+    /// Returns the plugins that are overdue since their last sample or start.
     ///
     /// `refused` lists the plugins that have no metric sets because the daemon rejects their configuration.
     pub fn faults(
         &self,
         plugin_stats: &PluginStats,
         refused: &BTreeSet<Name>,
-    ) -> impl Iterator<Item = (&Name, SamplingFault, Option<Ticks>, MonoTime)> {
+    ) -> impl Iterator<Item = OverduePlugin<'_>> {
         self.plugins.iter().filter_map(move |(name, plugin)| {
             let fault = if self.is_hung(name, plugin) {
                 SamplingFault::Hung
@@ -286,7 +312,7 @@ impl SamplingTracker {
                 let apparent_fault = self.apparent_fault(name, plugin, plugin_stats, refused.contains(name))?;
                 if self.is_blocked(name, plugin, apparent_fault) { SamplingFault::Blocked } else { apparent_fault }
             };
-            Some((name, fault, plugin.ticks(), plugin.estimated_sampled_at))
+            Some(OverduePlugin { name, fault, schedule: plugin.ticks(), last_sample_at: plugin.estimated_sampled_at })
         })
     }
 
@@ -301,7 +327,7 @@ impl SamplingTracker {
         if plugin.is_interrupted {
             return Some(SamplingFault::Stopped);
         }
-        let stalled_for = self.observed_at() - plugin.waiting_since;
+        let stalled_for = self.last_poll() - plugin.waiting_since;
         let is_overdue = is_late(stalled_for, plugin.interval);
         if !plugin_stats.is_periodic(name) {
             let is_silent = is_overdue
@@ -353,7 +379,7 @@ impl SamplingTracker {
     }
 
     /// Returns the time of the last poll, or [`MonoTime::ORIGIN`] before the first poll.
-    pub fn observed_at(&self) -> MonoTime {
+    pub fn last_poll(&self) -> MonoTime {
         self.polled_at.unwrap_or(MonoTime::ORIGIN)
     }
 
@@ -406,7 +432,10 @@ mod tests {
     /// Returns a tracker whose only plugin should sample every second from `now` on.
     fn tracker_at(now: MonoTime) -> SamplingTracker {
         let mut tracker = SamplingTracker::default();
-        tracker.note_wanted([(plugin(), SECOND, false)].into_iter(), now);
+        tracker.set_plugins(
+            [SamplerPlugin { name: plugin(), interval: SECOND, has_exclusive_thread: false }].into_iter(),
+            now,
+        );
         tracker
     }
 
@@ -426,13 +455,16 @@ mod tests {
         for second in (0..seconds).step_by(2) {
             let now = at(1 + second);
             for (tracker, time_us) in trackers.iter_mut().zip(timestamps_at(second)) {
-                tracker.note_wanted([(plugin(), SECOND, false)].into_iter(), now);
-                for (name, is_on_schedule) in tracker.take_in(&finished_sample(time_us), now) {
+                tracker.set_plugins(
+                    [SamplerPlugin { name: plugin(), interval: SECOND, has_exclusive_thread: false }].into_iter(),
+                    now,
+                );
+                for (name, is_on_schedule) in tracker.record_poll(&finished_sample(time_us), now) {
                     stats.record_sample(name, is_on_schedule);
                 }
             }
         }
-        trackers.map(|tracker| tracker.faults(&stats, &BTreeSet::new()).next().map(|(_, fault, ..)| fault))
+        trackers.map(|tracker| tracker.faults(&stats, &BTreeSet::new()).next().map(|overdue| overdue.fault))
     }
 
     #[test]
@@ -457,7 +489,7 @@ mod tests {
     fn slow_plugin_is_not_hung_if_each_poll_finds_it_in_a_new_sample() {
         let mut tracker = tracker_at(at(0));
         for second in (5..60).step_by(5) {
-            tracker.take_in(&unfinished_sample((1_000 + second) * SECOND_US), at(second));
+            tracker.record_poll(&unfinished_sample((1_000 + second) * SECOND_US), at(second));
             assert_eq!(tracker.faults(&PluginStats::default(), &BTreeSet::new()).count(), 0);
         }
         assert_eq!(tracker.unfinished_for(&plugin()), None, "its configuration can be changed");
@@ -472,16 +504,20 @@ mod tests {
         }
         let mut tracker = tracker_at(at(0));
         for (second, newest) in [(5, 1_005), (10, 1_010), (15, 1_011), (20, 1_011), (25, 1_011), (30, 1_011)] {
-            tracker.take_in(&finished_sample(newest * SECOND_US), at(second));
+            tracker.record_poll(&finished_sample(newest * SECOND_US), at(second));
             if second == 20 {
-                assert_eq!(tracker.cure(&plugin(), SamplingFault::Stopped, false, at(second)), Some(false));
-                tracker.start(&plugin(), false, false, at(second));
+                assert_eq!(
+                    tracker.decide_restart(&plugin(), SamplingFault::Stopped, false, at(second)),
+                    Some(Restart::Start)
+                );
+                tracker.record_start(&plugin(), Restart::Start, false, at(second));
             }
         }
-        let fault = tracker.faults(&stats, &BTreeSet::new()).next().map(|(_, fault, _, since)| (fault, since));
+        let fault =
+            tracker.faults(&stats, &BTreeSet::new()).next().map(|overdue| (overdue.fault, overdue.last_sample_at));
         assert_eq!(fault, Some((SamplingFault::Stopped, at(11))));
 
-        tracker.take_in(&finished_sample(1_033 * SECOND_US), at(35));
+        tracker.record_poll(&finished_sample(1_033 * SECOND_US), at(35));
         assert_eq!(tracker.resumed_at(&plugin(), at(11)), Some(MonoTime::from_micros(32_500_000)));
     }
 
@@ -491,11 +527,11 @@ mod tests {
         let mut starts = 0;
         let mut reloads = 0;
         for second in 0..7_200 {
-            tracker.take_in(&finished_sample(SECOND_US), at(second));
-            if let Some(needs_reload) = tracker.cure(&plugin(), SamplingFault::Stopped, false, at(second)) {
-                tracker.start(&plugin(), needs_reload, false, at(second));
+            tracker.record_poll(&finished_sample(SECOND_US), at(second));
+            if let Some(restart) = tracker.decide_restart(&plugin(), SamplingFault::Stopped, false, at(second)) {
+                tracker.record_start(&plugin(), restart, false, at(second));
                 starts += 1;
-                reloads += usize::from(needs_reload);
+                reloads += usize::from(restart == Restart::Reload);
             }
         }
         assert!((12..24).contains(&starts), "{starts} starts");

@@ -161,7 +161,7 @@ impl ArrivalMonitor {
         let is_urgent = self.surveys_started < STARTUP_SURVEYS
             || !self.suspects.is_empty()
             || !self.alerts.is_empty()
-            || aggregators.iter().any(|(_, daemon)| daemon.copies().has_suspect_rows());
+            || aggregators.iter().any(|(_, daemon)| daemon.copies().has_suspect_stores());
         let min_interval = if is_urgent { URGENT_INTERVAL } else { MIN_INTERVAL };
         times(INTERVAL_PER_SET, sets).clamp(min_interval, MAX_INTERVAL)
     }

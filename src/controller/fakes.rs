@@ -151,7 +151,7 @@ pub(super) fn balanced() -> ClusterState {
         state.daemons.get_mut(&name(aggregator)).unwrap().pretend_in_sync();
     }
     plan(&mut state, "a-[1-2]", 30);
-    assert!(state.planners[&name("a-[1-2]")].is_announced());
+    assert!(state.planners[&name("a-[1-2]")].is_reported_balanced());
     state
 }
 

@@ -76,7 +76,7 @@ impl GroupAudit {
         let planner = state.planners.get(&name)?;
         let group = state.group(&name)?;
         // `on_sets_arrived` schedules the group again.
-        if !planner.is_announced() {
+        if !planner.is_reported_balanced() {
             return None;
         }
         let mut findings = Vec::new();

@@ -67,13 +67,14 @@ pub(super) fn groups_depending_on<'a>(
 
 fn is_upstream_ready(state: &ClusterState, group: &Name) -> bool {
     let upstream = state.upstream_groups(group).filter(|upstream| *upstream != group);
-    upstream.filter_map(|upstream| state.planners.get(upstream)).all(GroupPlanner::is_announced)
+    upstream.filter_map(|upstream| state.planners.get(upstream)).all(GroupPlanner::is_reported_balanced)
 }
 
 /// Neighboring levels hand over one after the other. An aggregator that gives up producers while it is being handed over
 /// itself can leave copies downstream that are never fetched again.
 fn handovers_blocked_until(state: &ClusterState, group: &Name, now: MonoTime) -> Option<MonoTime> {
-    let since = neighbors(state, group).iter().filter_map(|group| state.planners.get(group)?.moves_since()).max()?;
+    let since =
+        neighbors(state, group).iter().filter_map(|group| state.planners.get(group)?.oldest_handover_start()).max()?;
     let until = since + MAX_HANDOVER_BLOCK;
     (now < until).then_some(until)
 }

@@ -39,7 +39,7 @@ pub use config::{
 };
 pub use coverage::Coverage;
 pub use inventory::{GivenPlugin, Inventory};
-pub use plugins::{revival, samplers};
+pub use plugins::{SamplerPlugin, revival, samplers};
 pub use producers::{doubt_messages, undeletable};
 pub use pruning::note_what_left;
 pub use renamed::Renamed;

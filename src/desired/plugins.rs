@@ -105,13 +105,22 @@ pub(super) fn changes(
     }
 }
 
-/// The plugins that sample, by their names on the daemon, with their intervals in microseconds and whether each has a
-/// thread of its own.
-pub fn samplers(config: &DaemonConfig, numbering: Numbering) -> impl Iterator<Item = (Name, Duration, bool)> {
+/// A plugin that is configured to sample at a known interval.
+#[derive(Debug)]
+pub struct SamplerPlugin {
+    /// The name of the plugin instance on the daemon.
+    pub name: Name,
+    pub interval: Duration,
+    pub has_exclusive_thread: bool,
+}
+
+/// Returns the plugins of a daemon that should sample.
+pub fn samplers(config: &DaemonConfig, numbering: Numbering) -> impl Iterator<Item = SamplerPlugin> {
     config.plugins.iter().filter_map(move |(instance, wanted)| {
         let schedule = wanted.schedule.as_ref()?;
         let interval = schedule.interval.duration()?;
-        Some((instance_name(instance, &wanted.plugin, numbering), interval, schedule.exclusive_thread))
+        let name = instance_name(instance, &wanted.plugin, numbering);
+        Some(SamplerPlugin { name, interval, has_exclusive_thread: schedule.exclusive_thread })
     })
 }
 

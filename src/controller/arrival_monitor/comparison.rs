@@ -75,7 +75,7 @@ pub(super) fn stuck_connection(state: &ClusterState, missing: &Missing) -> Optio
 pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
     let mut missing = Vec::new();
     for (sampler, daemon) in state.daemons.iter() {
-        for PluginFault { plugin, fault, mut sets, sampled, since } in daemon.faults(&state.plugin_stats) {
+        for PluginFault { plugin, fault, mut sets, schedule, since } in daemon.faults(&state.plugin_stats) {
             if sets.is_empty() {
                 sets.push(plugin.to_string());
             }
@@ -86,7 +86,7 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
                 set: set.into(),
                 sampler: sampler.clone(),
                 policy: None,
-                sampled,
+                sampled: schedule,
                 since,
             }));
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Reconciler;
 use crate::agent::Collected;
-use crate::arrival::{PluginStats, ProducerProgress, SamplingFault, SamplingTracker, SetCopies};
+use crate::arrival::{OverduePlugin, PluginStats, ProducerProgress, SamplingFault, SamplingTracker, SetCopies};
 use crate::cluster::Ticks;
 use crate::controller::view::{CollectionState, Flow, ProducerView};
 use crate::desired::Subject;
@@ -34,7 +34,7 @@ pub(in crate::controller) struct PluginFault {
     /// The names of the plugin's metric sets.
     pub(in crate::controller) sets: Vec<String>,
     /// The schedule on which the plugin should have sampled, if it is known.
-    pub(in crate::controller) sampled: Option<Ticks>,
+    pub(in crate::controller) schedule: Option<Ticks>,
     pub(in crate::controller) since: MonoTime,
 }
 
@@ -124,16 +124,17 @@ impl Reconciler {
         }
         let refused = self.refused_plugins();
         let mut faults = Vec::new();
-        for (plugin, fault, sampled, since) in self.sampling.faults(plugin_stats, &refused) {
+        for overdue in self.sampling.faults(plugin_stats, &refused) {
+            let OverduePlugin { name: plugin, fault, schedule, last_sample_at: since } = overdue;
             let has_never_sampled =
-                fault == SamplingFault::Silent || (fault == SamplingFault::Blocked && sampled.is_none());
+                fault == SamplingFault::Silent || (fault == SamplingFault::Blocked && schedule.is_none());
             // A refused plugin has been reported already, and an event-driven plugin may have had no event yet.
             if has_never_sampled && (refused.contains(plugin) || self.is_event_driven(plugin)) {
                 continue;
             }
             let sets = self.observed.plugins.get(plugin).into_iter().flat_map(|observed| &observed.sets);
             let sets = sets.map(|set| set.instance.clone()).collect();
-            faults.push(PluginFault { plugin: plugin.clone(), fault, sets, sampled, since });
+            faults.push(PluginFault { plugin: plugin.clone(), fault, sets, schedule, since });
         }
         faults
     }

@@ -58,7 +58,7 @@ impl HungPluginGuard {
             if change.steps.iter().any(|step| step.command.verb == Verb::Stop) {
                 let since = previous.pending_stops.get(plugin).copied().unwrap_or(now);
                 self.pending_stops.insert(plugin.clone(), since);
-                self.awaits_observation |= sampling.observed_at() + MAX_OBSERVATION_AGE < since;
+                self.awaits_observation |= sampling.last_poll() + MAX_OBSERVATION_AGE < since;
             }
             let unfinished = sampling.unfinished_for(plugin);
             if sampling.runs_without_samples(plugin) || unfinished.is_some_and(|duration| duration >= HANG_TIMEOUT) {

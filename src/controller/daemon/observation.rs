@@ -26,7 +26,7 @@ impl Reconciler {
 
         let mut has_changed = self.identity.record_command_count(observed.cfg_cntr);
         if let Some(samples) = &observed.newest {
-            outcome.samples = Some(self.sampling.take_in(samples, now.mono));
+            outcome.samples = Some(self.sampling.record_poll(samples, now.mono));
             let newest_us = samples.values().map(|sample| sample.time_us).max().unwrap_or_default();
             has_changed |= self.clock.record_newest_sample(WallTime::from_timestamp(newest_us), now);
             // A hung plugin may have recovered, which releases its changes.

@@ -7,7 +7,7 @@ use tracing::debug;
 use super::change_timing::{DueChanges, deletes_sets, removed_updater};
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler, read_back};
 use crate::agent::Order;
-use crate::arrival::PluginStats;
+use crate::arrival::{PluginStats, Restart};
 use crate::controller::update_schedule::DELETION_WINDOW;
 use crate::desired::{Assignment, Change, DaemonConfig, Site, Subject, changes, doubt_messages, revival, samplers};
 use crate::facts::Fact;
@@ -36,7 +36,7 @@ impl Reconciler {
         self.advance_reconnections(&assignment);
 
         let config = self.desired_state(site, &assignment, plugin_stats, &mut outcome, now);
-        self.sampling.note_wanted(samplers(&config, self.numbering), now.mono);
+        self.sampling.set_plugins(samplers(&config, self.numbering), now.mono);
         let needed = if is_paused { Vec::new() } else { self.needed_changes(&config, plugin_stats, now) };
         let deletion_delay = self.deletion_delay(site, schedule, now);
         let due = self.select_due(needed, &config, deletion_delay, &mut outcome, now);
@@ -111,10 +111,10 @@ impl Reconciler {
             if !fault.is_interruption() {
                 continue;
             }
-            let Some(needs_reload) = self.sampling.cure(&plugin, fault, start_is_safe, now.mono) else { continue };
+            let Some(restart) = self.sampling.decide_restart(&plugin, fault, start_is_safe, now.mono) else { continue };
             let subject = Subject::Plugin(plugin.clone());
             if needed.iter().all(|change| change.subject != subject) {
-                needed.extend(revival(config, &self.observed, &plugin, needs_reload, self.numbering));
+                needed.extend(revival(config, &self.observed, &plugin, restart == Restart::Reload, self.numbering));
             }
         }
         needed

@@ -72,7 +72,7 @@ impl Controller {
                     }
                 }
                 Repair::Probe { aggregator, producers } => {
-                    self.probe_samples(&aggregator, &producers, Urgency::Immediately)
+                    self.probe_samples(&aggregator, &producers, Urgency::Immediately);
                 }
                 Repair::Reconnect { aggregator, producers, advertisers } => {
                     let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };

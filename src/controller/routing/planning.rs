@@ -39,7 +39,7 @@ impl Controller {
         // The planner is taken out of the shared state, so that it can change while it reads the rest.
         let Some(mut planner) = self.state.planners.remove(group) else { return };
         let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
-        let was_announced = planner.is_announced();
+        let was_balanced = planner.is_reported_balanced();
         let was_at_rest = planner.is_at_rest();
         let outcome = planner.plan(context);
         let has_finished_handovers = !was_at_rest && planner.is_at_rest();
@@ -54,7 +54,7 @@ impl Controller {
                 &BTreeSet::new(),
             );
         }
-        if planner.is_announced() && !was_announced {
+        if planner.is_reported_balanced() && !was_balanced {
             self.group_audit.on_sets_arrived(group, now.mono);
             for downstream in self.state.downstream_groups(group) {
                 self.scheduler.plan_soon(&self.state, downstream, (group, "has its metric sets"), now.mono);
