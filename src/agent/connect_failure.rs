@@ -50,7 +50,7 @@ impl ConnectFailure {
     fn reason(&self) -> DownReason {
         match self {
             Self::Client(ClientError::ConnectTimeout { phase: ConnectPhase::Authenticating, .. }) => {
-                DownReason::hangs()
+                DownReason::handshake_timeout()
             }
             Self::Client(ClientError::Connect { source, .. }) => {
                 let text = format!("cannot connect: {source}");
@@ -173,8 +173,8 @@ mod tests {
         assert!(matches!(connect_error(libc::ECONNREFUSED).reason(), DownReason::Refused(_)));
         let no_route = connect_error(libc::EHOSTUNREACH).reason();
         assert!(matches!(&no_route, DownReason::Unreachable(text) if !text.contains("127.0.0.1")), "{no_route}");
-        assert_eq!(timeout_while(ConnectPhase::Authenticating).reason(), DownReason::hangs());
-        assert_ne!(timeout_while(ConnectPhase::Connecting).reason(), DownReason::hangs());
+        assert_eq!(timeout_while(ConnectPhase::Authenticating).reason(), DownReason::handshake_timeout());
+        assert_ne!(timeout_while(ConnectPhase::Connecting).reason(), DownReason::handshake_timeout());
     }
 
     #[test]

@@ -140,7 +140,7 @@ impl DownReason {
     /// Returns the reason for a daemon that hangs: its host accepts connections, but the handshake times out.
     ///
     /// This has no variant of its own, because older releases that run side by side could not read it.
-    pub fn hangs() -> DownReason {
+    pub fn handshake_timeout() -> DownReason {
         DownReason::Unreachable(HANGS.to_owned())
     }
 

@@ -41,7 +41,7 @@ pub use lease::LeaseCheck;
 pub use messages::{DownReason, FailureKind, Message, Order, Outcome, Report, Silence};
 pub use observed::{Collected, Observed, Scope};
 pub use reconnect_backoff::ReconnectBackoff;
-pub use session::{Batch, ConnectionInfo, Session};
+pub use session::{Batch, ConnectionInfo, LATE_REPLY_AGE, Session};
 pub use settings::AgentSettings;
 pub use target::{Sections, Target};
 pub use throttle::Throttle;

@@ -55,7 +55,7 @@ impl Scope {
 pub struct Collected {
     pub sets: Vec<CollectedSet>,
     /// The names of the sets that were queried; `None` if all sets were.
-    pub of: Option<Vec<String>>,
+    pub queried_sets: Option<Vec<String>>,
     /// The aggregator's memory for metric sets; `None` if it was not reported.
     pub memory: Option<SetMemory>,
     /// The progress of each storage policy; `None` if it was not requested, or if the query would crash the daemon.

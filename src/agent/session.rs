@@ -23,6 +23,7 @@ use std::time::Duration;
 pub use self::exchange::Batch;
 use self::exchange::Exchange;
 use self::schedule::PollSchedule;
+pub use self::silence::LATE_REPLY_AGE;
 use self::silence::Responsiveness;
 use super::execution::Execution;
 use super::query::{Fingerprint, StatusQuery, full_scope};

@@ -19,7 +19,7 @@ use crate::notation::shared::Dense;
 use crate::notation::time::{MonoTime, WallTime};
 
 /// A fetch is stuck if this many consecutive polls find it in progress. The copy then receives no more samples.
-const STUCK_POLL_THRESHOLD: u32 = 3;
+const SET_STUCK_AFTER_POLLS: u32 = 3;
 /// Polls that are closer together count as one: they may both see the same healthy fetch, which takes up to 45 ms.
 const MIN_POLL_SPACING: Duration = Duration::from_millis(100);
 
@@ -153,8 +153,8 @@ pub struct SetCopies {
 impl SetCopies {
     /// Records the result of a full or partial poll. Returns the progress of each producer that has a ready set in it.
     pub fn record(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, ProducerProgress> {
-        let is_full_poll = collected.of.is_none();
-        let previous_sets = match &collected.of {
+        let is_full_poll = collected.queried_sets.is_none();
+        let previous_sets = match &collected.queried_sets {
             None => std::mem::take(&mut self.sets),
             Some(queried) => queried.iter().filter_map(|set| self.sets.remove_entry(set.as_str())).collect(),
         };
@@ -265,7 +265,7 @@ impl SetCopies {
 
     /// Returns the producer from which the fetch of a set is stuck, if there is one.
     pub fn stuck_on(&self, set: &str) -> Option<&Name> {
-        let stuck = self.sets.get(set)?.iter().find(|copy| copy.pending_polls >= STUCK_POLL_THRESHOLD)?;
+        let stuck = self.sets.get(set)?.iter().find(|copy| copy.pending_polls >= SET_STUCK_AFTER_POLLS)?;
         Some(&stuck.producer)
     }
 

@@ -32,7 +32,7 @@ pub use level::{Arrived, Level, Missing};
 pub use loss_estimate::{GapEstimate, newest_arrived};
 pub use memory::{memory_warning, producer_limits};
 pub use messages::{MissingSets, group_by_cause};
-pub use plugin_stats::PluginStats;
+pub use plugin_stats::{NewSample, PluginStats};
 pub use policy_filter::schemas_of;
 pub use sampling::{OverduePlugin, Restart, SamplingTracker};
 

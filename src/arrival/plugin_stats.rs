@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::ldmsd::Observation;
 use crate::notation::Name;
 
 /// The number of samples that are needed to classify a plugin as periodic or event-driven.
@@ -31,7 +32,25 @@ impl SampleCounts {
     }
 }
 
+/// A sample that a poll has shown for the first time.
+#[derive(Debug)]
+pub struct NewSample {
+    pub plugin: Name,
+    /// Whether the sample fits the schedule of the previous one.
+    pub is_on_schedule: bool,
+}
+
 impl PluginStats {
+    /// Records the new samples of one daemon, and the schemas of the sets that it publishes.
+    pub fn record_poll(&mut self, samples: &[NewSample], observed: &Observation) {
+        for sample in samples {
+            self.record_sample(sample.plugin.clone(), sample.is_on_schedule);
+        }
+        for set in observed.published.values() {
+            self.record_schema(&set.schema, set.has_lists);
+        }
+    }
+
     /// Returns whether the metric sets of a schema are known to contain lists.
     pub fn has_lists(&self, schema: &str) -> bool {
         self.has_lists_by_schema.get(schema).is_some_and(|has_lists| *has_lists)

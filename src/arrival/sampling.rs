@@ -13,7 +13,7 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use super::plugin_stats::MIN_SAMPLES_TO_CLASSIFY;
-use super::{PluginStats, SamplingFault};
+use super::{NewSample, PluginStats, SamplingFault};
 use crate::cluster::Ticks;
 use crate::desired::SamplerPlugin;
 use crate::ldmsd::observation::NewestSample;
@@ -197,8 +197,8 @@ impl SamplingTracker {
     }
 
     /// Records the newest sample of each plugin. Returns the plugins that have a new sample to compare with an earlier
-    /// one, each with whether the new sample is on schedule.
-    pub fn record_poll(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<(Name, bool)> {
+    /// one.
+    pub fn record_poll(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<NewSample> {
         let previous_poll = self.last_poll();
         self.polled_at = Some(now);
         self.record_unfinished(newest, now);
@@ -220,7 +220,7 @@ impl SamplingTracker {
                 continue;
             }
             if let Some(is_on_schedule) = plugin.is_on_schedule(sampled_at) {
-                new_samples.push((name.clone(), is_on_schedule));
+                new_samples.push(NewSample { plugin: name.clone(), is_on_schedule });
             }
             plugin.record_new_sample(sampled_at, previous_poll, now);
         }
@@ -459,7 +459,7 @@ mod tests {
                     [SamplerPlugin { name: plugin(), interval: SECOND, has_exclusive_thread: false }].into_iter(),
                     now,
                 );
-                for (name, is_on_schedule) in tracker.record_poll(&finished_sample(time_us), now) {
+                for NewSample { plugin: name, is_on_schedule } in tracker.record_poll(&finished_sample(time_us), now) {
                     stats.record_sample(name, is_on_schedule);
                 }
             }

@@ -1,8 +1,9 @@
 //! Finds the daemons whose advertisement an aggregator has rejected.
 //!
-//! An aggregator that still has its previous connection to a daemon, even a dead one, rejects the new connection, and the
-//! daemon never repeats its advertisement ([`crate::ldmsd::operations::advertising`]). Soon the aggregator has no connection
-//! at all, while the daemon believes that it has one. If both keep reporting that, the daemon's advertiser is restarted.
+//! An aggregator that still has its previous connection to a daemon, even a dead one, rejects the new connection, and
+//! the daemon never repeats its advertisement ([`crate::ldmsd::operations::advertising`]). Soon the aggregator has no
+//! connection at all, while the daemon believes that it has one. If both keep reporting that, the daemon's advertiser
+//! is restarted.
 
 use std::collections::BTreeSet;
 

@@ -29,7 +29,8 @@ const URGENT_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
 /// The number of surveys that count as startup.
 const STARTUP_SURVEYS: u32 = 5;
-/// The time between two queries of an aggregator's store statistics, for each of its sets. A query takes 0.1 ms per set.
+/// The time between two queries of an aggregator's store statistics, for each of its sets. A query takes 0.1 ms per
+/// set.
 const STORE_QUERY_INTERVAL_PER_SET: Duration = Duration::from_millis(100);
 
 /// Schedules surveys, and keeps an alert for each cause of missing metric sets.
@@ -180,7 +181,8 @@ impl ArrivalMonitor {
         is_due
     }
 
-    /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer limits.
+    /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer
+    /// limits.
     fn evaluate(&mut self, state: &ClusterState, now: Now) -> Evaluation {
         let mut planners: Vec<_> = state.planners.iter().collect();
         planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
@@ -215,7 +217,8 @@ impl ArrivalMonitor {
 
     /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.
     ///
-    /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must agree.
+    /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must
+    /// agree.
     fn confirm(&mut self, missing: &Missing, previous_suspects: &BTreeSet<(Cause, Arc<str>)>) -> bool {
         if matches!(missing.cause, Cause::SameName | Cause::NotFetched { .. } | Cause::NotStored { .. }) {
             return true;

@@ -30,7 +30,8 @@ pub(super) struct BoostRequest {
 pub(super) fn for_move(state: &ClusterState, phase: MovePhase, moving: &Moving) -> Vec<BoostRequest> {
     let Some(group) = state.site.group_of(&moving.to) else { return Vec::new() };
     let mut requests = Vec::new();
-    // A share that stays on the aggregator of its whole producer can be fetched only once the whole producer has stopped.
+    // A share that stays on the aggregator of its whole producer can be fetched only once the whole producer has
+    // stopped.
     if phase != MovePhase::TakenOver || moving.from == moving.to {
         requests.extend(for_new_owner(state, group, phase, moving));
     }

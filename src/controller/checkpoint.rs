@@ -1,13 +1,13 @@
-//! Records what the next instance needs to know: what each daemon was sent, which objects maestro created on it, and the
-//! preferred aggregator (the *home*) of each producer.
+//! Records what the next instance needs to know: what each daemon was sent, which objects maestro created on it, and
+//! the preferred aggregator (the *home*) of each producer.
 //!
-//! The checkpoint holds only what a daemon does not report. A lost entry costs little: settings that cannot be observed are
-//! sent again, and objects that left the configuration meanwhile stay on their daemons.
+//! The checkpoint holds only what a daemon does not report. A lost entry costs little: settings that cannot be observed
+//! are sent again, and objects that left the configuration meanwhile stay on their daemons.
 //!
-//! A daemon's record is written when there is nothing to send to the daemon, or when the daemon went down in the middle of
-//! changes. The record does not list producers, so a failover changes only its command counter, and that is written once
-//! the failover is over. The producers of a group are listed once, by home. A producer that has been removed from the
-//! configuration stays listed, as *retired*, until no aggregator has it.
+//! A daemon's record is written when there is nothing to send to the daemon, or when the daemon went down in the middle
+//! of changes. The record does not list producers, so a failover changes only its command counter, and that is written
+//! once the failover is over. The producers of a group are listed once, by home. A producer that has been removed from
+//! the configuration stays listed, as *retired*, until no aggregator has it.
 
 mod entries;
 
@@ -53,8 +53,16 @@ impl Checkpoint {
         self.pending_writes.drain(..)
     }
 
-    /// Loads the entries of the previous run, or of the instance that managed some daemons before.
-    pub(super) fn restore(&mut self, entries: CheckpointEntries) {
+    /// Loads the entries of the previous run, or of the instance that managed some daemons before. The entries of this
+    /// instance's own daemons and groups are skipped, because it has newer information.
+    pub(super) fn restore(
+        &mut self,
+        mut entries: CheckpointEntries,
+        is_own_daemon: impl Fn(&Name) -> bool,
+        is_own_group: impl Fn(&Name) -> bool,
+    ) {
+        entries.daemons.retain(|name, _| !is_own_daemon(name));
+        entries.producers.retain(|(group, _), _| !is_own_group(group));
         for (group, _) in entries.producers.keys() {
             self.groups.remove(group);
         }
@@ -64,12 +72,8 @@ impl Checkpoint {
         self.daemons.extend(entries.daemons);
     }
 
-    /// Passes the record of a daemon to its new reconciler, before the daemon has responded.
-    pub(super) fn restore_daemon(&self, site: &Site, name: &Name, reconciler: &mut Reconciler) {
-        if let Some(record) = self.daemons.get(name) {
-            reconciler.to_prune_mut().add(self.leftovers(site, name));
-            reconciler.restore(record);
-        }
+    pub(super) fn record_of(&self, daemon: &Name) -> Option<&DaemonRecord> {
+        self.daemons.get(daemon)
     }
 
     /// Returns the home of each producer of a group.
@@ -141,7 +145,8 @@ impl Checkpoint {
         self.pending_writes.push(CheckpointWrite::EndDrain(daemon.clone()));
     }
 
-    /// Updates the record of a daemon. While the daemon is [`Activity::Busy`], a higher command counter alone is not written.
+    /// Updates the record of a daemon. While the daemon is [`Activity::Busy`], a higher command counter alone is not
+    /// written.
     pub(super) fn record_daemon(&mut self, site: &Site, daemons: &Daemons, name: &Name, activity: Activity) {
         let Some(reconciler) = daemons.get(name) else { return };
         let record = self.current_record(site, name, reconciler);
@@ -255,7 +260,8 @@ fn is_worth_writing(previous: &DaemonRecord, current: &DaemonRecord, activity: A
     *previous != DaemonRecord { cfg_cntr: previous.cfg_cntr, ..current.clone() }
 }
 
-/// Returns whether an aggregator may have a producer that its current group does not. Only one that is up can show otherwise.
+/// Returns whether an aggregator may have a producer that its current group does not. Only one that is up can show
+/// otherwise.
 fn may_have_leftover(site: &Site, daemons: &Daemons, aggregator: &Name, producer: &Name) -> bool {
     if site.group_of(aggregator).is_some_and(|group| group.producers.contains_key(producer)) {
         return false;

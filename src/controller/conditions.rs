@@ -1,7 +1,7 @@
 //! Keeps the current findings, and turns them into the conditions that operators see.
 //!
-//! Each check of a daemon or a group reports everything that is wrong there at that moment. All findings of one kind become
-//! one condition.
+//! Each check of a daemon or a group reports everything that is wrong there at that moment. All findings of one kind
+//! become one condition.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

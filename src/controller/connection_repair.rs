@@ -2,8 +2,8 @@
 //!
 //! When a host loses its network or its power, its peers keep their TCP connections open, and so does the host if it is
 //! still running. After the outage they wait for the next retransmission, which can take as long as the outage did
-//! ([`crate::ldmsd::operations::silence`]). Restarting the producer on the aggregator restores samples within seconds. A
-//! connection on which fetches complete is never restarted.
+//! ([`crate::ldmsd::operations::silence`]). Restarting the producer on the aggregator restores samples within seconds.
+//! A connection on which fetches complete is never restarted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,11 +1,11 @@
 //! Backs off from a daemon that its configuration keeps crashing.
 //!
 //! Some settings kill an ldmsd. With a CSV store whose path is not writable, for example, the daemon dies on the first
-//! sample that it stores. Configuring it at every start would only crash it again. So after a few such crashes, the daemon
-//! counts as down for increasing periods even though it responds, and other aggregators collect its producers.
+//! sample that it stores. Configuring it at every start would only crash it again. So after a few such crashes, the
+//! daemon counts as down for increasing periods even though it responds, and other aggregators collect its producers.
 //!
-//! A daemon that worked for a while before it went down is not in a crash loop, however often it restarts, and whatever it
-//! has taken over since.
+//! A daemon that worked for a while before it went down is not in a crash loop, however often it restarts, and whatever
+//! it has taken over since.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

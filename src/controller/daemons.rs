@@ -48,7 +48,8 @@ impl Daemons {
         self.managed.insert(name, Box::new(daemon));
     }
 
-    /// Stops managing a daemon. If `site` still has the daemon, its last state stands in until another instance publishes.
+    /// Stops managing a daemon. If `site` still has the daemon, its last state stands in until another instance
+    /// publishes.
     pub(super) fn release(&mut self, name: &Name, site: &Site) {
         if let Some(daemon) = self.managed.remove(name)
             && site.cluster.daemons.contains_key(name)
@@ -72,6 +73,11 @@ impl Daemons {
         let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
         let is_down = |name: &Name| group.producers.get(name).is_some_and(|producer| !self.is_up(&producer.daemon));
         reconciler.moved_producers().filter(|name| is_down(name)).cloned().collect()
+    }
+
+    /// Returns what another instance has last published about a daemon.
+    pub(super) fn remote(&self, name: &Name) -> Option<&SourceView> {
+        self.remote.get(name).map(|view| &view.source)
     }
 
     /// Stores what another instance has published about a daemon. Returns the previous publication.

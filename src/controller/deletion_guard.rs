@@ -1,15 +1,16 @@
 //! Keeps ldmsds of the development branch from deadlocking when metric sets are deleted.
 //!
-//! Since build 176 of 4.5.1, a daemon from which several aggregators fetch drops references to their connections with each
-//! set that it deletes. When a reference count is used up, the daemon hangs permanently
+//! Since build 176 of 4.5.1, a daemon from which several aggregators fetch drops references to their connections with
+//! each set that it deletes. When a reference count is used up, the daemon hangs permanently
 //! ([`crate::ldmsd::operations::deletions`]).
 //!
-//! maestro therefore counts the lost references too. If a change would use up the count, all aggregators disconnect from
-//! the daemon first, and reconnect after the change. That costs each of the daemon's other sets at most one sample.
-//! Connections whose count is half used up are renewed in the same way, because samplers that come and go also use it up.
+//! maestro therefore counts the lost references too. If a change would use up the count, all aggregators disconnect
+//! from the daemon first, and reconnect after the change. That costs each of the daemon's other sets at most one
+//! sample. Connections whose count is half used up are renewed in the same way, because samplers that come and go also
+//! use it up.
 //!
-//! When no such build is in use any more, [`DeletionGuard::filter`] and the counting can go. The disconnections must stay,
-//! because handovers need them too ([`crate::ldmsd::operations::moving`]).
+//! When no such build is in use any more, [`DeletionGuard::filter`] and the counting can go. The disconnections must
+//! stay, because handovers need them too ([`crate::ldmsd::operations::moving`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -61,7 +62,8 @@ struct LostReferences {
     total: usize,
     /// The losses within [`REPORTING_DELAY`]. They may already affect a connection that has not been reported yet.
     recent: Vec<(MonoTime, usize)>,
-    /// The value of `total` when each aggregator connected. Aggregators that connected before maestro started are missing.
+    /// The value of `total` when each aggregator connected. Aggregators that connected before maestro started are
+    /// missing.
     total_at_connect: BTreeMap<Name, usize>,
 }
 
@@ -255,7 +257,8 @@ impl DeletionGuard {
     }
 }
 
-/// Returns whether an ldmsd of this version has the defect. A build that was not made from a repository reports `UNKNOWN`.
+/// Returns whether an ldmsd of this version has the defect. A build that was not made from a repository reports
+/// `UNKNOWN`.
 fn is_affected(version: &str) -> bool {
     let Some(build) = version.strip_prefix("4.5.1.") else { return version.eq_ignore_ascii_case("unknown") };
     let number = build.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u32>().ok());

@@ -75,14 +75,22 @@ impl Drains {
         self.configured.iter().filter(|(_, drain)| drain.cause == DrainCause::Removal).map(|(name, _)| name)
     }
 
-    /// Replaces the drains that follow from the configuration. A new drain counts from `since`.
-    pub(super) fn set_configured(&mut self, cluster: &Cluster, removed: &BTreeSet<Name>, since: Option<WallTime>) {
+    /// Replaces the drains that follow from the configuration. `previous` is the cluster before.
+    pub(super) fn set_configured(
+        &mut self,
+        previous: &Cluster,
+        cluster: &Cluster,
+        removed: &BTreeSet<Name>,
+        now: WallTime,
+    ) {
+        // The age of the drains in the first configuration is unknown.
+        let since = if previous.daemons.is_empty() { None } else { Some(now) };
         let aggregators = cluster.groups.values().flat_map(|group| &group.aggregators);
         let drained = aggregators.filter(|name| cluster.is_drained(name)).map(|name| (name, DrainCause::Configuration));
         let removed = removed.iter().map(|name| (name, DrainCause::Removal));
-        let previous = std::mem::take(&mut self.configured);
+        let existing = std::mem::take(&mut self.configured);
         for (name, cause) in drained.chain(removed) {
-            let drain = previous.get(name).filter(|drain| drain.cause == cause).copied();
+            let drain = existing.get(name).filter(|drain| drain.cause == cause).copied();
             self.configured.insert(name.clone(), drain.unwrap_or(Drain { cause, since }));
         }
     }

@@ -1,8 +1,8 @@
 //! Computes the cluster in effect: the configured cluster, plus the removed aggregators that are still handing over.
 //!
-//! An aggregator that is removed from the YAML file while it is up stays in its group until the others have taken over its
-//! producers. The downstream levels keep collecting from it until then, so no sample is lost. The rest of the controller
-//! sees only the cluster in effect.
+//! An aggregator that is removed from the YAML file while it is up stays in its group until the others have taken over
+//! its producers. The downstream levels keep collecting from it until then, so no sample is lost. The rest of the
+//! controller sees only the cluster in effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +22,8 @@ pub(super) struct EffectiveCluster {
     pub(super) removed: BTreeSet<Name>,
 }
 
-/// Returns the cluster that follows `previous` under the `configured` cluster. A removed aggregator stays while it has work.
+/// Returns the cluster that follows `previous` under the `configured` cluster. A removed aggregator stays while it has
+/// work.
 pub(super) fn effective_cluster(
     configured: &Arc<Cluster>,
     previous: &Site,

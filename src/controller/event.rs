@@ -13,8 +13,8 @@ use crate::notation::{Name, NameSet, Shared};
 
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// The checkpoint has been read. Before the first configuration, it holds the records of the previous run. Later, it
-    /// holds another instance's records of the daemons that this instance is about to take over.
+    /// The checkpoint has been read. Before the first configuration, it holds the records of the previous run. Later,
+    /// it holds another instance's records of the daemons that this instance is about to take over.
     CheckpointRead(CheckpointEntries),
     /// The first configuration, or a changed one.
     Configured(Arc<Cluster>),

@@ -48,8 +48,8 @@ fn is_configured(state: &ClusterState, daemon: &Name) -> bool {
     *daemon == *EVERY_DAEMON || state.site.cluster.daemons.contains_key(daemon)
 }
 
-/// Returns the events for the pauses and sampler drains that differ from `previous`. The planner of an aggregator's group
-/// reports that aggregator's drain.
+/// Returns the events for the pauses and sampler drains that differ from `previous`. The planner of an aggregator's
+/// group reports that aggregator's drain.
 pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<Fact> {
     let current = state.drains.commanded();
     let is_managed = |daemon: &Name| *daemon == *EVERY_DAEMON || state.daemons.manages(daemon);

@@ -6,29 +6,30 @@
 //! | Evidence from downstream | Verdict |
 //! |---|---|
 //! | A fetch hangs, or the connection has closed | The suspect has failed, however many others are unresponsive |
-//! | New samples arrive | The suspect works, and keeps its producers |
+//! | A sample has arrived since the request was sent | The suspect works, and keeps its producers |
 //! | None | The suspect has failed when its agent times out |
 //!
-//! Without evidence, two cases wait longer, because maestro itself may be cut off. If half of a group is unresponsive,
-//! the verdict waits for [`PARTITION_GRACE`]. If the whole group is, it waits until a member responds.
+//! Without evidence, two cases wait longer, because maestro itself may be cut off. If at least two members, and at
+//! least half of a group, become unresponsive together, the verdict waits for [`PARTITION_GRACE`]. If the whole group
+//! is unresponsive, it waits until a member responds.
 //!
-//! A connection that was closed or refused never gets here: that daemon is down immediately.
+//! A connection that was closed or refused needs no verdict, and neither does a sampler: these daemons are down
+//! immediately.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::daemons::collectors;
 use super::view::{CollectionState, DaemonViews};
-use crate::agent::{DownReason, FailureKind};
+use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::Site;
 use crate::facts::Fact;
 use crate::notation::{MonoTime, Name};
 
-/// How long a reply has been outstanding when an agent reports it as late.
-const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
 /// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
 const PROBE_INTERVAL: Duration = Duration::from_millis(150);
-/// How long probing continues after a failure. The downstream aggregator disconnects only once its fetch certainly hangs.
+/// How long probing continues after a failure. The downstream aggregator disconnects only once its fetch certainly
+/// hangs.
 const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
 /// Aggregators that become unresponsive within this window probably have a common cause.
 const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
@@ -36,7 +37,8 @@ const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
 const PARTITION_GRACE: Duration = Duration::from_secs(30);
 /// When one member of a completely unresponsive group returns, the others get this long to return too.
 const GROUP_RETURN_GRACE: Duration = Duration::from_secs(5);
-/// How long a working aggregator must be unresponsive before a warning. An aggregator that is only slow responds sooner.
+/// How long a working aggregator must be unresponsive before a warning. An aggregator that is only slow responds
+/// sooner.
 const WARNING_DELAY: Duration = Duration::from_secs(10);
 
 /// Tracks the unresponsive aggregators until they respond or have failed.
@@ -45,9 +47,9 @@ pub(super) struct FailureDetector {
     suspects: BTreeMap<Name, Suspect>,
 }
 
-/// An agent's report that a request or a connection attempt has timed out.
+/// An agent's report that a request has timed out, or that it has no connection.
 #[derive(Debug, Clone)]
-pub(super) struct Timeout {
+pub(super) struct AgentError {
     pub(super) reason: DownReason,
     pub(super) kind: FailureKind,
     /// Whether the agent keeps waiting on its connection.
@@ -67,9 +69,9 @@ pub(super) struct Verdicts {
 
 #[derive(Debug)]
 pub(super) struct Failure {
-    pub(super) aggregator: Name,
-    pub(super) timeout: Timeout,
-    /// When the unanswered request was sent.
+    pub(super) daemon: Name,
+    pub(super) error: AgentError,
+    /// When the unanswered request was sent, or the connection was lost.
     pub(super) since: MonoTime,
 }
 
@@ -91,7 +93,7 @@ enum Phase {
     Late,
     /// The agent has timed out. Without further evidence, the suspect has failed at `deadline`.
     TimedOut {
-        timeout: Timeout,
+        error: AgentError,
         deadline: MonoTime,
         is_reported: bool,
     },
@@ -110,13 +112,49 @@ enum Evidence {
 }
 
 impl FailureDetector {
-    /// Returns whether a timeout of this daemon needs a verdict. Any other daemon is down as soon as it times out.
-    pub(super) fn watches(site: &Site, views: &dyn DaemonViews, daemon: &Name) -> bool {
-        site.relations.group_of(daemon).is_some() && views.is_up(daemon)
+    /// Handles a late reply, a timeout or a belated response on a connection that is still open. Returns the event from
+    /// [`Self::on_response`].
+    #[must_use]
+    pub(super) fn on_silence(
+        &mut self,
+        site: &Site,
+        views: &dyn DaemonViews,
+        daemon: &Name,
+        silence: Silence,
+        now: MonoTime,
+    ) -> Option<Fact> {
+        match silence {
+            Silence::Recovered => return self.on_response(daemon),
+            Silence::Late | Silence::Overdue(_) if !is_aggregator_up(site, views, daemon) => {}
+            Silence::Late => self.on_late_reply(daemon, now),
+            Silence::Overdue(reason) => {
+                let error = AgentError { reason, kind: FailureKind::Other, is_connected: true };
+                self.on_timeout(site, views, daemon, error, now);
+            }
+        }
+        None
+    }
+
+    /// Handles the loss of a connection, or a failed attempt to connect. Returns a failure unless it needs a verdict.
+    #[must_use]
+    pub(super) fn on_disconnected(
+        &mut self,
+        site: &Site,
+        views: &dyn DaemonViews,
+        daemon: &Name,
+        error: AgentError,
+        now: MonoTime,
+    ) -> Option<Failure> {
+        if error.reason.may_be_alive() && is_aggregator_up(site, views, daemon) {
+            self.on_timeout(site, views, daemon, error, now);
+            return None;
+        }
+        self.forget(daemon);
+        Some(Failure { daemon: daemon.clone(), error, since: now })
     }
 
     /// Makes an aggregator a suspect, so that the next [`Self::poll`] starts probing downstream.
-    pub(super) fn on_late_reply(&mut self, aggregator: &Name, now: MonoTime) {
+    fn on_late_reply(&mut self, aggregator: &Name, now: MonoTime) {
         self.suspects.entry(aggregator.clone()).or_insert(Suspect {
             since: now - LATE_REPLY_AGE,
             phase: Phase::Late,
@@ -127,20 +165,20 @@ impl FailureDetector {
     }
 
     /// Records that the agent of an aggregator has timed out. The first timeout sets the deadline for the verdict.
-    pub(super) fn on_timeout(
+    fn on_timeout(
         &mut self,
         site: &Site,
         views: &dyn DaemonViews,
         aggregator: &Name,
-        timeout: Timeout,
+        error: AgentError,
         now: MonoTime,
     ) {
         self.on_late_reply(aggregator, now);
         let deadline = if self.may_be_cut_off(site, views, aggregator, now) { now + PARTITION_GRACE } else { now };
         let Some(suspect) = self.suspects.get_mut(aggregator) else { return };
         match &mut suspect.phase {
-            Phase::Late => suspect.phase = Phase::TimedOut { timeout, deadline, is_reported: false },
-            Phase::TimedOut { timeout: previous, .. } => *previous = timeout,
+            Phase::Late => suspect.phase = Phase::TimedOut { error, deadline, is_reported: false },
+            Phase::TimedOut { error: previous, .. } => *previous = error,
             Phase::Failed { .. } => {}
         }
     }
@@ -168,7 +206,7 @@ impl FailureDetector {
         for (aggregator, suspect) in &mut self.suspects {
             if !matches!(suspect.phase, Phase::Failed { .. }) {
                 suspect.set_group_unresponsive(in_unresponsive_group.contains(aggregator), now);
-                if suspect.has_failed(evidence(site, views, aggregator, suspect.since), now) {
+                if suspect.judge(evidence(site, views, aggregator, suspect.since), now) {
                     verdicts.failures.push(suspect.fail(aggregator, now));
                 }
             }
@@ -189,17 +227,17 @@ impl FailureDetector {
         self.suspects.values().flat_map(deadlines).flatten().min()
     }
 
-    /// For the status: describes an unresponsive aggregator that keeps its producers, and returns since when it has been
-    /// unresponsive. Returns `None` until the warning has been reported.
+    /// For the status: describes an unresponsive aggregator that keeps its producers, and returns since when it has
+    /// been unresponsive. Returns `None` until the warning has been reported.
     pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
         let suspect = self.suspects.get(aggregator)?;
-        let Phase::TimedOut { timeout, is_reported: true, .. } = &suspect.phase else { return None };
+        let Phase::TimedOut { error, is_reported: true, .. } = &suspect.phase else { return None };
         let explanation = if suspect.proven_alive_at.is_some() {
             "the level above gets its samples, so it keeps its producers"
         } else {
             "maestro may be cut off from it, so nobody takes over yet"
         };
-        Some((format!("{}; {explanation}", timeout.reason), suspect.since))
+        Some((format!("{}; {explanation}", error.reason), suspect.since))
     }
 
     /// Returns since when an aggregator has been unresponsive, if it has timed out and there is neither a proof of life
@@ -220,8 +258,8 @@ impl FailureDetector {
         unresponsive > 1 && unresponsive >= responsive
     }
 
-    /// Returns whether no member of a suspect's group responds. A group of one does not count: its aggregator cannot lose
-    /// producers by a wrong verdict.
+    /// Returns whether no member of a suspect's group responds. A group of one does not count: its aggregator cannot
+    /// lose producers by a wrong verdict.
     fn is_group_unresponsive(&self, site: &Site, views: &dyn DaemonViews, suspect: &Name) -> bool {
         let Some(group) = site.group_of(suspect) else { return false };
         group.aggregators.len() > 1 && !group.aggregators.iter().any(|member| self.responds(views, member))
@@ -241,8 +279,9 @@ impl Suspect {
         self.is_group_unresponsive = is_unresponsive;
     }
 
-    /// Applies the table in the module documentation, and records a proof of life.
-    fn has_failed(&mut self, evidence: Option<Evidence>, now: MonoTime) -> bool {
+    /// Applies the table in the module documentation, and records a proof of life. Returns whether the suspect has
+    /// failed.
+    fn judge(&mut self, evidence: Option<Evidence>, now: MonoTime) -> bool {
         match evidence {
             Some(Evidence::Failed) => true,
             Some(Evidence::Alive { fetched_after }) => {
@@ -254,21 +293,21 @@ impl Suspect {
     }
 
     fn fail(&mut self, aggregator: &Name, now: MonoTime) -> Failure {
-        let timeout = match std::mem::replace(&mut self.phase, Phase::Failed { at: now }) {
-            Phase::TimedOut { timeout, .. } => timeout,
-            Phase::Late | Phase::Failed { .. } => Timeout {
+        let error = match std::mem::replace(&mut self.phase, Phase::Failed { at: now }) {
+            Phase::TimedOut { error, .. } => error,
+            Phase::Late | Phase::Failed { .. } => AgentError {
                 reason: DownReason::Silent("no answer within 1s, and the level above gets no samples of it".to_owned()),
                 kind: FailureKind::Other,
                 is_connected: true,
             },
         };
-        Failure { aggregator: aggregator.clone(), timeout, since: self.since }
+        Failure { daemon: aggregator.clone(), error, since: self.since }
     }
 
     fn warn(&mut self, aggregator: &Name) -> Option<Fact> {
-        let Phase::TimedOut { timeout, is_reported, .. } = &mut self.phase else { return None };
+        let Phase::TimedOut { error, is_reported, .. } = &mut self.phase else { return None };
         *is_reported = true;
-        let reason = &timeout.reason;
+        let reason = &error.reason;
         let warning = if self.proven_alive_at.is_some() {
             Fact::warning(format!("aggregator {aggregator} {reason}, but the level above gets its samples"))
                 .because("maestro is cut off from it, or it is busy. It keeps its producers")
@@ -312,6 +351,10 @@ impl Suspect {
     }
 }
 
+fn is_aggregator_up(site: &Site, views: &dyn DaemonViews, daemon: &Name) -> bool {
+    site.relations.group_of(daemon).is_some() && views.is_up(daemon)
+}
+
 /// Returns what the downstream aggregators have shown about a suspect since it became unresponsive. A downstream
 /// aggregator that is down, or has not fetched since, gives no evidence.
 fn evidence(site: &Site, views: &dyn DaemonViews, suspect: &Name, since: MonoTime) -> Option<Evidence> {
@@ -339,14 +382,28 @@ mod tests {
     use crate::controller::view::Flow;
 
     fn time_out(detector: &mut FailureDetector, state: &ClusterState, aggregator: &str, second: u64) {
-        let timeout =
-            Timeout { reason: DownReason::Silent("timeout".into()), kind: FailureKind::Other, is_connected: true };
-        detector.on_timeout(&state.site, &state.daemons, &name(aggregator), timeout, at(second).mono);
+        let error =
+            AgentError { reason: DownReason::Silent("timeout".into()), kind: FailureKind::Other, is_connected: true };
+        detector.on_timeout(&state.site, &state.daemons, &name(aggregator), error, at(second).mono);
+    }
+
+    #[test]
+    fn closed_connection_and_timeout_of_a_sampler_need_no_verdict() {
+        let state = collecting();
+        let is_down_immediately = |daemon: &str, reason: DownReason| {
+            let report = AgentError { reason, kind: FailureKind::Other, is_connected: false };
+            FailureDetector::default()
+                .on_disconnected(&state.site, &state.daemons, &name(daemon), report, at(10).mono)
+                .is_some()
+        };
+        assert!(is_down_immediately("a-1", DownReason::ConnectionLost("closed".into())));
+        assert!(is_down_immediately("s-1", DownReason::Silent("timeout".into())));
+        assert!(!is_down_immediately("a-1", DownReason::Silent("timeout".into())));
     }
 
     fn failures(detector: &mut FailureDetector, state: &ClusterState, second: u64) -> Vec<Name> {
         let verdicts = detector.poll(&state.site, &state.daemons, at(second).mono);
-        verdicts.failures.into_iter().map(|failure| failure.aggregator).collect()
+        verdicts.failures.into_iter().map(|failure| failure.daemon).collect()
     }
 
     #[test]

@@ -15,8 +15,8 @@ use crate::notation::{MonoTime, Name, Now, WallTime};
 
 /// The time from when maestro sees that a metric set is ready until the set is first fetched.
 ///
-/// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the set
-/// about 0.2 s late. The downstream levels look the set up in the meantime.
+/// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the
+/// set about 0.2 s late. The downstream levels look the set up in the meantime.
 const FIRST_FETCH_DELAY: Duration = Duration::from_millis(900);
 /// The maximum spread between the timestamps of samplers that sample on the same tick.
 const SAMPLING_JITTER: Duration = Duration::from_millis(50);
@@ -48,7 +48,8 @@ impl GapTracker {
         if copies.polled_at.is_none() {
             return;
         }
-        // While an aggregator is unresponsive, the downstream level is probed continuously and shows what was delivered.
+        // While an aggregator is unresponsive, the downstream level is probed continuously and shows what was
+        // delivered.
         let was_unresponsive = since < now.mono;
         let delivered_until = if was_unresponsive && let Some(newest) = newest_sample_downstream(state, aggregator) {
             newest + SAMPLING_JITTER

@@ -1,8 +1,8 @@
-//! Checks a group once its metric sets have been arriving for a while: whether its storage policies and updaters match any
-//! of them, and whether its updaters lose samples by ticking at the wrong moment.
+//! Checks a group once its metric sets have been arriving for a while: whether its storage policies and updaters match
+//! any of them, and whether its updaters lose samples by ticking at the wrong moment.
 //!
-//! `spec::warnings` reports such errors in a file by its own rules. It has to guess which metric sets will exist, and is
-//! silent where it cannot. Here the sets are known, each with its producer.
+//! `spec::warnings` reports such errors in a file by its own rules. It has to guess which metric sets will exist, and
+//! is silent where it cannot. Here the sets are known, each with its producer.
 
 mod unmatched;
 
@@ -19,7 +19,8 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ObservedPlugin;
 use crate::notation::{MonoTime, Name};
 
-/// The time from the arrival of a group's metric sets until its audit. Plugins that have just been loaded may create more.
+/// The time from the arrival of a group's metric sets until its audit. Plugins that have just been loaded may create
+/// more.
 const AUDIT_DELAY: Duration = Duration::from_secs(10);
 /// The time between audits of a group that has findings, or in which many producers deliver nothing.
 const RETRY_INTERVAL: Duration = Duration::from_secs(20);

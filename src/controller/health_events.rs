@@ -55,8 +55,8 @@ pub(super) fn to_report(
     events
 }
 
-/// Once a group has a plan, its planner reports the health of its aggregators, together with the effect on the producers.
-/// Planners do not run while this instance is suspended.
+/// Once a group has a plan, its planner reports the health of its aggregators, together with the effect on the
+/// producers. Planners do not run while this instance is suspended.
 fn is_reported_by_planner(state: &ClusterState, daemon: &Name) -> bool {
     !state.shard.is_suspended && state.planner_of(daemon).is_some_and(GroupPlanner::is_placed)
 }

@@ -54,8 +54,8 @@ pub(super) fn neighbors(state: &ClusterState, group: &Name) -> BTreeSet<Name> {
     state.downstream_groups(group).chain(state.upstream_groups(group)).cloned().collect()
 }
 
-/// Returns the groups whose plans depend on a daemon's [`SourceView`](super::SourceView): those that wait for its services,
-/// and those that weigh its sets.
+/// Returns the groups whose plans depend on a daemon's [`SourceView`](super::SourceView): those that wait for its
+/// services, and those that weigh its sets.
 pub(super) fn groups_depending_on<'a>(
     state: &'a ClusterState,
     daemon: &Name,
@@ -70,8 +70,8 @@ fn is_upstream_ready(state: &ClusterState, group: &Name) -> bool {
     upstream.filter_map(|upstream| state.planners.get(upstream)).all(GroupPlanner::is_reported_balanced)
 }
 
-/// Neighboring levels hand over one after the other. An aggregator that gives up producers while it is being handed over
-/// itself can leave copies downstream that are never fetched again.
+/// Neighboring levels hand over one after the other. An aggregator that gives up producers while it is being handed
+/// over itself can leave copies downstream that are never fetched again.
 fn handovers_blocked_until(state: &ClusterState, group: &Name, now: MonoTime) -> Option<MonoTime> {
     let since =
         neighbors(state, group).iter().filter_map(|group| state.planners.get(group)?.oldest_handover_start()).max()?;

@@ -1,10 +1,10 @@
 //! Splits samplers that are too heavy for one aggregator into shares.
 //!
-//! On the daemons, a share is a producer of its own (`node-7~1`), with an updater that fetches only the sets of the share.
-//! The rest of the controller treats it like any other producer. A sampler is split only once: weights fluctuate, and a
-//! running share cannot shrink, because a daemon drops a set only when it stops the producer
-//! ([`crate::ldmsd::operations::shares`]). A new set joins the lightest share. After a restart, maestro reads the splits
-//! back from the updaters.
+//! On the daemons, a share is a producer of its own (`node-7~1`), with an updater that fetches only the sets of the
+//! share. The rest of the controller treats it like any other producer. A sampler is split only once: weights
+//! fluctuate, and a running share cannot shrink, because a daemon drops a set only when it stops the producer
+//! ([`crate::ldmsd::operations::shares`]). A new set joins the lightest share. After a restart, maestro reads the
+//! splits back from the updaters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,8 +33,8 @@ pub(super) struct ProducerSplits {
 }
 
 impl ProducerSplits {
-    /// Replaces the split producers of `cluster` by their shares. A producer that is still running stays beside its shares
-    /// until they have taken over.
+    /// Replaces the split producers of `cluster` by their shares. A producer that is still running stays beside its
+    /// shares until they have taken over.
     pub(super) fn apply(&self, state: &ClusterState, cluster: &mut Arc<Cluster>) {
         for (name, splits) in self.groups.iter().filter(|(_, splits)| !splits.is_empty()) {
             let Some(group) = Arc::make_mut(cluster).groups.get_mut(name) else { continue };
@@ -51,7 +51,8 @@ impl ProducerSplits {
         }
     }
 
-    /// Returns whether the shares of a producer have taken over, so that the cluster in effect must be rebuilt without it.
+    /// Returns whether the shares of a producer have taken over, so that the cluster in effect must be rebuilt without
+    /// it.
     pub(super) fn has_finished_split(&self, state: &ClusterState) -> bool {
         self.groups.iter().any(|(name, splits)| {
             let Some(group) = state.group(name) else { return false };
@@ -59,8 +60,8 @@ impl ProducerSplits {
         })
     }
 
-    /// Forgets the splits of groups and producers that a new configuration does not have. A renamed group keeps its splits.
-    /// `state` still has the previous configuration.
+    /// Forgets the splits of groups and producers that a new configuration does not have. A renamed group keeps its
+    /// splits. `state` still has the previous configuration.
     pub(super) fn retain_configured(&mut self, state: &ClusterState, configured: &Cluster) {
         for (previous_name, mut splits) in std::mem::take(&mut self.groups) {
             if let Some(name) = successor(configured, state.members(&previous_name))
@@ -96,8 +97,8 @@ impl ProducerSplits {
         planner.is_at_rest() && self.reweighed.remove(context.name) && self.split_heavy(context)
     }
 
-    /// Reads back the splits of a previous run from the updaters of the group's aggregators. The checkpoint adds the shares
-    /// on aggregators that are down. Returns whether a split was found.
+    /// Reads back the splits of a previous run from the updaters of the group's aggregators. The checkpoint adds the
+    /// shares on aggregators that are down. Returns whether a split was found.
     fn restore(&mut self, context: PlanContext<'_>) -> bool {
         let group = context.group;
         let mut found: BTreeMap<Name, Shares> = BTreeMap::new();

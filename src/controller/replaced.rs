@@ -1,8 +1,9 @@
 //! Tracks the unresponsive aggregators whose producers have been taken over.
 //!
 //! The downstream aggregator keeps its stale copies of such an aggregator's metric sets, and rejects the new owner's,
-//! until it disconnects ([`crate::ldmsd::operations::silence`]). It reconnects when the aggregator responds again and has
-//! stopped its leftover producers. The list follows from the state of the daemons, so it is the same after a restart.
+//! until it disconnects ([`crate::ldmsd::operations::silence`]). It reconnects when the aggregator responds again and
+//! has stopped its leftover producers. The list follows from the state of the daemons, so it is the same after a
+//! restart.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +23,8 @@ impl ReplacedAggregators {
         &self.names
     }
 
-    /// Updates the list for a group that has just been planned. Returns the aggregators that were added or removed, whose
-    /// downstream groups need a new plan.
+    /// Updates the list for a group that has just been planned. Returns the aggregators that were added or removed,
+    /// whose downstream groups need a new plan.
     #[must_use]
     pub(super) fn on_planned(&mut self, state: &ClusterState, group: &Name) -> Vec<Name> {
         let Some(planner) = state.planners.get(group) else { return Vec::new() };

@@ -1,9 +1,9 @@
 //! Derives from an aggregator's metric sets whether samples still flow from each producer, and chooses the producers to
 //! probe between two surveys. The history is kept in each aggregator's [`SetCopies`](crate::arrival::SetCopies).
 //!
-//! A producer can be connected, with all sets ready, and still deliver nothing because a plugin or the sampler hangs. Only
-//! the timestamp of the newest sample shows that. The clocks of other hosts may be wrong, so a sample counts as late when
-//! its timestamp stays the same for too long on maestro's own clock.
+//! A producer can be connected, with all sets ready, and still deliver nothing because a plugin or the sampler hangs.
+//! Only the timestamp of the newest sample shows that. The clocks of other hosts may be wrong, so a sample counts as
+//! late when its timestamp stays the same for too long on maestro's own clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,15 +17,15 @@ use crate::notation::{MonoTime, Name, Now};
 
 /// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
 const FETCH_MARGIN: Duration = Duration::from_millis(300);
-/// The number of polls that may see the same fetch in progress without counting, as long as the fetch is not overdue.
+/// Until a fetch is overdue, this number of polls that see it in progress are ignored.
 const FREE_POLLS: u32 = 3;
 
 /// The maximum number of producers in one probe. An urgent order may have to wait behind that many commands anyway.
 const MAX_PRODUCERS_PER_PROBE: usize = 250;
 /// The maximum number of producers that the routine probe of each second makes an aggregator scan, in about 20 ms.
 ///
-/// An aggregator scans all its producers for each requested set, which takes 2 ms with 10,000 producers. It is therefore
-/// asked for fewer sets the more producers it has.
+/// An aggregator scans all its producers for each requested set, which takes 2 ms with 10,000 producers. It is
+/// therefore asked for fewer sets the more producers it has.
 const MAX_SCANNED_PER_PROBE: usize = 100_000;
 
 /// How often a metric set is sampled, and how often it reaches a given group.
@@ -123,8 +123,8 @@ fn source_of<'a>(state: &'a ClusterState, group: &Name, copy: &'a SetCopy) -> &'
     configured.map_or(&copy.producer, |producer| &producer.daemon)
 }
 
-/// Returns `false` if the source of `copy` is an aggregator that has no newer sample itself. Such an aggregator is not at
-/// fault when a sampler hangs.
+/// Returns `false` if the source of `copy` is an aggregator that has no newer sample itself. Such an aggregator is not
+/// at fault when a sampler hangs.
 fn source_may_have_newer(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> bool {
     match state.aggregator(source_of(state, group, copy)) {
         Some(source) => source.copies().newest(set).is_some_and(|newest| newest.sampled_at > copy.sampled_at),
@@ -202,8 +202,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Returns the flow of a producer after ten polls in ten seconds. `response` gives the timestamp and the state of each
-    /// of its sets for each second.
+    /// Returns the flow of a producer after ten polls in ten seconds. `response` gives the timestamp and the state of
+    /// each of its sets for each second.
     fn after_ten_polls(response: impl Fn(u64) -> Vec<(u64, SetState)>) -> Flow {
         let producer = Name::from("s-1");
         let mut copies = SetCopies::default();

@@ -13,8 +13,8 @@ use super::state::ClusterState;
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, earlier, times};
 
-/// The minimum time between two plans of a group, because each of thousands of responses may change a little. Only the
-/// failure or the return of an aggregator is planned immediately.
+/// The minimum time between two routine plans of a group, because each of thousands of responses may change a little.
+/// [`Scheduler::plan_now`] bypasses it.
 const MIN_PLAN_INTERVAL: Duration = Duration::from_millis(50);
 /// Planning time grows with the number of producers, so a large group that is already placed is planned less often.
 const PLAN_INTERVAL_PER_PRODUCER: Duration = Duration::from_micros(50);
@@ -40,16 +40,22 @@ impl Scheduler {
         }
     }
 
-    /// Queues the group of an aggregator without delay. A failover must not wait, and an aggregator that returns must not
-    /// lose the producers that it still collects.
-    pub(super) fn plan_group_of(&mut self, state: &ClusterState, aggregator: &Name, what: &'static str, now: MonoTime) {
+    /// Queues the group of an aggregator without delay. A failover must not wait, and an aggregator that returns must
+    /// not lose the producers that it still collects.
+    pub(super) fn plan_group_now(
+        &mut self,
+        state: &ClusterState,
+        aggregator: &Name,
+        what: &'static str,
+        now: MonoTime,
+    ) {
         if let Some(group) = state.site.relations.group_of(aggregator) {
             self.plan_now(state, group, (aggregator, what), now);
         }
     }
 
     /// Queues the groups that collect from a daemon, without delay.
-    pub(super) fn plan_downstream_of(
+    pub(super) fn plan_downstream_now(
         &mut self,
         state: &ClusterState,
         daemon: &Name,
@@ -146,7 +152,7 @@ mod tests {
         assert_eq!(scheduler.next_deadline(), Some(now + Duration::from_millis(50)));
         assert!(scheduler.take_due_groups(now).is_empty());
 
-        scheduler.plan_group_of(&state, &name("a-1"), "is down", now);
+        scheduler.plan_group_now(&state, &name("a-1"), "is down", now);
         assert_eq!(scheduler.take_due_groups(now), [group]);
         assert_eq!(scheduler.next_deadline(), None);
     }

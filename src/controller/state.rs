@@ -1,6 +1,7 @@
 //! The state that all components of the controller read. Only [`super::routing`] changes it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::daemon::Reconciler;
@@ -12,7 +13,7 @@ use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonViews};
 use crate::arrival::PluginStats;
 use crate::cluster::{AggregatorGroup, StoragePolicy};
-use crate::desired::{Site, Subject};
+use crate::desired::{Assignment, Site, Subject};
 use crate::notation::Name;
 use crate::status::Refusal;
 
@@ -66,6 +67,12 @@ impl ClusterState {
     /// Returns the planner of an aggregator's group, if this instance manages the group.
     pub(super) fn planner_of(&self, aggregator: &Name) -> Option<&GroupPlanner> {
         self.planners.get(self.site.relations.group_of(aggregator)?)
+    }
+
+    /// Returns the current assignment of a daemon: an empty one for a sampler, and `None` for an aggregator without a
+    /// plan.
+    pub(super) fn assignment_of(&self, daemon: &Name) -> Option<Arc<Assignment>> {
+        if self.is_aggregator(daemon) { self.planner_of(daemon)?.assignment_of(daemon) } else { Some(Arc::default()) }
     }
 
     /// Returns whether an aggregator is up and has producers to collect or to hand over.

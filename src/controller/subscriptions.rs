@@ -1,11 +1,12 @@
 //! Rules for the two ways in which stream and message subscriptions make daemons depend on each other.
 //!
-//! **The command counter.** Whenever an aggregator connects to a source, it sends its stream subscriptions as commands, and
-//! the source counts them like any other command. Message subscriptions are not counted. The counter therefore grows even
-//! though no other writer has changed the daemon. maestro reads it again after an aggregator has connected, so that the
-//! checkpoint holds the value that the next instance will find.
+//! **The command counter.** Whenever an aggregator connects to a source, it sends its stream subscriptions as commands,
+//! and the source counts them like any other command. Message subscriptions are not counted. The counter therefore
+//! grows even though no other writer has changed the daemon. maestro reads it again after an aggregator has connected,
+//! so that the checkpoint holds the value that the next instance will find.
 //!
-//! **The services.** Both ends of a connection need their stream or message service enabled before the connection is made.
+//! **The services.** Both ends of a connection need their stream or message service enabled before the connection is
+//! made.
 
 use std::time::Duration;
 
@@ -34,8 +35,8 @@ pub(super) fn has_subscribers(state: &ClusterState, source: &Name) -> bool {
     state.site.relations.subscriptions(&state.site.cluster, source).next().is_some()
 }
 
-/// Returns how many commands subscriptions may have added to the counter of a daemon. Only aggregators that are connecting
-/// to the daemon, or have just connected, count.
+/// Returns how many commands subscriptions may have added to the counter of a daemon. Only aggregators that are
+/// connecting to the daemon, or have just connected, count.
 pub(super) fn pending_commands(state: &ClusterState, source: &Name) -> u64 {
     let just_connected = state.daemons.get(source).is_some_and(|daemon| daemon.is_counter_read_pending());
     let mut commands = 0;
@@ -48,8 +49,8 @@ pub(super) fn pending_commands(state: &ClusterState, source: &Name) -> u64 {
     commands
 }
 
-/// Returns the connections that may have been made before the services of `source` were enabled: those of its aggregators,
-/// and its own to the producers that it had already `started`.
+/// Returns the connections that may have been made before the services of `source` were enabled: those of its
+/// aggregators, and its own to the producers that it had already `started`.
 pub(super) fn connections_to_recheck(state: &ClusterState, source: &Name, started: &[Name]) -> Vec<Connection> {
     collectors(&state.site, source)
         .chain(started.iter().map(|producer| (source, producer)))

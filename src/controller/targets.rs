@@ -28,6 +28,15 @@ pub(super) fn all(state: &ClusterState, checkpoint: &Checkpoint) -> BTreeMap<Nam
     names.filter_map(|name| Some((name.clone(), target_of(state, checkpoint, name)?.into()))).collect()
 }
 
+/// Puts aggregators first. A group's first plan waits for all of them, so that they keep what they collect.
+pub(super) fn in_connection_order(
+    targets: BTreeMap<Name, Shared<Target>>,
+) -> impl Iterator<Item = (Name, Shared<Target>)> {
+    let (aggregators, others): (Vec<_>, Vec<_>) =
+        targets.into_iter().partition(|(_, target)| target.sections.aggregates);
+    aggregators.into_iter().chain(others)
+}
+
 /// Returns `None` for a daemon without a control endpoint.
 fn target_of(state: &ClusterState, checkpoint: &Checkpoint, name: &Name) -> Option<Target> {
     let site = &state.site;

@@ -88,12 +88,14 @@ fn foreign_command_events(case: &str, is_among_those_of_maestro: bool) -> usize 
     controller.handle(Event::Configured(Arc::new(cluster)), now);
     let daemon = Name::from("sampler-1");
     let observed = |cfg_cntr| Box::new(Observed { cfg_cntr: Some(cfg_cntr), ..Observed::default() });
-    let (numbering, pid, session) = (Numbering::V45, Some(7), 1);
-    let event = Report::Up { session, pid, addresses: Vec::new(), numbering, observed: observed(5) };
+    let session = 1;
+    let event =
+        Report::Up { session, pid: Some(7), addresses: Vec::new(), numbering: Numbering::V45, observed: observed(5) };
     let sent = controller.handle(Event::Daemon { daemon: daemon.clone(), event }, now);
     let sent = sent.iter().map(changes).find(|changes| !changes.is_empty()).unwrap();
     let counted = 5 + sent.iter().map(|change| change.steps.len() as u64).sum::<u64>();
-    let (outcomes, foreign) = (vec![Outcome::Applied; sent.len()], u64::from(is_among_those_of_maestro));
+    let outcomes = vec![Outcome::Applied; sent.len()];
+    let foreign = u64::from(is_among_those_of_maestro);
     let mut actions = controller.handle(done(daemon.clone(), session, outcomes, *observed(counted + foreign)), now);
     if !is_among_those_of_maestro {
         let event = Report::Observed { session, observed: observed(counted + 1) };
@@ -113,7 +115,8 @@ fn foreign_command_is_reported_unless_subscriptions_could_explain_it() {
 /// The aggregator always rejects the sampler, as if another daemon had its name, and reports it as disconnected.
 #[test]
 fn permanently_rejected_advertiser_is_restarted_with_backoff() {
-    let (sampler, aggregator) = (Name::from("sampler-1"), Name::from("l1-agg-1"));
+    let sampler = Name::from("sampler-1");
+    let aggregator = Name::from("l1-agg-1");
     let mut controller = Controller::new(Settings::default());
     let disconnected_advertisers = [sampler.clone()].into_iter().collect();
     let mut events = vec![
@@ -126,7 +129,8 @@ fn permanently_rejected_advertiser_is_restarted_with_backoff() {
         Event::Sharded(Shard { daemons: Some([sampler.clone()].into()), is_suspended: false }),
     ];
     let mut advertisers = BTreeMap::new();
-    let (mut now, mut stops) = (at(1).mono, Vec::new());
+    let mut now = at(1).mono;
+    let mut stops = Vec::new();
     while now < at(300).mono {
         let event = events.pop().unwrap_or(Event::Wake);
         for action in controller.handle(event, Now::from_micros(now.as_micros(), now.as_micros())) {

@@ -1,4 +1,5 @@
-//! Computes when updaters tick. That determines when metric sets can be deleted safely, and when an updater can be replaced.
+//! Computes when updaters tick. That determines when metric sets can be deleted safely, and when an updater can be
+//! replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,16 +9,16 @@ use crate::desired::Site;
 use crate::notation::time::fraction;
 use crate::notation::{Interval, Name, WallTime};
 
-/// The minimum distance between a deletion and a tick, unless a quarter of the interval is less. A fetch can be outstanding
-/// for about 45 ms.
+/// The minimum distance between a deletion and a tick, unless a quarter of the interval is less. A fetch can be
+/// outstanding for about 45 ms.
 pub(super) const TICK_MARGIN: Duration = Duration::from_millis(250);
 /// How much of [`TICK_MARGIN`] is spare: a deletion is still safe if it is sent this much later than planned.
 pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
-/// A handover waits for the midpoint between two ticks, because a large aggregator takes a while to fetch tens of thousands
-/// of sets. It waits at most this long after a tick.
+/// A handover waits for the midpoint between two ticks, because a large aggregator takes a while to fetch tens of
+/// thousands of sets. It waits at most this long after a tick.
 const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
-/// The time that a handover tries to leave before the next tick. The downstream aggregator has to look up the new owner's
-/// sets, and does not update a set during the first second after that.
+/// The time that a handover tries to leave before the next tick. The downstream aggregator has to look up the new
+/// owner's sets, and does not update a set during the first second after that.
 const LOOKUP_TIME: Duration = Duration::from_millis(1_250);
 /// The search for a time that is clear of all ticks gives up after this number of steps.
 const MAX_SEARCH_STEPS: usize = 100;
@@ -38,8 +39,8 @@ impl UpdateSchedule {
 
     /// Returns the ticks of all updaters that fetch a daemon's sets, on any level.
     ///
-    /// The sets may be deleted only between these ticks. On the development branch, a storing daemon crashes if a set is
-    /// deleted while it is fetching that set ([`crate::ldmsd::operations::deadly`]).
+    /// The sets may be deleted only between these ticks. On the development branch, a storing daemon crashes if a set
+    /// is deleted while it is fetching that set ([`crate::ldmsd::operations::deadly`]).
     pub(super) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
         let own = relations.group_of(daemon).into_iter();
         let groups = own.chain(relations.collected_by(daemon).iter().map(|(group, _)| group));
@@ -94,11 +95,12 @@ pub(super) fn until_next_tick(updaters: &[Updater], now: WallTime) -> Duration {
     updaters.iter().filter_map(ticks_of).map(|ticks| ticks.until_next(now)).min().unwrap_or_default()
 }
 
-/// Returns the time until an updater has ticked in the current interval, which began at the last multiple of the interval.
+/// Returns the time until an updater has ticked in the current interval, which began at the last multiple of the
+/// interval.
 ///
 /// A daemon counts an updater's first tick from the next multiple of its interval. An updater that is started between a
-/// multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development branch. The updater that it
-/// replaces must still be running then.
+/// multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development branch. The updater that
+/// it replaces must still be running then.
 pub(super) fn until_current_tick_done(updater: &Updater, now: WallTime) -> Duration {
     let Some(interval) = interval_of(updater) else { return Duration::ZERO };
     let offset = match updater.mode {

@@ -1,7 +1,7 @@
 //! Points in time on the monotonic clock and on the wall clock, with microsecond resolution.
 //!
-//! Unlike [`std::time::Instant`], these types can be built from a number, so the state machines also run on virtual time.
-//! Arithmetic with a [`Duration`] saturates, and drops fractions of a microsecond.
+//! Unlike [`std::time::Instant`], these types can be built from a number, so the state machines also run on virtual
+//! time. Arithmetic with a [`Duration`] saturates, and drops fractions of a microsecond.
 
 use std::fmt;
 use std::num::NonZeroU64;

@@ -14,7 +14,7 @@ pub(in crate::agent) fn command_for(set: &str) -> Command {
 /// Parses the responses to [`command_for`], one for each of `names`.
 pub(in crate::agent) fn parse_named(names: Vec<String>, responses: &[Response]) -> Collected {
     let sets = responses.iter().filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect();
-    Collected { sets, of: Some(names), ..Collected::default() }
+    Collected { sets, queried_sets: Some(names), ..Collected::default() }
 }
 
 /// Returns the queries for all collected metric sets, and optionally for the progress of the storage policies.
@@ -32,7 +32,7 @@ pub(in crate::agent) fn parse_all(responses: &[Response]) -> Option<Collected> {
     let [_daemon_status, memory, sets, stores @ ..] = responses else { return None };
     Some(Collected {
         sets: parse_json(sets)?,
-        of: None,
+        queried_sets: None,
         memory: parse_json(memory),
         stored: stores.first().and_then(parse_json),
     })

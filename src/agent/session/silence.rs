@@ -18,7 +18,7 @@ const GRACE_PERIOD: Duration = Duration::from_millis(250);
 
 /// How long an aggregator may take to respond before [`Silence::Late`]. The controller then queries other daemons to
 /// find out whether the aggregator still works.
-const SILENCE_THRESHOLD: Duration = Duration::from_secs(1);
+pub const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
 
 /// What has been reported about the outstanding response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,9 +43,11 @@ impl Session {
     /// | 3 s, or 15 s for a slow command | `probe_deadline` or `timeout` | [`Silence::Overdue`] |
     /// | 15 s | `timeout` | [`Report::Down`] with [`DownReason::Silent`] |
     ///
+    /// The controller usually reaches its verdict before the third report, and then replaces the agent.
+    ///
     /// A response before the last step leads to [`Silence::Recovered`]; see [`Session::take_end_of_silence`]. After
     /// `Report::Down`, the agent closes the connection and reconnects with backoff. While the aggregator still hangs,
-    /// each attempt ends in another `Report::Down`, usually with [`DownReason::hangs`].
+    /// each attempt ends in another `Report::Down`, usually with [`DownReason::handshake_timeout`].
     ///
     /// Samplers, and daemons that are not up yet, cause only `Report::Down`, at the time of the second row.
     pub fn on_timeout(&mut self, now: MonoTime) -> Option<Report> {
@@ -75,8 +77,8 @@ impl Session {
         Some(Report::Silence(silence))
     }
 
-    /// Returns `true` once after a late response has arrived. The caller must then report [`Silence::Recovered`], ahead of
-    /// any report that the response itself has caused.
+    /// Returns `true` once after a late response has arrived. The caller must then report [`Silence::Recovered`], ahead
+    /// of any report that the response itself has caused.
     pub fn take_end_of_silence(&mut self) -> bool {
         std::mem::take(&mut self.has_silence_ended)
     }
@@ -120,7 +122,7 @@ impl Session {
             return response_timeout;
         }
         match self.responsiveness {
-            Responsiveness::OnTime => SILENCE_THRESHOLD.min(response_timeout),
+            Responsiveness::OnTime => LATE_REPLY_AGE.min(response_timeout),
             Responsiveness::Late => response_timeout,
             Responsiveness::Overdue => self.settings.timeout,
         }

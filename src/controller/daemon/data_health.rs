@@ -139,6 +139,11 @@ impl Reconciler {
         faults
     }
 
+    /// Returns whether a plugin has stopped sampling, so that the daemon needs reconciling to restart it.
+    pub(in crate::controller) fn has_interrupted_plugin(&self, plugin_stats: &PluginStats) -> bool {
+        self.faults(plugin_stats).iter().any(|plugin| plugin.fault.is_interruption())
+    }
+
     fn refused_plugins(&self) -> BTreeSet<Name> {
         let plugins = self.retries.refusals().filter_map(|(subject, _)| match subject {
             Subject::Plugin(plugin) => Some(plugin.clone()),

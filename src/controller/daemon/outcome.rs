@@ -1,6 +1,7 @@
 //! The results of a reconciler, which the controller applies.
 
 use crate::agent::Order;
+use crate::arrival::NewSample;
 use crate::controller::finding::Finding;
 use crate::facts::Fact;
 use crate::notation::time::earlier;
@@ -23,8 +24,8 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) sets_deleted: usize,
     /// The producers to which the daemon has connected since the previous report.
     pub(in crate::controller) connected: Vec<Name>,
-    /// The plugins with a new sample, and whether the sample is on time; `None` if samples were not queried.
-    pub(in crate::controller) samples: Option<Vec<(Name, bool)>>,
+    /// The new samples of the daemon's plugins; `None` if samples were not queried.
+    pub(in crate::controller) samples: Option<Vec<NewSample>>,
     /// Set if a service was enabled, possibly after aggregators had connected. Lists the daemon's own producers, to
     /// which it may also have connected too early.
     pub(in crate::controller) started_before_services: Option<Vec<Name>>,

@@ -128,7 +128,7 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
 }
 
 /// Returns whether `producer` stands for a hung upstream aggregator that has been replaced, and must stay stopped until
-/// that aggregator responds again.
+/// that aggregator responds again and has stopped its leftover producers.
 ///
 /// While the connection exists, `owner` keeps its stale copies of the metric sets and rejects the copies from the
 /// aggregators that have taken over. A running producer is stopped only when its fetch is confirmed to be stuck. A

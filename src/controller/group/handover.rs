@@ -34,7 +34,8 @@ const MAX_BOOSTED_SETS: usize = 5_000;
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Starts a handover for each misplaced producer: one that runs on an aggregator other than its owner, because a hung
-/// aggregator has recovered or the producer was started manually. It is stopped there only when its owner is ready.
+/// aggregator has recovered or the producer was started manually. A producer that is collecting there is stopped only
+/// when its owner is ready.
 pub(super) fn find_misplaced(state: &mut GroupState, context: PlanContext<'_>) {
     for (aggregator, daemon) in context.up() {
         for (producer, view) in daemon.producers.iter().filter(|(_, view)| view.is_started) {

@@ -20,10 +20,10 @@ use crate::notation::{MonoTime, Name, Now};
 /// A set is not updated during its first second. The rest is a margin for the tick itself.
 const MIN_FIRST_UPDATE_DELAY: Duration = Duration::from_millis(1_200);
 /// The longest time until the next tick of a temporary updater.
-const BOOST_INTERVAL: Duration = Duration::from_millis(200);
+const MAX_BOOST_TICK_WAIT: Duration = Duration::from_millis(200);
 /// How long the new owner's temporary updater can be relied on, from the start of a handover. Sets that are ready too
 /// late for it wait for the regular updaters.
-const BOOST_DURATION: Duration = Duration::from_millis(3_400);
+const RELIABLE_BOOST_WINDOW: Duration = Duration::from_millis(3_400);
 /// How long after a move temporary updaters may be running downstream: their lifetime, and a second for a busy daemon
 /// to start them.
 const DOWNSTREAM_BOOST_DURATION: Duration = Duration::from_millis(4_500);
@@ -121,7 +121,7 @@ pub(super) fn first_update_delay(context: PlanContext<'_>) -> Duration {
 
 /// Returns how long a temporary updater takes to update a set that has just become ready.
 fn boosted_update_delay() -> Duration {
-    MIN_FIRST_UPDATE_DELAY + BOOST_INTERVAL
+    MIN_FIRST_UPDATE_DELAY + MAX_BOOST_TICK_WAIT
 }
 
 /// Returns how long the group's regular updaters take to update a set that has just become ready.
@@ -250,7 +250,7 @@ impl PendingHandover<'_> {
         // connection.
         let start = if handover.is_planned { ready_since.max(handover.since) } else { ready_since };
         let boosted_update = start + boosted_update_delay();
-        if handover.is_boosted && boosted_update <= handover.since + BOOST_DURATION {
+        if handover.is_boosted && boosted_update <= handover.since + RELIABLE_BOOST_WINDOW {
             boosted_update
         } else {
             start + regular_update_delay(self.context)

@@ -26,8 +26,8 @@ struct Mismatch<'a> {
 
 /// Returns a finding for each storage policy and updater of a group that matches nothing.
 ///
-/// `observed` is the state of the group's aggregators that are up. `known_schemas` are all schemas seen in the cluster, or
-/// `None` if there may be more. Nothing is found while the schema of a collected set is unknown.
+/// `observed` is the state of the group's aggregators that are up. `known_schemas` are all schemas seen in the cluster,
+/// or `None` if there may be more. Nothing is found while the schema of a collected set is unknown.
 pub(super) fn find(
     group: &AggregatorGroup,
     observed: &[&Observation],
@@ -205,8 +205,10 @@ mod tests {
     #[test]
     fn updater_that_matches_nothing_gets_a_suggestion() {
         let updating = |producers: &str, field, regex: &str| {
-            let (producers, sets) = (vec![producers.to_owned()], vec![SetMatch { regex: regex.into(), field }]);
-            advice_after(|group| (group.updaters[0].producers, group.updaters[0].sets) = (producers, sets))
+            advice_after(|group| {
+                group.updaters[0].producers = vec![producers.to_owned()];
+                group.updaters[0].sets = vec![SetMatch { regex: regex.into(), field }];
+            })
         };
         assert_eq!(updating(".*", MatchField::Schema, "load"), [""; 0]);
         let sets =

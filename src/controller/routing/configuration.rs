@@ -17,11 +17,10 @@ use crate::notation::{Name, Now, Shared};
 const RECONFIGURED: &str = "the configuration or the shard has changed";
 
 impl Controller {
-    pub(in crate::controller) fn on_checkpoint_read(&mut self, mut entries: CheckpointEntries, now: Now) {
-        // For its own daemons and groups, this instance has newer information than the checkpoint.
-        entries.daemons.retain(|name, _| !self.state.daemons.manages(name));
-        entries.producers.retain(|(group, _), _| !self.state.planners.contains_key(group));
-        self.checkpoint.restore(entries);
+    pub(in crate::controller) fn on_checkpoint_read(&mut self, entries: CheckpointEntries, now: Now) {
+        let is_own_daemon = |name: &Name| self.state.daemons.manages(name);
+        let is_own_group = |name: &Name| self.state.planners.contains_key(name);
+        self.checkpoint.restore(entries, is_own_daemon, is_own_group);
         if !self.state.site.cluster.daemons.is_empty() {
             self.sync_daemons(now);
         }
@@ -64,9 +63,7 @@ impl Controller {
         let state = &mut self.state;
         let previous = std::mem::replace(&mut state.site, Site::of(cluster));
         state.schedule = UpdateSchedule::of(&state.site);
-        // The age of the drains in the first configuration is unknown.
-        let drained_since = if previous.cluster.daemons.is_empty() { None } else { Some(now.wall) };
-        state.drains.set_configured(&state.site.cluster, &removed, drained_since);
+        state.drains.set_configured(&previous.cluster, &state.site.cluster, &removed, now.wall);
         state.daemons.reconfigure(&previous, &state.site);
 
         self.sync_planners(&previous.cluster, now);
@@ -78,7 +75,8 @@ impl Controller {
         self.checkpoint.retire_removed_groups(&self.state.site, &self.state.daemons);
     }
 
-    /// Forgets and reports the daemons that have left the configuration, including those that left while no maestro ran.
+    /// Forgets and reports the daemons that have left the configuration, including those that left while no maestro
+    /// ran.
     fn forget_removed_daemons(&mut self) {
         let is_own = |daemon: &Name| self.state.daemons.manages(daemon) || self.state.shard.has(daemon);
         let removed = self.checkpoint.forget_removed(&self.state.site.cluster, is_own);
@@ -115,17 +113,9 @@ impl Controller {
         for name in released {
             self.release_daemon(name);
         }
-        // Aggregators connect first: a group's first plan waits for all of them, so that they keep what they collect.
-        let (aggregators, others): (Vec<_>, Vec<_>) =
-            targets.into_iter().partition(|(_, target)| target.sections.aggregates);
-        for (name, target) in aggregators.into_iter().chain(others) {
+        for (name, target) in targets::in_connection_order(targets) {
             self.set_target(&name, target);
-            let assignment = if self.state.is_aggregator(&name) {
-                self.state.planner_of(&name).and_then(|planner| planner.assignment_of(&name))
-            } else {
-                // A sampler has no plan to wait for.
-                Some(Arc::default())
-            };
+            let assignment = self.state.assignment_of(&name);
             if let Some(reconciler) = self.state.daemons.get_mut(&name) {
                 reconciler.restore_assignment(assignment);
             }
@@ -168,8 +158,9 @@ impl Controller {
             {
                 planner.forget(name);
             }
-        } else {
-            self.checkpoint.restore_daemon(&self.state.site, name, &mut reconciler);
+        } else if let Some(record) = self.checkpoint.record_of(name) {
+            reconciler.to_prune_mut().add(self.checkpoint.leftovers(&self.state.site, name));
+            reconciler.restore(record);
         }
         self.state.daemons.insert(name.clone(), reconciler);
         self.actions.push(Action::Connect(target));
@@ -213,7 +204,7 @@ impl Controller {
         let previous = self.state.drains.clone();
         self.state.drains.set_commanded(exemptions);
         for aggregator in self.state.drains.changed_since(&previous) {
-            self.scheduler.plan_group_of(&self.state, &aggregator, "was drained or undrained", now.mono);
+            self.scheduler.plan_group_now(&self.state, &aggregator, "was drained or undrained", now.mono);
         }
         // Conditions are hidden for drained samplers, and reworded for paused daemons.
         self.conditions.invalidate();
@@ -221,7 +212,7 @@ impl Controller {
         for daemon in self.state.daemons.names() {
             if previous.is_paused(daemon) != self.state.drains.is_paused(daemon) {
                 self.scheduler.reconcile_by(daemon, now.mono, "it was paused or resumed");
-                self.scheduler.plan_group_of(&self.state, daemon, "was paused or resumed", now.mono);
+                self.scheduler.plan_group_now(&self.state, daemon, "was paused or resumed", now.mono);
             }
         }
         self.apply_shard(now);

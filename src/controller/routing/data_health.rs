@@ -14,11 +14,11 @@ impl Controller {
         if reconciler.session() != session {
             return;
         }
-        let is_survey = collected.of.is_none();
+        let is_survey = collected.queried_sets.is_none();
         let progress = reconciler.record_collected(collected, now);
         let flows = sample_flow::flows(&self.state, aggregator, progress, now);
         if self.state.daemons.get_mut(aggregator).is_some_and(|reconciler| reconciler.update_flows(flows)) {
-            self.scheduler.plan_group_of(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);
+            self.scheduler.plan_group_now(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);
         }
         self.schedule_routine_probe(aggregator);
         if is_survey && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now) {

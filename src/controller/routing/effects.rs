@@ -16,7 +16,7 @@ use crate::notation::{Name, NameSet, Now};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Urgency {
     Immediately,
-    WithNextHeartbeat,
+    WithNextProbe,
 }
 
 impl Controller {
@@ -27,7 +27,8 @@ impl Controller {
         }
     }
 
-    /// Queries an aggregator for the newest samples of some producers. The response arrives at [`Self::on_sets_listed`].
+    /// Queries an aggregator for the newest samples of some producers. The response arrives at
+    /// [`Self::on_sets_listed`].
     pub(super) fn probe_samples(&mut self, aggregator: &Name, producers: &[Name], urgency: Urgency) {
         let Some(reconciler) = self.state.daemons.get(aggregator) else { return };
         let sets: Vec<String> = producers.iter().flat_map(|producer| reconciler.watched_sets(producer)).collect();
@@ -40,7 +41,7 @@ impl Controller {
 
     pub(super) fn schedule_routine_probe(&mut self, aggregator: &Name) {
         let producers = sample_flow::producers_to_probe(&self.state, aggregator);
-        self.probe_samples(aggregator, &producers, Urgency::WithNextHeartbeat);
+        self.probe_samples(aggregator, &producers, Urgency::WithNextProbe);
     }
 
     pub(super) fn apply_boosts(&mut self, requests: Vec<BoostRequest>, now: Now) {
@@ -107,16 +108,16 @@ impl Controller {
     pub(super) fn apply_disconnection(&mut self, transition: Transition, now: Now) {
         match transition {
             Transition::Started(daemon) => {
-                self.scheduler.plan_downstream_of(&self.state, &daemon, "is about to delete sets", now.mono);
+                self.scheduler.plan_downstream_now(&self.state, &daemon, "is about to delete sets", now.mono);
             }
             Transition::Disconnected { daemon, waiting } => {
                 for waiting in &waiting {
                     self.scheduler.reconcile_by(waiting, now.mono, (&daemon, "is disconnected"));
                 }
-                self.scheduler.plan_group_of(&self.state, &daemon, "is disconnected", now.mono);
+                self.scheduler.plan_group_now(&self.state, &daemon, "is disconnected", now.mono);
             }
             Transition::Ended(daemon) => {
-                self.scheduler.plan_downstream_of(&self.state, &daemon, "has deleted its sets", now.mono);
+                self.scheduler.plan_downstream_now(&self.state, &daemon, "has deleted its sets", now.mono);
                 self.apply_boosts(boosting::for_reconnect(&self.state, &daemon), now);
             }
         }
@@ -136,14 +137,14 @@ impl Controller {
     }
 
     /// Queues the daemons whose advertisements an aggregator has lost since it reported the list `before`.
-    pub(super) fn check_new_disconnections(&mut self, aggregator: &Name, before: &NameSet, now: Now) {
+    pub(super) fn queue_disconnected_advertisers(&mut self, aggregator: &Name, before: &NameSet, now: Now) {
         for daemon in advertisements::newly_disconnected(&self.state, aggregator, before) {
             self.scheduler.reconcile_by(daemon, now.mono, (aggregator, "has no connection to it"));
         }
     }
 
-    /// Informs the aggregators of a daemon that its host lost an address `age` ago. An ldmsd resolves a producer's host only
-    /// when the producer is added, so it could keep using the old address forever.
+    /// Informs the aggregators of a daemon that its host lost an address `age` ago. An ldmsd resolves a producer's host
+    /// only when the producer is added, so it could keep using the old address forever.
     pub(super) fn on_host_moved(&mut self, daemon: &Name, age: Duration, now: Now) {
         for (aggregator, producer) in collectors(&self.state.site, daemon) {
             if let Some(reconciler) = self.state.daemons.get_mut(aggregator) {
@@ -153,8 +154,8 @@ impl Controller {
         }
     }
 
-    /// Has the connections checked that may be older than the services of `source`, which had already `started` these
-    /// producers itself.
+    /// Rechecks the connections that may predate the services of `source`. `started` lists its own producers that were
+    /// already running.
     pub(super) fn on_services_enabled(&mut self, source: &Name, started: &[Name], now: Now) {
         for Connection { aggregator, producer } in subscriptions::connections_to_recheck(&self.state, source, started) {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {

@@ -4,42 +4,40 @@
 //!
 //! 1. Its agent reports a late reply, which arrives at [`Controller::on_silence`].
 //! 2. [`Controller::poll_failure_detector`] probes the downstream aggregator. Each response arrives at
-//!    [`Controller::on_sets_listed`], which records whether the fetch from the suspect is stuck.
+//!    [`Controller::on_sets_listed`], which counts the polls that see the same fetch from the suspect in progress.
+//!    After two such polls the fetch is *stuck*, and a third confirms that.
 //! 3. [`FailureDetector::poll`] reads that evidence and returns a failure. [`Controller::mark_down`] queues the group.
-//! 4. In the same call of `handle`, [`Controller::plan_group`] gives the producers to the other aggregators, and requests
-//!    boosts. It also queues the downstream group, whose plan stops the producer for the hung aggregator.
-//! 5. [`Controller::reconcile_daemon`] turns each new assignment into commands.
+//! 4. In the same call of `handle`, [`Controller::plan_group`] gives the producers to the other aggregators and
+//!    requests boosts, and [`Controller::reconcile_daemon`] turns the new assignments into commands.
+//! 5. The downstream group is planned in the next call, and again when a probe confirms the stuck fetch. That plan
+//!    stops the producer for the hung aggregator.
+//! 6. The return of the aggregator arrives at [`Controller::on_up`]. The planner's [walk-through] continues from there
+//!    to the last command.
+//!
+//! [`FailureDetector::poll`]: crate::controller::failure_detector::FailureDetector::poll
+//! [walk-through]: crate::controller::group
 
 use super::effects::Urgency;
 use crate::agent::{DownReason, FailureKind, Silence};
 use crate::controller::Controller;
-use crate::controller::failure_detector::{Failure, FailureDetector, Timeout};
+use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::state::Connection;
-use crate::notation::{MonoTime, Name, Now};
+use crate::notation::{Name, Now};
 
 impl Controller {
     /// Handles a late reply, a timeout or a belated response on a connection that is still open.
     pub(super) fn on_silence(&mut self, daemon: &Name, silence: Silence, now: Now) {
-        let is_watched = FailureDetector::watches(&self.state.site, &self.state.daemons, daemon);
-        match silence {
-            Silence::Late if is_watched => self.failure_detector.on_late_reply(daemon, now.mono),
-            Silence::Overdue(reason) if is_watched => {
-                let timeout = Timeout { reason, kind: FailureKind::Other, is_connected: true };
-                self.failure_detector.on_timeout(&self.state.site, &self.state.daemons, daemon, timeout, now.mono);
-            }
-            Silence::Late | Silence::Overdue(_) => {}
-            Silence::Recovered => self.clear_suspicion(daemon),
-        }
+        let event = self.failure_detector.on_silence(&self.state.site, &self.state.daemons, daemon, silence, now.mono);
+        self.emit(event);
     }
 
-    /// Handles the loss of a connection, or a failed attempt to connect. A timeout of an aggregator needs a verdict.
+    /// Handles the loss of a connection, or a failed attempt to connect.
     pub(super) fn on_disconnected(&mut self, daemon: &Name, reason: DownReason, kind: FailureKind, now: Now) {
-        if reason.may_be_alive() && FailureDetector::watches(&self.state.site, &self.state.daemons, daemon) {
-            let timeout = Timeout { reason, kind, is_connected: false };
-            self.failure_detector.on_timeout(&self.state.site, &self.state.daemons, daemon, timeout, now.mono);
-        } else {
-            self.failure_detector.forget(daemon);
-            self.mark_down(daemon, reason, kind, now.mono, now);
+        let error = AgentError { reason, kind, is_connected: false };
+        let failure =
+            self.failure_detector.on_disconnected(&self.state.site, &self.state.daemons, daemon, error, now.mono);
+        if let Some(failure) = failure {
+            self.mark_down(failure, now);
         }
     }
 
@@ -48,15 +46,11 @@ impl Controller {
         self.emit(event);
     }
 
-    /// Marks the aggregators as down that have failed, and probes downstream about the other suspects.
+    /// Marks the aggregators as down that have failed, and probes downstream about suspects and recent failures.
     pub(in crate::controller) fn poll_failure_detector(&mut self, now: Now) {
         let verdicts = self.failure_detector.poll(&self.state.site, &self.state.daemons, now.mono);
-        for Failure { aggregator, timeout, since } in verdicts.failures {
-            self.mark_down(&aggregator, timeout.reason, timeout.kind, since, now);
-            // The agent would otherwise keep waiting on the unresponsive connection.
-            if timeout.is_connected {
-                self.restart_agent(&aggregator);
-            }
+        for failure in verdicts.failures {
+            self.mark_down(failure, now);
         }
         self.emit(verdicts.warnings);
         for suspect in verdicts.to_probe {
@@ -66,8 +60,10 @@ impl Controller {
         }
     }
 
-    /// Marks a daemon as down, which has not worked since `since`. The group of an aggregator is planned without delay.
-    fn mark_down(&mut self, daemon: &Name, reason: DownReason, kind: FailureKind, since: MonoTime, now: Now) {
+    /// Marks a daemon as down. The group of an aggregator is planned without delay.
+    fn mark_down(&mut self, failure: Failure, now: Now) {
+        let daemon = &failure.daemon;
+        let AgentError { reason, kind, is_connected } = failure.error;
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         let is_reported = self.health_events.on_down(&reason, kind);
         let mut outcome = reconciler.on_down(reason, kind, now);
@@ -75,21 +71,25 @@ impl Controller {
             outcome.health_event = None;
         }
         let copies = reconciler.take_copies();
-        self.gap_tracker.on_down(&self.state, daemon, copies, since, now);
+        self.gap_tracker.on_down(&self.state, daemon, copies, failure.since, now);
         self.crash_loops.on_down(daemon, now.mono);
         self.conditions.on_daemon_down(daemon);
         if outcome.needs_replan {
             self.crash_loops.on_member_lost(&self.state, daemon, now.mono);
-            self.scheduler.plan_group_of(&self.state, daemon, "is down", now.mono);
+            self.scheduler.plan_group_now(&self.state, daemon, "is down", now.mono);
         }
         self.apply_observation(daemon, outcome, now);
+        // The agent would otherwise keep waiting on the unresponsive connection.
+        if is_connected {
+            self.restart_agent(daemon);
+        }
     }
 
     /// Drains the aggregators that cannot store, and ends the drains of those that have recovered.
     pub(in crate::controller) fn poll_store_failover(&mut self, now: Now) {
         let Some(failing) = self.store_failover.poll(&self.state, now) else { return };
         for aggregator in self.state.drains.set_store_failures(failing, now.wall) {
-            self.scheduler.plan_group_of(&self.state, &aggregator, "cannot store, or can store again", now.mono);
+            self.scheduler.plan_group_now(&self.state, &aggregator, "cannot store, or can store again", now.mono);
         }
     }
 

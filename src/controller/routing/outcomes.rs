@@ -1,5 +1,6 @@
 //! Passes what one daemon's report has changed on to everything that depends on that daemon.
 
+use crate::arrival::NewSample;
 use crate::controller::daemon::{Activity, ObserveOutcome};
 use crate::controller::{Controller, health_events, set_weights, subscriptions};
 use crate::notation::{Name, Now};
@@ -22,7 +23,7 @@ impl Controller {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);
         }
         if outcome.needs_replan {
-            self.replan_group_of(daemon, "has changed", now);
+            self.plan_group_soon(daemon, "has changed", now);
         }
         if outcome.needs_replan || outcome.set_count_changed {
             self.reweigh_samplers_of(daemon, now);
@@ -34,27 +35,21 @@ impl Controller {
     }
 
     /// Queues the group of an aggregator for a routine plan.
-    pub(super) fn replan_group_of(&mut self, daemon: &Name, what: &'static str, now: Now) {
+    pub(super) fn plan_group_soon(&mut self, daemon: &Name, what: &'static str, now: Now) {
         if let Some(group) = self.state.site.relations.group_of(daemon) {
             self.scheduler.plan_soon(&self.state, group, (daemon, what), now.mono);
         }
     }
 
-    fn record_samples(&mut self, daemon: &Name, samples: &[(Name, bool)], now: Now) {
+    fn record_samples(&mut self, daemon: &Name, samples: &[NewSample], now: Now) {
         let Some(reconciler) = self.state.daemons.get(daemon) else { return };
-        let stats = &mut self.state.plugin_stats;
-        for (plugin, is_on_time) in samples {
-            stats.record_sample(plugin.clone(), *is_on_time);
-        }
-        for set in reconciler.observed().published.values() {
-            stats.record_schema(&set.schema, set.has_lists);
-        }
-        if reconciler.faults(stats).iter().any(|plugin| plugin.fault.is_interruption()) {
+        self.state.plugin_stats.record_poll(samples, reconciler.observed());
+        if reconciler.has_interrupted_plugin(&self.state.plugin_stats) {
             self.scheduler.reconcile_by(daemon, now.mono, "a plugin has stopped sampling");
         }
     }
 
-    /// Has the command counters read of the daemons to which an aggregator has just connected.
+    /// Schedules a read of the command counter on each daemon to which an aggregator has just connected.
     fn expect_subscriptions(&mut self, aggregator: &Name, connected: &[Name], now: Now) {
         let subscribed_at = now.mono + subscriptions::SUBSCRIBE_DELAY;
         for source in subscriptions::subscribed_sources(&self.state, aggregator, connected) {

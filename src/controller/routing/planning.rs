@@ -36,7 +36,8 @@ impl Controller {
 
     /// Runs the planner of one group. The resulting commands are sent when the affected aggregators are reconciled.
     fn plan_group(&mut self, group: &Name, now: Now) {
-        // The planner is taken out of the shared state, so that it can change while it reads the rest.
+        // The planner is taken out of the shared state, so that it can change while it reads the rest. A planner whose
+        // group no longer exists stays out.
         let Some(mut planner) = self.state.planners.remove(group) else { return };
         let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
         let was_balanced = planner.is_reported_balanced();
@@ -64,7 +65,7 @@ impl Controller {
 
         // The downstream level must disconnect from a replaced aggregator before it accepts the new owner's sets.
         for aggregator in self.replaced.on_planned(&self.state, group) {
-            self.scheduler.plan_downstream_of(&self.state, &aggregator, "has been replaced, or is back", now.mono);
+            self.scheduler.plan_downstream_now(&self.state, &aggregator, "has been replaced, or is back", now.mono);
         }
         self.update_members(group, outcome.awaits_sets, now);
         self.apply_plan(group, outcome, now);
@@ -84,7 +85,7 @@ impl Controller {
                 self.scheduler.reconcile_by(&aggregator, now.mono, (group, "is waiting for metric sets"));
             }
             if let Some(previous) = reconciler.replace_disconnected_advertisers(disconnected) {
-                self.check_new_disconnections(&aggregator, &previous, now);
+                self.queue_disconnected_advertisers(&aggregator, &previous, now);
                 self.on_source_changed(&aggregator, now);
             }
         }

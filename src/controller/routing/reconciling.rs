@@ -59,7 +59,7 @@ impl Controller {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, activity);
         }
         if outcome.needs_replan {
-            self.replan_group_of(daemon, "is in sync", now);
+            self.plan_group_soon(daemon, "is in sync", now);
         }
         if outcome.source_changed {
             self.on_source_changed(daemon, now);

@@ -54,7 +54,7 @@ impl Controller {
         let has_moved = reconciler.update_addresses(addresses, now);
         let outcome = reconciler.on_up(session, observed, &self.state.site, now);
 
-        self.scheduler.plan_group_of(&self.state, daemon, "is up", now.mono);
+        self.scheduler.plan_group_now(&self.state, daemon, "is up", now.mono);
         self.apply_observation(daemon, outcome, now);
         if exemptions::ends_drain(&self.state, daemon, has_restarted, down_since) {
             self.checkpoint.end_drain(daemon);
@@ -70,22 +70,16 @@ impl Controller {
 
     /// Handles what another instance has published about one of its daemons, with the effects of a local report.
     pub(in crate::controller) fn on_peer_report(&mut self, daemon: &Name, source: SourceView, now: Now) {
-        let SourceView { services_since, moved_at, .. } = source;
-        let is_up = source.down.is_none();
+        let changes = source.changes_since(self.state.daemons.remote(daemon));
         let previous = self.state.daemons.set_remote(daemon, source);
-        let is_first_report = previous.is_none();
-        let previous = previous.unwrap_or_default();
-
-        self.check_new_disconnections(daemon, &previous.disconnected_advertisers, now);
-        if let Some(moved_at) = moved_at
-            && previous.moved_at < Some(moved_at)
-        {
+        self.queue_disconnected_advertisers(daemon, &previous.unwrap_or_default().disconnected_advertisers, now);
+        if let Some(moved_at) = changes.moved_at {
             self.on_host_moved(daemon, now.wall - moved_at, now);
         }
-        if !is_first_report && previous.services_since < services_since {
+        if changes.has_enabled_services {
             self.on_services_enabled(daemon, &[], now);
         }
-        if is_up && previous.down.is_some() {
+        if changes.has_returned {
             self.probe_for_dead_connections(daemon, now);
         }
         self.plan_dependent_groups(daemon, now);

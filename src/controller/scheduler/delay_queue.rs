@@ -1,4 +1,5 @@
-//! A work queue with one deadline for each name. Unlike tokio's `DelayQueue`, it runs on the time that the caller passes.
+//! A work queue with one deadline for each name. Unlike tokio's `DelayQueue`, it runs on the time that the caller
+//! passes.
 
 use std::collections::BTreeMap;
 use std::fmt;
