@@ -159,7 +159,7 @@ def change_numbers(changes):
         here = set(defined.findall(code))
         lines = code.split("\n")
         for at, line in enumerate(lines):
-            if re.match(r" *(//|use |(pub\S* (in \S+ )?)?(const|static) )", line):
+            if re.match(r" *(//|(pub\S* (in \S+ )?)?(use|const|static) )", line):
                 continue
 
             def read(found):
