@@ -46,7 +46,7 @@ impl ReplacedAggregators {
         let Some(daemon) = state.daemons.get(aggregator) else { return false };
         let view = daemon.view();
         match view.health {
-            // After a hang, the aggregator collects its former producers until it is told to stop.
+            // After a hang, the aggregator keeps collecting its previous producers until maestro stops them.
             Health::Up => self.names.contains(aggregator) && planner.has_leftovers(aggregator),
             // A crash closes the downstream connection too, so no stale copies remain.
             Health::Down if !view.source.down.as_ref().is_some_and(DownReason::may_be_alive) => false,

@@ -37,7 +37,7 @@ impl Stage {
             _ if !is_assigned => None,
             Stage::Checking { .. } => match state? {
                 ProducerState::Connected => Some(Stage::Stopping),
-                // It is unknown whether the services were enabled when this attempt to connect began.
+                // This connection attempt may have begun before the services were enabled.
                 ProducerState::Connecting => Some(self),
                 _ => None,
             },

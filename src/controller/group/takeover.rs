@@ -38,7 +38,7 @@ impl Takeovers {
     /// Starts to follow the producers of a failed aggregator. Call this before they get new owners.
     pub(super) fn begin(&mut self, state: &GroupState, context: PlanContext<'_>, aggregator: &Name) {
         let leaving = state.handed_over_by(context.group, aggregator).map(|(producer, _)| producer);
-        // It is unknown what a producer should deliver if it only advertises itself.
+        // The configuration does not say what an advertised producer should deliver.
         let is_expected =
             |producer: &&Name| context.group.producers.contains_key(*producer) && should_deliver(context, producer);
         let producers: BTreeSet<Name> =
