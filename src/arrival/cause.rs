@@ -1,4 +1,4 @@
-//! The reasons why a metric set can be missing, and the stable keys that identify them.
+//! The reasons why a metric set can be missing.
 
 use crate::notation::Name;
 
@@ -22,31 +22,6 @@ pub enum Cause {
     NotStored { aggregator: Name, by: Name, fault: StoreFault },
 }
 
-impl Cause {
-    /// Returns the part of a condition's key that identifies the cause. Keys are published and stored, so they must not
-    /// change when a variant or a field is renamed.
-    pub(super) fn key(&self) -> String {
-        match self {
-            Cause::SameName => "SameName".to_owned(),
-            Cause::NotFetched { policy } => format!("NotFetched {{ policy: {} }}", quote(policy)),
-            Cause::NoMemory { aggregator } => format!("NoMemory {{ aggregator: {} }}", quote(aggregator)),
-            Cause::NotReady { aggregator } => format!("NotReady {{ aggregator: {} }}", quote(aggregator)),
-            Cause::NotFresh { aggregator } => format!("NotFresh {{ aggregator: {} }}", quote(aggregator)),
-            Cause::Plugin { plugin, fault } => {
-                format!("Plugin {{ plugin: {}, amiss: {} }}", quote(plugin), fault.key())
-            }
-            Cause::NotStored { aggregator, by, fault } => {
-                format!("NotStored {{ aggregator: {}, by: {}, fault: {} }}", quote(aggregator), quote(by), fault.key())
-            }
-        }
-    }
-}
-
-/// Encloses `text` in double quotes, and escapes it like a Rust string literal.
-fn quote(text: &str) -> String {
-    format!("{text:?}")
-}
-
 /// What is wrong with a sampler plugin on one daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SamplingFault {
@@ -66,17 +41,6 @@ impl SamplingFault {
     /// Returns whether the plugin should be sampling, as opposed to having nothing to sample.
     pub fn is_interruption(self) -> bool {
         matches!(self, SamplingFault::Stopped | SamplingFault::Hung | SamplingFault::Blocked)
-    }
-
-    /// Returns the fault's name in [`Cause::key`].
-    fn key(self) -> &'static str {
-        match self {
-            SamplingFault::Stopped => "Stopped",
-            SamplingFault::Absent => "Absent",
-            SamplingFault::Silent => "Silent",
-            SamplingFault::Hung => "Hung",
-            SamplingFault::Blocked => "Blocked",
-        }
     }
 }
 
@@ -106,65 +70,5 @@ impl StoreFault {
     /// Returns whether the fault affects all policies that use the same store plugin.
     pub(super) fn affects_whole_plugin(self) -> bool {
         matches!(self, StoreFault::Hangs | StoreFault::HangsOnList | StoreFault::Refuses)
-    }
-
-    /// Returns the fault's name in [`Cause::key`].
-    fn key(self) -> &'static str {
-        match self {
-            StoreFault::Hangs => "Hangs",
-            StoreFault::HangsOnList => "HangsOnList",
-            StoreFault::Refuses => "Refuses",
-            StoreFault::OtherMetrics => "OtherMetrics",
-            StoreFault::OneKind => "OneKind",
-            StoreFault::NoSuchMetric => "NoSuchMetric",
-            StoreFault::NoRows => "NoRows",
-            StoreFault::Lists => "Lists",
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn keys_of_collection_problems_keep_their_published_form() {
-        assert_eq!(Cause::SameName.key(), "SameName");
-        assert_eq!(
-            Cause::NotFetched { policy: "policy vmstat of top".to_owned() }.key(),
-            r#"NotFetched { policy: "policy vmstat of top" }"#
-        );
-        assert_eq!(Cause::NoMemory { aggregator: "agg-1".into() }.key(), r#"NoMemory { aggregator: "agg-1" }"#);
-        assert_eq!(Cause::NotReady { aggregator: "agg-1".into() }.key(), r#"NotReady { aggregator: "agg-1" }"#);
-        assert_eq!(Cause::NotFresh { aggregator: "agg-1".into() }.key(), r#"NotFresh { aggregator: "agg-1" }"#);
-    }
-
-    #[test]
-    fn keys_of_sampling_faults_keep_their_published_form() {
-        let key = |fault| Cause::Plugin { plugin: "meminfo".into(), fault }.key();
-        assert_eq!(key(SamplingFault::Stopped), r#"Plugin { plugin: "meminfo", amiss: Stopped }"#);
-        assert_eq!(key(SamplingFault::Absent), r#"Plugin { plugin: "meminfo", amiss: Absent }"#);
-        assert_eq!(key(SamplingFault::Silent), r#"Plugin { plugin: "meminfo", amiss: Silent }"#);
-        assert_eq!(key(SamplingFault::Hung), r#"Plugin { plugin: "meminfo", amiss: Hung }"#);
-        assert_eq!(key(SamplingFault::Blocked), r#"Plugin { plugin: "meminfo", amiss: Blocked }"#);
-    }
-
-    #[test]
-    fn keys_of_store_faults_keep_their_published_form() {
-        let key = |fault| Cause::NotStored { aggregator: "top".into(), by: "csv".into(), fault }.key();
-        assert_eq!(key(StoreFault::Hangs), r#"NotStored { aggregator: "top", by: "csv", fault: Hangs }"#);
-        assert_eq!(key(StoreFault::HangsOnList), r#"NotStored { aggregator: "top", by: "csv", fault: HangsOnList }"#);
-        assert_eq!(key(StoreFault::Refuses), r#"NotStored { aggregator: "top", by: "csv", fault: Refuses }"#);
-        assert_eq!(key(StoreFault::OtherMetrics), r#"NotStored { aggregator: "top", by: "csv", fault: OtherMetrics }"#);
-        assert_eq!(key(StoreFault::OneKind), r#"NotStored { aggregator: "top", by: "csv", fault: OneKind }"#);
-        assert_eq!(key(StoreFault::NoSuchMetric), r#"NotStored { aggregator: "top", by: "csv", fault: NoSuchMetric }"#);
-        assert_eq!(key(StoreFault::NoRows), r#"NotStored { aggregator: "top", by: "csv", fault: NoRows }"#);
-        assert_eq!(key(StoreFault::Lists), r#"NotStored { aggregator: "top", by: "csv", fault: Lists }"#);
-    }
-
-    #[test]
-    fn keys_escape_quotes_and_backslashes_in_names() {
-        let cause = Cause::NotReady { aggregator: r#"a"b\c'ä"#.into() };
-        assert_eq!(cause.key(), r#"NotReady { aggregator: "a\"b\\c'ä" }"#);
     }
 }

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::SetCopies;
-use crate::facts::Fact;
+use crate::facts::Condition;
+use crate::facts::catalog::metric_sets::SetMemoryLow;
 use crate::ldmsd::status::SetMemory;
 use crate::notation::Name;
-
-pub(super) const MORE_MEMORY_ADVICE: &str = "Start it again with `-m 1G`; what is not used costs nothing";
 
 /// The percentage of set memory that can be filled. Deleted sets leave holes of different sizes.
 const USABLE_PERCENT: f64 = 90.0;
@@ -79,7 +78,7 @@ fn average_kb_per_producer(usages: &[MemoryUsage<'_>]) -> f64 {
 }
 
 /// Returns a warning if the sets of the aggregator that uses the most memory would not fit on the rest of its group.
-pub fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Option<Fact> {
+pub fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Option<Condition> {
     let usages = memory_usages(aggregators);
     if usages.len() < 2 {
         return None;
@@ -91,13 +90,8 @@ pub fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Opti
     if needed_kb <= room_kb {
         return None;
     }
-    let aggregator = largest.aggregator;
-    let summary = format!(
-        "the others of {group} cannot take over all from {aggregator}: {needed_kb:.0} kB of metric sets, room for \
-         {room_kb:.0} kB"
-    );
-    let advice = format!("some sets would be lost. {MORE_MEMORY_ADVICE}");
-    Some(Fact { key: format!("memory of {group}"), ..Fact::warning(summary).because(advice) })
+    let aggregator = largest.aggregator.clone();
+    Some(SetMemoryLow { group: group.clone(), aggregator, needed_kb, free_kb: room_kb }.into())
 }
 
 #[cfg(test)]

@@ -9,11 +9,11 @@
 
 mod cause;
 mod collection;
+mod conditions;
 mod copies;
 mod level;
 mod loss_estimate;
 mod memory;
-mod messages;
 mod plugin_stats;
 mod policy_filter;
 mod sampling;
@@ -27,11 +27,11 @@ use std::sync::Arc;
 
 pub use cause::{Cause, SamplingFault, StoreFault};
 pub use collection::is_late;
+pub use conditions::{MissingSets, group_by_cause};
 pub use copies::{ProducerProgress, SetCopies, SetCopy};
 pub use level::{Arrived, Level, Missing};
 pub use loss_estimate::{GapEstimate, newest_arrived};
 pub use memory::{memory_warning, producer_limits};
-pub use messages::{MissingSets, group_by_cause};
 pub use plugin_stats::{NewSample, PluginStats};
 pub use policy_filter::schemas_of;
 pub use sampling::{OverduePlugin, Restart, SamplingTracker};

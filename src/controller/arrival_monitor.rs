@@ -16,7 +16,8 @@ use super::update_schedule::slowest_ticks;
 use super::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
 use crate::arrival::{Cause, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
 use crate::cluster::Ticks;
-use crate::facts::Fact;
+use crate::facts::catalog::events::daemons::PluginSamplesLost;
+use crate::facts::{ClusterEvent, Condition, ConditionId};
 use crate::ldmsd::Observation;
 use crate::notation::time::times;
 use crate::notation::{MonoTime, Name, Now};
@@ -48,8 +49,8 @@ pub(super) struct ArrivalMonitor {
     last_evaluation: MonoTime,
     /// The sets that the last survey found missing for a cause that a second survey has to confirm.
     suspects: BTreeSet<(Cause, Arc<str>)>,
-    /// The active alerts, by the key of their fact.
-    alerts: BTreeMap<String, Alert>,
+    /// The active alerts, by the ID of their condition.
+    alerts: BTreeMap<ConditionId, Alert>,
     /// How many producers each aggregator has memory for, if that is fewer than its group has.
     producer_limits: BTreeMap<Name, u32>,
 }
@@ -86,7 +87,7 @@ pub(super) struct Evaluation {
     /// Whether [`ArrivalMonitor::alerts`] may have changed.
     pub(super) alerts_changed: bool,
     /// The events for the alerts that have ended.
-    pub(super) resolved: Vec<Fact>,
+    pub(super) resolved: Vec<ClusterEvent>,
     /// The connections on which the fetch of a metric set never completes.
     pub(super) stuck: BTreeSet<Connection>,
     /// The groups in which the producer limit of an aggregator has changed.
@@ -141,8 +142,8 @@ impl ArrivalMonitor {
     }
 
     /// Returns the active alerts about missing metric sets.
-    pub(super) fn alerts(&self) -> impl Iterator<Item = &Fact> {
-        self.alerts.values().map(|alert| &alert.problem.fact)
+    pub(super) fn alerts(&self) -> impl Iterator<Item = &Condition> {
+        self.alerts.values().map(|alert| &alert.problem.condition)
     }
 
     /// Returns how many producers each aggregator has memory for, if that is fewer than its group has.
@@ -230,15 +231,15 @@ impl ArrivalMonitor {
     }
 
     /// Replaces the active alerts. Returns the events, with the number of lost samples, for the alerts that have ended.
-    fn replace_alerts(&mut self, state: &ClusterState, alerts: Vec<Alert>, now: Now) -> Vec<Fact> {
+    fn replace_alerts(&mut self, state: &ClusterState, alerts: Vec<Alert>, now: Now) -> Vec<ClusterEvent> {
         let previous_alerts = std::mem::take(&mut self.alerts);
         for mut alert in alerts {
-            let fact = &mut alert.problem.fact;
-            fact.since_ms = match previous_alerts.get(&fact.key) {
-                Some(previous) => previous.problem.fact.since_ms,
+            let condition = &mut alert.problem.condition;
+            condition.since_ms = match previous_alerts.get(&condition.id()) {
+                Some(previous) => previous.problem.condition.since_ms,
                 None => Some(now.wall.as_millis()),
             };
-            self.alerts.insert(fact.key.clone(), alert);
+            self.alerts.insert(condition.id(), alert);
         }
 
         let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets);
@@ -246,20 +247,20 @@ impl ArrivalMonitor {
         // The sets recovered at some time between the last two surveys.
         let estimated_recovery = self.last_evaluation.midpoint(now.mono);
         let mut resolved = Vec::new();
-        for (key, mut previous) in previous_alerts {
+        for (id, mut previous) in previous_alerts {
             let idle_plugin = plugin_without_new_samples(state, &previous.problem.sets, self.last_evaluation);
             previous.problem.sets.retain(|missing| !still_missing.contains(&missing.set));
             previous.count_lost_samples(state, estimated_recovery, now);
-            if let Some(ongoing) = self.alerts.get_mut(&key) {
+            if let Some(ongoing) = self.alerts.get_mut(&id) {
                 ongoing.lost = previous.lost;
                 continue;
             }
             let gap = previous.lost.gap();
             match idle_plugin {
-                None => resolved.push(Fact::news(previous.problem.resolved_message).with(gap)),
+                None => resolved.push(previous.problem.condition.resolved().with(gap)),
                 // The plugin has not recovered, so only the loss is reported.
                 Some(plugin) if gap.is_some() => {
-                    resolved.push(Fact::news(format!("plugin {plugin} was not sampling")).with(gap));
+                    resolved.push(ClusterEvent::from(PluginSamplesLost { plugin }).with(gap));
                 }
                 Some(_) => {}
             }

@@ -1,17 +1,18 @@
 //! Keeps the current findings, and turns them into the conditions that operators see.
 //!
-//! Each check of a daemon or a group reports everything that is wrong there at that moment. All findings of one kind
+//! Each check of a daemon or a group reports everything that is wrong there at that moment. All findings with one ID
 //! become one condition.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::finding::{Finding, FindingKind, Loss};
+use super::finding::{Extent, Finding};
 use super::state::ClusterState;
-use crate::facts::{Fact, Tone};
+use crate::facts::catalog::daemon_settings::ConflictingWriter;
+use crate::facts::catalog::daemons::while_paused;
+use crate::facts::{Condition, ConditionId};
 use crate::notation::time::earlier;
-use crate::notation::words::{NAMES_WIDTH, fitted};
-use crate::notation::{MonoTime, Name, NameSet, Now};
+use crate::notation::{MonoTime, Name, Now};
 
 /// How long a finding must last before it is reported. By then all similar daemons have been checked, so one condition
 /// covers them all.
@@ -28,7 +29,7 @@ pub(super) enum Location {
 pub(super) struct Conditions {
     findings: BTreeMap<Location, Vec<Entry>>,
     /// The key of each reported condition. A key stays the same while the affected locations change.
-    keys: BTreeMap<FindingKind, String>,
+    keys: BTreeMap<ConditionId, String>,
     /// When the conditions must be published again.
     deadline: Option<MonoTime>,
 }
@@ -42,7 +43,7 @@ struct Entry {
 impl Conditions {
     /// Replaces all findings at a location. A finding that is new there counts from `since`.
     pub(super) fn replace(&mut self, location: Location, findings: Vec<Finding>, since: MonoTime) {
-        self.remove_if(&location, |kind| findings.iter().all(|finding| finding.kind != *kind));
+        self.remove_if(&location, |id| findings.iter().all(|finding| finding.id != *id));
         self.add(location, findings, since);
     }
 
@@ -53,7 +54,7 @@ impl Conditions {
         }
         let entries = self.findings.entry(location).or_default();
         for finding in findings {
-            if let Some(entry) = entries.iter_mut().find(|entry| entry.finding.kind == finding.kind) {
+            if let Some(entry) = entries.iter_mut().find(|entry| entry.finding.id == finding.id) {
                 entry.finding = finding;
             } else {
                 entries.push(Entry { finding, since });
@@ -64,7 +65,7 @@ impl Conditions {
 
     /// Ends a conflict with another writer, which cannot be observed while the daemon is down.
     pub(super) fn on_daemon_down(&mut self, daemon: &Name) {
-        self.remove_if(&Location::Daemon(daemon.clone()), |kind| *kind == FindingKind::ConflictingWriter);
+        self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code == ConflictingWriter::CODE);
     }
 
     /// Removes the findings of all groups. The next audit adds those that the new configuration has not fixed.
@@ -87,34 +88,34 @@ impl Conditions {
         self.deadline
     }
 
-    /// Returns all current conditions by key, including `alerts`, or `None` if no publication is due.
+    /// Returns all current conditions, including `alerts`, or `None` if no publication is due.
     #[must_use]
     pub(super) fn poll<'a>(
         &mut self,
         state: &ClusterState,
-        alerts: impl Iterator<Item = &'a Fact>,
+        alerts: impl Iterator<Item = &'a Condition>,
         now: Now,
-    ) -> Option<BTreeMap<String, Fact>> {
+    ) -> Option<BTreeMap<ConditionId, Condition>> {
         if self.deadline? > now.mono {
             return None;
         }
         let mut conditions = BTreeMap::new();
-        for mut fact in self.merge_findings(now).into_iter().chain(alerts.cloned()) {
-            if affects_only(&fact, |daemon| state.is_drained_sampler(daemon)) {
+        for mut condition in self.merge_findings(now).into_iter().chain(alerts.cloned()) {
+            if affects_only(&condition, |daemon| state.is_drained_sampler(daemon)) {
                 continue;
             }
-            if affects_only(&fact, |daemon| state.drains.is_paused(daemon)) {
-                fact = fact.because("nothing is sent there before the pause ends");
+            if affects_only(&condition, |daemon| state.drains.is_paused(daemon)) {
+                condition = while_paused(condition);
             }
-            conditions.insert(fact.key.clone(), fact);
+            conditions.insert(condition.id(), condition);
         }
         Some(conditions)
     }
 
-    fn remove_if(&mut self, location: &Location, has_ended: impl Fn(&FindingKind) -> bool) {
+    fn remove_if(&mut self, location: &Location, has_ended: impl Fn(&ConditionId) -> bool) {
         let Some(entries) = self.findings.get_mut(location) else { return };
         let count = entries.len();
-        entries.retain(|entry| !has_ended(&entry.finding.kind));
+        entries.retain(|entry| !has_ended(&entry.finding.id));
         let remaining = entries.len();
         if remaining == 0 {
             self.findings.remove(location);
@@ -124,67 +125,45 @@ impl Conditions {
         }
     }
 
-    /// Returns one fact for each kind of finding that has lasted long enough, and sets the deadline for the others.
-    fn merge_findings(&mut self, now: Now) -> Vec<Fact> {
-        let mut by_kind: BTreeMap<&FindingKind, Vec<(&Location, &Entry)>> = BTreeMap::new();
+    /// Returns one condition for each ID whose findings have lasted long enough, and sets the deadline for the others.
+    fn merge_findings(&mut self, now: Now) -> Vec<Condition> {
+        let mut by_id: BTreeMap<&ConditionId, Vec<(&Location, &Entry)>> = BTreeMap::new();
         for (location, entries) in &self.findings {
             for entry in entries {
-                by_kind.entry(&entry.finding.kind).or_default().push((location, entry));
+                by_id.entry(&entry.finding.id).or_default().push((location, entry));
             }
         }
         self.deadline = None;
         let mut previous_keys = std::mem::take(&mut self.keys);
-        let mut facts = Vec::new();
-        for (kind, entries) in by_kind {
+        let mut conditions = Vec::new();
+        for (id, entries) in by_id {
             let since = entries.iter().map(|(_, entry)| entry.since).min().unwrap_or(now.mono);
             if now.mono < since + REPORT_DELAY {
                 self.deadline = earlier(self.deadline, Some(since + REPORT_DELAY));
                 continue;
             }
-            let fact = merge(kind, &entries);
-            let key = previous_keys.remove(kind).unwrap_or_else(|| format!("found {}", fact.what));
-            self.keys.insert(kind.clone(), key.clone());
-            facts.push(Fact { key, since_ms: Some(now.wall_at(since).as_millis()), ..fact });
+            let Some(condition) = merge(&entries) else { continue };
+            let key = previous_keys.remove(id).unwrap_or_else(|| condition.key.clone());
+            self.keys.insert(id.clone(), key.clone());
+            conditions.push(Condition { key, since_ms: Some(now.wall_at(since).as_millis()), ..condition });
         }
-        facts
+        conditions
     }
 }
 
-fn affects_only(fact: &Fact, predicate: impl Fn(&Name) -> bool) -> bool {
-    !fact.names.is_empty() && fact.names.iter().all(predicate)
+fn affects_only(condition: &Condition, predicate: impl Fn(&Name) -> bool) -> bool {
+    !condition.names.is_empty() && condition.names.iter().all(predicate)
 }
 
-/// Builds the fact for one kind of finding at all its locations.
-fn merge(kind: &FindingKind, entries: &[(&Location, &Entry)]) -> Fact {
-    let mut fact = Fact::warning("");
-    let mut locations = NameSet::default();
-    let mut objects = NameSet::default();
-    for (location, Entry { finding, .. }) in entries {
-        let (Location::Daemon(name) | Location::Group(name)) = location;
-        locations.insert(name.clone());
-        if let Location::Daemon(daemon) = location {
-            fact.names.insert(daemon.clone());
-        }
-        objects.extend(finding.objects.iter().cloned());
-        if fact.doing.is_empty() {
-            fact.doing.clone_from(&finding.advice);
-        }
-        match &finding.loss {
-            Loss::Nothing => {}
-            Loss::Samples => fact.lost = fact.lost.or(Some(0)),
-            Loss::Time => fact.is_misdated = true,
-            Loss::NotStored { policy, sets } => {
-                fact.tone = Tone::Alarm;
-                fact.policies.insert(policy.clone());
-                fact.lost = Some(fact.lost.unwrap_or(0) + sets);
-            }
-        }
+/// Builds the condition for the findings with one ID, at all their locations.
+fn merge(entries: &[(&Location, &Entry)]) -> Option<Condition> {
+    let mut extent = Extent::default();
+    for (Location::Daemon(place) | Location::Group(place), Entry { finding, .. }) in entries {
+        extent.places.insert(place.clone());
+        extent.objects.extend(finding.objects.iter().cloned());
+        extent.unstored_sets += finding.unstored_sets;
     }
-    fact.what = kind.describe(&fitted(&locations, Some(NAMES_WIDTH)));
-    if !objects.is_empty() {
-        fact.what += &format!(" ({})", fitted(&objects, Some(NAMES_WIDTH)));
-    }
-    fact
+    entries.first().map(|(_, first)| first.finding.condition(extent))
 }
 
 #[cfg(test)]
@@ -192,12 +171,15 @@ mod tests {
     use super::*;
     use crate::controller::fakes::{at, name};
 
-    fn check(conditions: &mut Conditions, daemon: &str, second: u64, kinds: &[FindingKind]) {
-        let findings = kinds.iter().map(|kind| Finding::new(kind.clone(), "")).collect();
+    fn check(conditions: &mut Conditions, daemon: &str, second: u64, findings: Vec<Finding>) {
         conditions.replace(Location::Daemon(name(daemon)), findings, at(second).mono);
     }
 
-    fn poll(conditions: &mut Conditions, second: u64) -> Option<Vec<Fact>> {
+    fn conflict() -> Finding {
+        Finding::new(|extent| ConflictingWriter { daemons: extent.places })
+    }
+
+    fn poll(conditions: &mut Conditions, second: u64) -> Option<Vec<Condition>> {
         let published = conditions.poll(&ClusterState::default(), std::iter::empty(), at(second))?;
         Some(published.into_values().collect())
     }
@@ -206,22 +188,22 @@ mod tests {
     fn findings_of_one_kind_are_one_condition_until_the_last_one_ends() {
         let mut conditions = Conditions::default();
         for (second, daemon) in (1..).zip(["agg-1", "agg-2", "agg-3"]) {
-            check(&mut conditions, daemon, second, &[FindingKind::ClockAhead]);
+            check(&mut conditions, daemon, second, vec![conflict()]);
         }
         assert_eq!(poll(&mut conditions, 5), None, "other daemons may follow");
         assert_eq!(conditions.next_deadline(), Some(at(11).mono));
         let [first] = poll(&mut conditions, 11).unwrap().try_into().unwrap();
         assert_eq!(first.names.len(), 3);
 
-        check(&mut conditions, "agg-1", 12, &[FindingKind::ClockAhead]);
+        check(&mut conditions, "agg-1", 12, vec![conflict()]);
         assert_eq!(conditions.next_deadline(), None, "nothing has changed");
-        check(&mut conditions, "agg-2", 12, &[]);
+        check(&mut conditions, "agg-2", 12, Vec::new());
         let [second] = poll(&mut conditions, 13).unwrap().try_into().unwrap();
         assert_eq!(second.names, [name("agg-1"), name("agg-3")].into_iter().collect());
         assert_eq!(second.key, first.key);
 
-        check(&mut conditions, "agg-1", 31, &[]);
-        check(&mut conditions, "agg-3", 31, &[]);
+        check(&mut conditions, "agg-1", 31, Vec::new());
+        check(&mut conditions, "agg-3", 31, Vec::new());
         assert_eq!(poll(&mut conditions, 31), Some(Vec::new()));
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::state::ClusterState;
 use crate::cluster::Cluster;
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::words::many;
 use crate::notation::{MonoTime, Name, excerpt, hostlist};
 
@@ -20,9 +20,9 @@ pub(super) struct Configuration {
 pub(super) enum ConfigChange {
     /// Only the intervals or options of plugins have changed. Only these daemons need reconciling, so that thousands of
     /// them get the change within a second.
-    Plugins { daemons: Vec<Name>, event: Fact },
+    Plugins { daemons: Vec<Name>, event: ClusterEvent },
     /// All groups and daemons need checking.
-    Full { warnings: Vec<Fact>, event: Fact },
+    Full { warnings: Vec<ClusterEvent>, event: ClusterEvent },
 }
 
 impl Configuration {
@@ -55,8 +55,8 @@ impl Configuration {
     }
 }
 
-fn applied(summary: &str) -> Fact {
-    Fact::news(format!("configuration taken: {summary}"))
+fn applied(summary: &str) -> ClusterEvent {
+    ClusterEvent::info(format!("configuration taken: {summary}"))
 }
 
 fn summary_of(cluster: &Cluster) -> String {
@@ -71,7 +71,7 @@ fn summary_of(cluster: &Cluster) -> String {
 }
 
 /// Warns of each group that can no longer have standby producers, because it now has subscriptions.
-fn standby_warnings(previous: &Cluster, current: &Cluster) -> Vec<Fact> {
+fn standby_warnings(previous: &Cluster, current: &Cluster) -> Vec<ClusterEvent> {
     let excludes_standbys = |cluster: &Cluster, name: &Name| {
         cluster.groups.get(name).is_some_and(|group| group.aggregators.len() > 1 && !group.subscriptions.is_empty())
     };
@@ -80,14 +80,14 @@ fn standby_warnings(previous: &Cluster, current: &Cluster) -> Vec<Fact> {
         .keys()
         .filter(|group| excludes_standbys(current, group) && !excludes_standbys(previous, group))
         .map(|group| {
-            Fact::warning(format!("{group} keeps no producers standing by"))
-                .because("what it subscribes to would arrive twice")
+            ClusterEvent::warning(format!("{group} keeps no producers standing by"))
+                .advice("what it subscribes to would arrive twice")
         })
         .collect()
 }
 
 /// Returns the event for daemons that have been removed from the configuration. `labels` are their names or addresses.
-pub(super) fn removal_event(daemons: &BTreeSet<Name>, labels: &BTreeSet<Name>) -> Option<Fact> {
+pub(super) fn removal_event(daemons: &BTreeSet<Name>, labels: &BTreeSet<Name>) -> Option<ClusterEvent> {
     let (has, is) = match daemons.len() {
         0 => return None,
         1 => ("has", "it is"),
@@ -95,7 +95,7 @@ pub(super) fn removal_event(daemons: &BTreeSet<Name>, labels: &BTreeSet<Name>) -
     };
     let names = excerpt(&hostlist::fold(labels));
     Some(
-        Fact::news(format!("{names} {has} left the configuration; {is} left as {is}, running until stopped"))
+        ClusterEvent::info(format!("{names} {has} left the configuration; {is} left as {is}, running until stopped"))
             .of(daemons),
     )
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::state::{ClusterState, Connection};
 use super::view::{CollectionState, DaemonViews};
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::{ExponentialBackoff, MonoTime, Name};
 
 /// How long the connections of a daemon are probed after the daemon returns.
@@ -54,7 +54,7 @@ pub(super) enum Repair {
         producers: BTreeSet<Name>,
         advertisers: Vec<Name>,
     },
-    Report(Box<Fact>),
+    Report(Box<ClusterEvent>),
 }
 
 impl ConnectionRepair {
@@ -103,9 +103,10 @@ impl ConnectionRepair {
             retry.not_before = now + STUCK_BACKOFF.delay(retry.attempts);
 
             let Connection { aggregator, producer } = connection;
-            let warning = Fact::warning(format!("{aggregator} gets no new samples of some metric sets of {producer}"))
-                .because("the fetches hang. It connects to it anew")
-                .of([&aggregator]);
+            let warning =
+                ClusterEvent::warning(format!("{aggregator} gets no new samples of some metric sets of {producer}"))
+                    .advice("the fetches hang. It connects to it anew")
+                    .of([&aggregator]);
             repairs.push(Repair::Report(Box::new(warning)));
             repairs.push(reconnect(state, aggregator, BTreeSet::from([producer])));
         }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::state::ClusterState;
 use crate::desired::Change;
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::ldmsd::Command;
 use crate::notation::{ExponentialBackoff, MonoTime, Name};
 
@@ -66,7 +66,7 @@ impl CrashLoopBackoff {
         daemon: &Name,
         has_restarted: bool,
         now: MonoTime,
-    ) -> Option<Fact> {
+    ) -> Option<ClusterEvent> {
         let history = self.histories.get_mut(daemon)?;
         let down_at = history.down_at.take()?;
         if !has_restarted {
@@ -89,7 +89,7 @@ impl CrashLoopBackoff {
         let problem = format!("{daemon} has died {crashes} times soon after it was configured, last after `{command}`");
         let action =
             format!("its log may say why. It is configured again in {seconds} s, or when the configuration changes");
-        Some(Fact::warning(problem).because(action).of([daemon]))
+        Some(ClusterEvent::warning(problem).advice(action).of([daemon]))
     }
 
     /// Shortens the backoffs in the group of an aggregator that has gone down, if no other member is up.

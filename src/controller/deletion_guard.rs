@@ -17,11 +17,12 @@ use std::time::Duration;
 
 use super::daemon::{ObserveOutcome, ReconcileOutcome};
 use super::daemons::collectors;
-use super::finding::{Finding, FindingKind};
+use super::finding::Finding;
 use super::group::GroupPlanner;
 use super::plan::Disconnection;
 use super::state::ClusterState;
 use super::view::{CollectionState, DaemonViews, Health};
+use crate::facts::catalog::daemon_settings::SetDeletionDeferred;
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::{MonoTime, Name, Now};
 
@@ -266,9 +267,7 @@ fn is_affected(version: &str) -> bool {
 }
 
 fn deletions_withheld() -> Finding {
-    let advice = "aggregators of several maestros collect from there, and this version of ldmsd would hang if its metric \
-                  sets were made anew now. Restart its service: it gets the present configuration then";
-    Finding::new(FindingKind::DeletionsWithheld, advice)
+    Finding::new(|all| SetDeletionDeferred { daemons: all.places })
 }
 
 /// Returns the aggregators that fetch from a daemon, each with the number of ready sets that it has reported.

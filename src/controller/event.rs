@@ -8,7 +8,7 @@ use super::daemons::Shard;
 use super::view::SourceView;
 use crate::agent::{Message, Report, Target};
 use crate::cluster::{Cluster, Exemptions};
-use crate::facts::Fact;
+use crate::facts::{ClusterEvent, Condition, ConditionId};
 use crate::notation::{Name, NameSet, Shared};
 
 #[derive(Debug, Clone)]
@@ -47,9 +47,9 @@ pub enum Action {
     /// Update the checkpoint. The write may be delayed.
     WriteCheckpoint(CheckpointWrite),
     /// Report a one-time event to operators.
-    Emit(Fact),
+    Emit(ClusterEvent),
     /// Replace all current conditions, by key. New conditions are reported to operators.
-    SetConditions(BTreeMap<String, Fact>),
+    SetConditions(BTreeMap<ConditionId, Condition>),
     /// Publish the state of a daemon for the other instances. `None` withdraws the publication.
     Publish { daemon: Name, source: Option<SourceView> },
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::daemons::Shard;
 use super::state::ClusterState;
 use crate::cluster::{EVERY_DAEMON, Exemption, Exemptions};
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::{Name, NameSet, WallTime};
 use crate::status::Exempted;
 use crate::status::exempted::terms;
@@ -50,7 +50,7 @@ fn is_configured(state: &ClusterState, daemon: &Name) -> bool {
 
 /// Returns the events for the pauses and sampler drains that differ from `previous`. The planner of an aggregator's
 /// group reports that aggregator's drain.
-pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<Fact> {
+pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<ClusterEvent> {
     let current = state.drains.commanded();
     let is_managed = |daemon: &Name| *daemon == *EVERY_DAEMON || state.daemons.manages(daemon);
     let is_managed_sampler = |daemon: &Name| is_managed(daemon) && !state.is_aggregator(daemon);
@@ -79,15 +79,15 @@ impl Difference {
         Difference { started: group_by_terms(started), ended: ended.cloned().collect() }
     }
 
-    fn into_events(self, started_text: &str, ended_text: &str, now: WallTime) -> Vec<Fact> {
+    fn into_events(self, started_text: &str, ended_text: &str, now: WallTime) -> Vec<ClusterEvent> {
         let mut events = Vec::new();
         for started in self.started {
-            let event = Fact::news(format!("{} {started_text}", started.subject()));
-            events.push(event.because(terms(&started.terms, now.as_millis())).of(&started.daemons));
+            let event = ClusterEvent::info(format!("{} {started_text}", started.subject()));
+            events.push(event.advice(terms(&started.terms, now.as_millis())).of(&started.daemons));
         }
         if !self.ended.is_empty() {
             let ended = Exempted { daemons: self.ended, ..Exempted::default() };
-            events.push(Fact::news(format!("{} {ended_text}", ended.subject())).of(&ended.daemons));
+            events.push(ClusterEvent::info(format!("{} {ended_text}", ended.subject())).of(&ended.daemons));
         }
         events
     }

@@ -23,7 +23,7 @@ use super::daemons::collectors;
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::Site;
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::{MonoTime, Name};
 
 /// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
@@ -62,7 +62,7 @@ pub(super) struct Verdicts {
     /// The aggregators that are down from now on.
     pub(super) failures: Vec<Failure>,
     /// Warnings about unresponsive aggregators that keep their producers.
-    pub(super) warnings: Vec<Fact>,
+    pub(super) warnings: Vec<ClusterEvent>,
     /// The suspects about which to probe the downstream aggregators.
     pub(super) to_probe: Vec<Name>,
 }
@@ -122,7 +122,7 @@ impl FailureDetector {
         daemon: &Name,
         silence: Silence,
         now: MonoTime,
-    ) -> Option<Fact> {
+    ) -> Option<ClusterEvent> {
         match silence {
             Silence::Recovered => return self.on_response(daemon),
             Silence::Late | Silence::Overdue(_) if !is_aggregator_up(site, views, daemon) => {}
@@ -185,9 +185,12 @@ impl FailureDetector {
 
     /// Clears an aggregator that has responded. Returns an event if [`Self::poll`] had warned about it.
     #[must_use]
-    pub(super) fn on_response(&mut self, aggregator: &Name) -> Option<Fact> {
+    pub(super) fn on_response(&mut self, aggregator: &Name) -> Option<ClusterEvent> {
         let Phase::TimedOut { is_reported: true, .. } = self.suspects.remove(aggregator)?.phase else { return None };
-        Some(Fact::news(format!("aggregator {aggregator} answers again, and keeps its producers")).of([aggregator]))
+        Some(
+            ClusterEvent::info(format!("aggregator {aggregator} answers again, and keeps its producers"))
+                .of([aggregator]),
+        )
     }
 
     pub(super) fn forget(&mut self, aggregator: &Name) {
@@ -304,15 +307,18 @@ impl Suspect {
         Failure { daemon: aggregator.clone(), error, since: self.since }
     }
 
-    fn warn(&mut self, aggregator: &Name) -> Option<Fact> {
+    fn warn(&mut self, aggregator: &Name) -> Option<ClusterEvent> {
         let Phase::TimedOut { error, is_reported, .. } = &mut self.phase else { return None };
         *is_reported = true;
         let reason = &error.reason;
         let warning = if self.proven_alive_at.is_some() {
-            Fact::warning(format!("aggregator {aggregator} {reason}, but the level above gets its samples"))
-                .because("maestro is cut off from it, or it is busy. It keeps its producers")
+            ClusterEvent::warning(format!("aggregator {aggregator} {reason}, but the level above gets its samples"))
+                .advice("maestro is cut off from it, or it is busy. It keeps its producers")
         } else {
-            Fact::warning(format!("aggregator {aggregator} {reason}, like others of its group at the same time")).because(
+            ClusterEvent::warning(format!(
+                "aggregator {aggregator} {reason}, like others of its group at the same time"
+            ))
+            .advice(
                 "maestro may be cut off from them. Nobody takes over for 30 s, or as long as the level above collects \
                  from it",
             )

@@ -147,7 +147,7 @@ fn samplers_by_set(state: &ClusterState) -> HashMap<&str, &Name> {
 mod tests {
     use super::*;
     use crate::controller::fakes::{at, collecting, listing, name};
-    use crate::facts::Fact;
+    use crate::facts::ClusterEvent;
 
     #[test]
     fn samples_between_the_failure_and_the_takeover_are_counted_once() {
@@ -160,7 +160,7 @@ mod tests {
         tracker.on_down(&state, &name("a-1"), copies, at(100).mono, at(100));
 
         let ready_at = [(name("s-1-ep"), at(105).mono)].into();
-        let takeover = CompletedTakeover { aggregator: name("a-1"), ready_at, fact: Fact::default() };
+        let takeover = CompletedTakeover { aggregator: name("a-1"), ready_at, fact: ClusterEvent::default() };
         let gap = tracker.on_takeover(&state, &name("a-[1-2]"), &takeover, at(106)).unwrap();
         // The sample of second 99 was the last to reach `top`, and that of second 105 is fetched late.
         assert_eq!(gap.samples, 5);

@@ -9,12 +9,13 @@ mod unmatched;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::finding::{Finding, FindingKind, Loss};
+use super::finding::Finding;
 use super::group::GroupPlanner;
 use super::scheduler::DelayQueue;
 use super::state::ClusterState;
 use super::view::DaemonViews;
 use crate::cluster::Collision;
+use crate::facts::catalog::metric_sets::UpdaterOffsetConflict;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ObservedPlugin;
 use crate::notation::{MonoTime, Name};
@@ -82,8 +83,7 @@ impl GroupAudit {
         }
         let mut findings = Vec::new();
         if self.collisions.iter().any(|collision| collision.group == name && collision.after_us == 0) {
-            let finding = Finding::new(FindingKind::SimultaneousTicks, Collision::CURE);
-            findings.push(Finding { loss: Loss::Samples, ..finding });
+            findings.push(Finding::new(|all| UpdaterOffsetConflict { groups: all.places }));
         }
 
         let is_complete = most_producers_deliver(state, planner);

@@ -3,7 +3,7 @@
 use super::group::GroupPlanner;
 use super::state::ClusterState;
 use crate::agent::{DownReason, FailureKind};
-use crate::facts::{Fact, Tone};
+use crate::facts::ClusterEvent;
 use crate::notation::Name;
 
 #[derive(Debug, Default)]
@@ -36,9 +36,9 @@ impl HealthEvents {
 pub(super) fn to_report(
     state: &ClusterState,
     daemon: &Name,
-    health_event: Option<Fact>,
-    others: Vec<Fact>,
-) -> Vec<Fact> {
+    health_event: Option<ClusterEvent>,
+    others: Vec<ClusterEvent>,
+) -> Vec<ClusterEvent> {
     let mut events = others;
     if let Some(event) = health_event
         && !is_reported_by_planner(state, daemon)
@@ -46,10 +46,10 @@ pub(super) fn to_report(
         events.insert(0, event);
     }
     for event in &mut events {
-        event.names = [daemon.clone()].into_iter().collect();
+        event.daemons = [daemon.clone()].into_iter().collect();
         // A drained sampler is expected to fail.
         if state.is_drained_sampler(daemon) {
-            event.tone = Tone::Well;
+            event.is_warning = false;
         }
     }
     events
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn health_of_a_planned_aggregator_is_left_to_its_planner() {
         let state = collecting();
-        let reported = |daemon| to_report(&state, &name(daemon), Some(Fact::warning("down")), Vec::new()).len();
+        let reported = |daemon| to_report(&state, &name(daemon), Some(ClusterEvent::warning("down")), Vec::new()).len();
         assert_eq!(reported("a-1"), 0);
         assert_eq!(reported("s-1"), 1);
     }

@@ -10,7 +10,7 @@ use super::update_schedule::UpdateSchedule;
 use super::view::{DaemonView, DaemonViews, Health};
 use crate::cluster::{AggregatorGroup, Share};
 use crate::desired::{Assignment, Site};
-use crate::facts::{Fact, Moving};
+use crate::facts::{ClusterEvent, Moving};
 use crate::notation::time::earlier;
 use crate::notation::{MonoTime, Name, Now};
 
@@ -72,7 +72,7 @@ pub(super) struct PlanOutcome {
     /// The producers whose sets now reach their aggregator, or the downstream levels, by a new path.
     pub(super) moved: Vec<(MovePhase, Moving)>,
     /// Events for operators.
-    pub(super) facts: Vec<Fact>,
+    pub(super) facts: Vec<ClusterEvent>,
     pub(super) taken_over: Vec<CompletedTakeover>,
     /// The aggregators from which the downstream level must disconnect while they give up producers.
     pub(super) to_disconnect: BTreeSet<Name>,
@@ -98,7 +98,7 @@ pub(super) struct CompletedTakeover {
     /// When each producer's metric sets became ready on its new aggregator.
     pub(super) ready_at: BTreeMap<Name, MonoTime>,
     /// The event for operators, to which the caller adds the number of lost samples.
-    pub(super) fact: Fact,
+    pub(super) fact: ClusterEvent,
 }
 
 /// The progress of a move, which decides where its metric sets need a boost ([`super::boosting`]).

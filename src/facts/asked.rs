@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::event::{LoggedEvent, in_ms, now_ms};
+use super::logged_event::{LoggedEvent, in_ms, now_ms};
 use crate::cluster::whole_of;
 use crate::cluster::{Cluster, UnknownNames, daemons_named};
 use crate::notation::Name;

@@ -1,70 +1,169 @@
-//! What is kept of a fact, for operators who ask later. Its JSON is also in etcd, where other releases of maestro read it.
+//! An event: something that happens once.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tracing::{info, warn};
 
-use super::{Fact, Gap, Moving};
-use crate::notation::secrets::{hide, is_secret};
-use crate::notation::{NameSet, counted, printable};
+use super::code::Code;
+use super::details::Details;
+use crate::notation::words::many;
+use crate::notation::{Name, NameSet, counted, printable};
 
-/// The target of messages that are not noted: they may hold secrets, or have been noted already with the names of
-/// daemons and producers.
+/// The target of log messages that must not be copied to the event log. They may contain secrets, or are recorded
+/// already.
 pub const LOG_ONLY: &str = "maestro::log_only";
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct LoggedEvent {
-    /// In milliseconds since the epoch.
-    pub at_ms: u64,
+/// An event for operators, as built from an entry of the [`catalog`](super::catalog).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClusterEvent {
+    /// The start and the end of a condition have the code of that condition.
+    pub code: Code,
     pub is_warning: bool,
-    /// The line of the log.
-    pub text: String,
-    #[serde(with = "counted")]
+    /// Whether the event is the end of the problem that `code` names.
+    pub is_resolved: bool,
+    /// What happened, without a final period.
+    pub what: String,
+    /// The cause, the effect and the action, as complete sentences.
+    pub doing: String,
     pub daemons: NameSet,
-    /// The producers that move because of it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// The affected group of aggregators, if there is exactly one.
+    pub group: Option<Name>,
+    /// The producers that move because of the event.
     pub moves: Vec<Moving>,
-    /// The producers that nobody collects because of it.
-    #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
+    /// The producers that are no longer collected.
     pub uncollected: NameSet,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// The samples that were lost until the event.
     pub gap: Option<Box<Gap>>,
+    /// Lines from a file or another program. Only the log gets them, because they may contain secrets.
+    pub quoted: Vec<String>,
+    pub measured: Option<Measured>,
+    pub details: Details,
 }
 
-impl LoggedEvent {
-    /// An event of which only the text is known. It happens now.
-    pub fn told(is_warning: bool, text: String) -> LoggedEvent {
-        LoggedEvent { at_ms: now_ms(), is_warning, text, ..LoggedEvent::default() }
-    }
+/// Producers that move from one aggregator to another.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Moving {
+    pub from: Name,
+    pub to: Name,
+    #[serde(with = "counted")]
+    pub producers: NameSet,
 }
 
-impl From<&Fact> for LoggedEvent {
-    fn from(fact: &Fact) -> LoggedEvent {
-        LoggedEvent {
-            daemons: fact.names.clone(),
-            moves: fact.moves.clone(),
-            uncollected: fact.uncollected.clone(),
-            gap: fact.gap.clone(),
-            ..LoggedEvent::told(fact.is_warning(), public(&fact.line(), !fact.quoted.is_empty()))
+/// An estimate of the samples that never arrived.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    pub samples: u64,
+    /// The times of the last sample before the gap and the first one after it, in milliseconds since the epoch.
+    pub from_ms: u64,
+    pub until_ms: u64,
+    #[serde(with = "counted")]
+    pub samplers: NameSet,
+}
+
+/// The contribution of an event to the Prometheus metrics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Measured {
+    /// Producers have moved. The value is the `reason` label.
+    Moves(&'static str),
+    /// A failover has completed after this time.
+    Takeover(Duration),
+    /// A daemon has rejected a command. The value is the `command` label.
+    Refusal(&'static str),
+}
+
+/// Logs an event with its code, daemons and group as fields. A macro, because `tracing` needs a constant target.
+macro_rules! log_event {
+    ($target:expr, $event:expr) => {{
+        let event: &ClusterEvent = $event;
+        let code = event.code.as_str();
+        let daemons = event.daemons.folded();
+        let group = event.group.as_ref().map(Name::as_str);
+        let resolved = event.is_resolved;
+        let text = event.in_log();
+        if event.is_warning {
+            warn!(target: $target, code, daemons, group, resolved, "{text}");
+        } else {
+            info!(target: $target, code, daemons, group, resolved, "{text}");
         }
+    }};
+}
+
+impl ClusterEvent {
+    /// Returns the message on one line. Control characters are escaped, because a daemon may have supplied a part of it.
+    pub fn line(&self) -> String {
+        join_sentences(&self.what, &self.doing)
+    }
+
+    /// Returns the message for the log, with the quoted lines below it.
+    pub fn in_log(&self) -> String {
+        let quoted: String = self.quoted.iter().map(|line| format!("\n    {line}")).collect();
+        self.line() + &quoted
+    }
+
+    /// Logs the event. For code without access to [`Facts`](super::Facts): the [`Logged`](super::Logged) layer copies
+    /// the event to the event log.
+    pub fn log(&self) {
+        log_event!(module_path!(), self);
+    }
+
+    /// Logs the event without copying it to the event log.
+    pub fn log_only(&self) {
+        log_event!(LOG_ONLY, self);
+    }
+
+    /// Adds the samples that were lost until the event.
+    pub fn with(mut self, gap: Option<Gap>) -> ClusterEvent {
+        let Some(gap) = gap else { return self };
+        if !self.doing.is_empty() {
+            self.doing.push(' ');
+        }
+        let verb = if gap.samples == 1 { "was" } else { "were" };
+        let samplers = many(gap.samplers.len(), "sampler");
+        self.doing += &format!("About {} from {samplers} {verb} lost.", many(gap.samples, "sample"));
+        ClusterEvent { gap: Some(Box::new(gap)), ..self }
+    }
+
+    /// Sets the affected daemons.
+    pub fn of<'n>(self, daemons: impl IntoIterator<Item = &'n Name>) -> ClusterEvent {
+        ClusterEvent { daemons: daemons.into_iter().cloned().collect(), ..self }
+    }
+
+    pub fn in_group(self, group: &Name) -> ClusterEvent {
+        ClusterEvent { group: Some(group.clone()), ..self }
     }
 }
 
-/// The part of a message that everybody may read: its first line, with secrets hidden.
-pub(super) fn public(line: &str, says_more: bool) -> String {
-    let line = match says_more {
-        true => format!("{} (the log of maestro says more)", line.trim_end_matches([':', ';'])),
-        false => line.to_owned(),
-    };
-    printable(&hide(&line, is_secret)).into_owned()
+/// The builder that catalog entries use.
+impl ClusterEvent {
+    pub fn info(what: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { what: what.into(), ..ClusterEvent::default() }
+    }
+
+    pub fn warning(what: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { is_warning: true, ..ClusterEvent::info(what) }
+    }
+
+    /// Creates the event for the end of a problem.
+    pub fn resolved(what: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { is_resolved: true, ..ClusterEvent::info(what) }
+    }
+
+    pub fn advice(self, doing: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { doing: doing.into(), ..self }
+    }
+
+    pub fn measured(self, measured: Measured) -> ClusterEvent {
+        ClusterEvent { measured: Some(measured), ..self }
+    }
+
+    pub(super) fn declared(self, code: Code, details: Details) -> ClusterEvent {
+        ClusterEvent { code, details, ..self }
+    }
 }
 
-/// The time, in milliseconds since the epoch.
-pub(crate) fn now_ms() -> u64 {
-    in_ms(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
-}
-
-/// The same unit for any length of time.
-pub(crate) fn in_ms(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+/// Joins a summary without a final period and the sentences that follow it.
+pub(super) fn join_sentences(what: &str, doing: &str) -> String {
+    let separator = if doing.is_empty() { "" } else { ". " };
+    printable(&format!("{what}{separator}{doing}")).into_owned()
 }

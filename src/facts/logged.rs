@@ -8,7 +8,8 @@ use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 
-use super::event::{LOG_ONLY, public};
+use super::event::LOG_ONLY;
+use super::logged_event::public;
 use super::{Facts, LoggedEvent};
 
 /// Notes the first line of each message of the log. Which messages these are is decided by the filter that this layer is

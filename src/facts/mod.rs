@@ -1,21 +1,28 @@
-//! What operators should know of a cluster: one table for all parts of maestro.
+//! Conditions and events: everything that maestro reports to operators.
 //!
-//! The part that knows a [`Fact`] states it once, in the words that operators read: as something that has happened, or
-//! as something that lasts until it is over. Log, event log, status, page and metrics all read it here.
+//! A [`Condition`] is a current problem or state, such as an aggregator that is down. A [`ClusterEvent`] happens once,
+//! such as the start or the end of a condition. Both have a stable [`Code`], and both are declared in the [`catalog`],
+//! which holds their texts. The log, status, web UI, metrics and notifications are views of these two.
 
 mod asked;
+pub mod catalog;
+mod code;
+mod condition;
+mod details;
 mod event;
-mod fact;
 mod logged;
+mod logged_event;
 mod phrase;
 mod recent;
 mod table;
 
 pub use asked::{Asked, select};
-pub use event::{LOG_ONLY, LoggedEvent};
-pub(crate) use event::{in_ms, now_ms};
-pub use fact::{Fact, Gap, Measured, Moving, Tone};
+pub use code::Code;
+pub use condition::{Cases, Condition, ConditionId, Tone};
+pub use event::{ClusterEvent, Gap, LOG_ONLY, Measured, Moving};
 pub use logged::Logged;
+pub use logged_event::LoggedEvent;
+pub(crate) use logged_event::{in_ms, now_ms};
 pub use phrase::{Phrase, TOGETHER_MS};
 pub(crate) use phrase::{clock, utc};
 pub use table::Facts;

@@ -35,6 +35,11 @@ impl Phrase {
         self.say(names, &self.begun)
     }
 
+    /// Describes the condition for a number of daemons in any group.
+    pub fn begun_anywhere(&self, count: usize) -> String {
+        Phrase { of: String::new(), ..self.clone() }.so_many(count, &self.begun)
+    }
+
     pub fn over(&self, names: &NameSet) -> String {
         self.say(names, &self.over)
     }

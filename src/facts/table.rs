@@ -1,4 +1,4 @@
-//! Where all parts of maestro state their facts, and where these are asked for.
+//! The table of current conditions and recent events, which all parts of maestro share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,13 +6,11 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-use tracing::{info, warn};
 
 use super::asked::selected;
-use super::event::now_ms;
+use super::logged_event::now_ms;
 use super::recent::{Joint, Noted, Recent};
-use super::{Asked, Fact, LOG_ONLY, LoggedEvent};
-use crate::notation::excerpt;
+use super::{Asked, ClusterEvent, Condition, ConditionId, LoggedEvent};
 
 /// If the same happens to more daemons than this at about the same time, the log has one line for the rest.
 const TOLD_SINGLY: usize = 5;
@@ -27,9 +25,10 @@ pub struct Facts(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
-    /// By their keys: what the parts of maestro state of themselves, and what lasts in the cluster.
-    lasting: Mutex<BTreeMap<String, Fact>>,
-    in_cluster: Mutex<BTreeMap<String, Fact>>,
+    /// The conditions of the maestro process, which its parts raise and clear one at a time.
+    lasting: Mutex<BTreeMap<ConditionId, Condition>>,
+    /// The conditions of the cluster, which the controller replaces all at once.
+    in_cluster: Mutex<BTreeMap<ConditionId, Condition>>,
     recent: Mutex<Recent>,
     /// The calls that people have had, as `status` writes them, and whether they are to be written.
     told: Mutex<(Option<String>, bool)>,
@@ -41,48 +40,78 @@ struct Shared {
     renewed: Notify,
 }
 
-/// Takes in the statements of the parts of maestro.
+/// Reporting.
 impl Facts {
-    /// Something lasts from now on, under a key that its part chooses. It is told once, however often this is called.
-    pub fn begin(&self, key: &str, fact: Fact) {
-        let since_ms = Some(self.get(key).and_then(|known| known.since_ms).unwrap_or_else(now_ms));
-        let fact = Fact { key: key.to_owned(), since_ms, ..fact };
-        if lock(&self.0.lasting).insert(key.to_owned(), fact.clone()).is_none() {
-            self.happened(fact);
+    /// Starts a condition, or updates its details. Only the start is logged.
+    pub fn raise(&self, condition: impl Into<Condition>) {
+        let mut condition = condition.into();
+        let event = condition.started();
+        let mut lasting = lock(&self.0.lasting);
+        let current = lasting.get(&condition.id());
+        let is_new = current.is_none();
+        condition.since_ms = Some(current.and_then(|current| current.since_ms).unwrap_or_else(now_ms));
+        lasting.insert(condition.id(), condition);
+        drop(lasting);
+        if is_new {
+            self.emit(event);
         }
     }
 
-    /// Something is over. That is told if it lasted.
+    /// Ends a condition and logs its resolution. Does nothing if the condition is not current.
+    pub fn clear(&self, id: impl Into<ConditionId>) {
+        let cleared = lock(&self.0.lasting).remove(&id.into());
+        if let Some(condition) = cleared {
+            self.emit(condition.resolved());
+        }
+    }
+
+    /// Removes a condition without logging a resolution, because it no longer applies or another one replaces it.
+    pub fn withdraw(&self, id: impl Into<ConditionId>) {
+        lock(&self.0.lasting).remove(&id.into());
+    }
+
+    pub fn begin(&self, key: &str, condition: Condition) {
+        self.raise(condition.key(key).object(key));
+    }
+
     pub fn end(&self, key: &str, over: impl Into<String>) {
-        if lock(&self.0.lasting).remove(key).is_some() {
-            self.happened(Fact::news(over));
+        if lock(&self.0.lasting).remove(&ConditionId::new(Default::default(), key)).is_some() {
+            self.emit(ClusterEvent::info(over));
         }
     }
 
-    /// Something is over, or told otherwise from now on.
     pub fn forget(&self, key: &str) {
-        lock(&self.0.lasting).remove(key);
+        self.withdraw(ConditionId::new(Default::default(), key));
     }
 
-    /// All that lasts in the cluster, in place of what did before. What is new is told.
-    pub fn hold(&self, all: BTreeMap<String, Fact>) {
+    pub fn get(&self, key: &str) -> Option<Condition> {
+        self.condition(ConditionId::new(Default::default(), key))
+    }
+
+    /// Replaces the conditions of the cluster, and logs those that are new.
+    pub fn hold(&self, all: BTreeMap<ConditionId, Condition>) {
         let before = std::mem::replace(&mut *lock(&self.0.in_cluster), all.clone());
-        all.into_iter().filter(|(key, _)| !before.contains_key(key)).for_each(|(_, fact)| self.happened(fact));
+        for (id, condition) in all {
+            if !before.contains_key(&id) {
+                self.emit(condition.started());
+            }
+        }
     }
 
-    /// Something has happened: it is noted and logged now. Thousands of daemons with the same trouble take a few lines of
-    /// the log.
-    pub fn happened(&self, fact: Fact) {
-        let noted = self.note(LoggedEvent::from(&fact));
+    /// Records and logs an event. The same event for thousands of daemons takes only a few lines of the log.
+    pub fn emit(&self, event: impl Into<ClusterEvent>) {
+        let event = event.into();
+        let noted = self.note(LoggedEvent::from(&event));
         match noted.joined {
-            0..TOLD_SINGLY => log(fact.is_warning(), &fact.in_log()),
+            0..TOLD_SINGLY => event.log_only(),
             TOLD_SINGLY => {
                 let facts = self.clone();
                 tokio::spawn(async move {
                     sleep(ROUNDED_UP).await;
-                    let event = lock(&facts.0.recent).again(noted);
-                    if let Some(LoggedEvent { is_warning, text, daemons, .. }) = event {
-                        log(is_warning, &format!("{text}: {}", excerpt(&daemons.folded())));
+                    let joined = lock(&facts.0.recent).again(noted);
+                    if let Some(LoggedEvent { text, daemons, .. }) = joined {
+                        let summary = ClusterEvent { what: text, doing: String::new(), quoted: Vec::new(), ..event };
+                        summary.of(&daemons).log_only();
                     }
                 });
             }
@@ -98,25 +127,18 @@ impl Facts {
     }
 }
 
-fn log(is_warning: bool, text: &str) {
-    match is_warning {
-        true => warn!(target: LOG_ONLY, "{text}"),
-        false => info!(target: LOG_ONLY, "{text}"),
-    }
-}
-
-/// Answers questions.
+/// Queries and storage.
 impl Facts {
-    /// The fact that lasts under a key.
-    pub fn get(&self, key: &str) -> Option<Fact> {
-        lock(&self.0.lasting).get(key).cloned()
+    /// Returns a current condition of the maestro process.
+    pub fn condition(&self, id: impl Into<ConditionId>) -> Option<Condition> {
+        lock(&self.0.lasting).get(&id.into()).cloned()
     }
 
-    /// All facts that last, the oldest first.
-    pub fn lasting(&self) -> Vec<Fact> {
-        let mut all: Vec<Fact> = lock(&self.0.lasting).values().cloned().collect();
+    /// Returns all current conditions, the oldest first.
+    pub fn lasting(&self) -> Vec<Condition> {
+        let mut all: Vec<Condition> = lock(&self.0.lasting).values().cloned().collect();
         all.extend(lock(&self.0.in_cluster).values().cloned());
-        all.sort_by_key(|fact| fact.since_ms);
+        all.sort_by_key(|condition| condition.since_ms);
         all
     }
 
@@ -209,23 +231,41 @@ fn lock<T>(part: &Mutex<T>) -> MutexGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::catalog::daemon_settings::ConflictingWriter;
+    use crate::notation::Name;
+
+    fn conflict(daemons: &[&str]) -> Condition {
+        ConflictingWriter { daemons: daemons.iter().map(|name| Name::from(*name)).collect() }.into()
+    }
+
+    /// Returns the number of daemons of each event, and whether it is a resolution.
+    fn events(facts: &Facts) -> Vec<(usize, bool)> {
+        let events = facts.since(Duration::MAX, None);
+        assert!(events.iter().all(|event| event.code == ConflictingWriter::CODE));
+        events.iter().map(|event| (event.daemons.len(), event.is_resolved)).collect()
+    }
 
     #[test]
-    fn what_lasts_is_told_once_and_again_when_it_had_ended() {
+    fn cluster_condition_is_logged_once_each_time_it_starts() {
         let facts = Facts::default();
-        let told = || facts.since(Duration::MAX, None).into_iter().map(|event| event.text).collect::<Vec<_>>();
-        let full = |what: &str| BTreeMap::from([("disk".to_owned(), Fact::warning(what))]);
-        facts.hold(full("one is full"));
-        facts.hold(full("two are full"));
-        assert_eq!((told(), facts.lasting()[0].what.as_str()), (vec!["one is full".to_owned()], "two are full"));
+        let hold = |daemons: &[&str]| facts.hold(BTreeMap::from([(conflict(daemons).id(), conflict(daemons))]));
+        hold(&["a"]);
+        hold(&["a", "b"]);
+        assert_eq!(events(&facts), [(1, false)]);
+        assert_eq!(facts.lasting()[0].names.len(), 2);
         facts.hold(BTreeMap::new());
-        facts.hold(full("three are full"));
-        assert_eq!(told(), ["one is full", "three are full"]);
+        hold(&["a", "b", "c"]);
+        assert_eq!(events(&facts), [(1, false), (3, false)]);
+    }
 
-        facts.begin("port", Fact::warning("the port is taken"));
-        facts.begin("port", Fact::warning("the port is taken"));
-        facts.end("port", "the port is free");
-        facts.end("port", "the port is free");
-        assert_eq!(told()[2..], ["the port is taken", "the port is free"]);
+    #[test]
+    fn raised_condition_logs_its_start_and_its_resolution_once() {
+        let facts = Facts::default();
+        facts.raise(conflict(&["a"]));
+        facts.raise(conflict(&["a", "b"]));
+        facts.clear(ConflictingWriter::CODE);
+        facts.clear(ConflictingWriter::CODE);
+        assert_eq!(events(&facts), [(1, false), (2, true)]);
+        assert_eq!(facts.lasting(), []);
     }
 }

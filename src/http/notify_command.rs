@@ -18,10 +18,9 @@ use tracing::info;
 
 use super::other_instances::joined;
 use super::question::ControlLoop;
-use crate::facts::{Fact, Facts};
+use crate::facts::{Condition, Facts};
 use crate::local::find_program;
 use crate::notation::Name;
-use crate::status::exempted::ALL_PAUSED;
 use crate::status::{News, Told};
 
 /// How long the command may take.
@@ -86,7 +85,7 @@ pub(super) async fn tell(notify: Notify, control_loop: ControlLoop, facts: Facts
             continue;
         }
         // Nobody is called for what is planned.
-        let is_news = |matter: &&Fact| !matter.key.ends_with(FAILS) && matter.key != ALL_PAUSED;
+        let is_news = |matter: &&Condition| !matter.key.ends_with(FAILS) && matter.key != "all paused";
         let matters = status.assessment.matters.iter().filter(is_news);
         // Refusals and samplers that are down are found out little by little.
         if now - *ready_since.get_or_insert(now) < *after {
@@ -121,8 +120,8 @@ pub(super) async fn tell(notify: Notify, control_loop: ControlLoop, facts: Facts
     }
 }
 
-fn fails(me: &Name, reason: String) -> Fact {
-    Fact::warning(format!("maestro {me} {FAILS}")).because(reason)
+fn fails(me: &Name, reason: String) -> Condition {
+    Condition::advisory(format!("maestro {me} {FAILS}")).advice(reason)
 }
 
 impl Notify {

@@ -12,7 +12,7 @@ use tracing::info;
 use super::connections::serve;
 use super::question::{ControlLoop, Overview, Question};
 use super::{ConfigSource, Metrics, Notify, notify_command, paths, systemd};
-use crate::facts::{Fact, Facts};
+use crate::facts::{Condition, Facts};
 use crate::notation::Name;
 use crate::notation::address::is_loopback;
 
@@ -102,7 +102,7 @@ async fn listen(address: &str, facts: &Facts) -> TcpListener {
                     let what = format!("only programs on its own machine can ask maestro at {address} for its status");
                     let doing = "the address is a loopback address there, see /etc/hosts. With --listen 0.0.0.0:PORT, \
                                  others can";
-                    facts.begin(LOOPBACK, Fact::warning(what).because(doing));
+                    facts.begin(LOOPBACK, Condition::advisory(what).advice(doing));
                 }
                 return listener;
             }
@@ -111,7 +111,7 @@ async fn listen(address: &str, facts: &Facts) -> TcpListener {
                     "{error}; all else works, but nobody can ask this maestro for status and metrics. Trying again; \
                      another address can be given with --listen HOST:PORT"
                 );
-                facts.begin(CLOSED, Fact::warning(format!("cannot listen at {address}")).because(doing));
+                facts.begin(CLOSED, Condition::advisory(format!("cannot listen at {address}")).advice(doing));
             }
         }
         sleep(PAUSE).await;

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::{LocalDaemon, ThisHost, keep, residents, withheld_variables};
 use crate::cluster::{Cluster, Daemon};
-use crate::facts::{Fact, Facts};
+use crate::facts::{Condition, Facts};
 
 /// How long to wait for a connection to the address of an aggregator.
 const ANSWER: Duration = Duration::from_secs(2);
@@ -113,6 +113,6 @@ async fn somebody_listens(daemon: &Daemon) -> bool {
     matches!(timeout(ANSWER, connecting).await, Ok(Ok(_)))
 }
 
-fn not_started(error: &anyhow::Error) -> Fact {
-    Fact::warning("the aggregators whose host is this machine are not started").because(format!("{error:#}"))
+fn not_started(error: &anyhow::Error) -> Condition {
+    Condition::advisory("the aggregators whose host is this machine are not started").advice(format!("{error:#}"))
 }

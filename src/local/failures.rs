@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::{ExponentialBackoff, Name};
 
 /// How soon a daemon that has failed is started again.
@@ -30,7 +30,7 @@ impl Failures {
         ending: String,
         ran: Option<Duration>,
         quoted: Vec<String>,
-    ) -> Option<Fact> {
+    ) -> Option<ClusterEvent> {
         self.count += 1;
         if std::mem::replace(&mut self.last, ending.clone()) == ending && self.count != FAILURES_TO_TELL {
             return None;
@@ -47,7 +47,7 @@ impl Failures {
             _ => format!("; it is started again in {}", rounded(self.pause())),
         };
         let quotes = if quoted.is_empty() { "" } else { "; its log ends:" };
-        Some(Fact { quoted, ..Fact::warning(format!("{daemon} {ending}{ran}{doing}{quotes}")) })
+        Some(ClusterEvent { quoted, ..ClusterEvent::warning(format!("{daemon} {ending}{ran}{doing}{quotes}")) })
     }
 
     /// The time until the next start.

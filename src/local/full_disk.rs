@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::facts::{Fact, Tone};
+use crate::facts::{Condition, Tone};
 use crate::notation::NameSet;
 
 /// The disk is expected to take as much in the coming time as it has taken in the last.
@@ -98,7 +98,7 @@ impl Disk {
 
 impl Trouble {
     /// The fact for operators, where these `daemons` store below `path`.
-    pub(super) fn fact(self, daemons: &NameSet, path: &Path) -> Fact {
+    pub(super) fn fact(self, daemons: &NameSet, path: &Path) -> Condition {
         let (disk, path) = (disk_of(daemons), path.display());
         let (tone, what, doing) = match self {
             Trouble::Full => (
@@ -124,7 +124,13 @@ impl Trouble {
         };
         // Nobody counts the rows.
         let lost = (tone == Tone::Alarm).then_some(0);
-        Fact { tone, lost, names: daemons.clone(), ..Fact::warning(what).because(doing) }
+        Condition {
+            tone,
+            lost,
+            names: daemons.clone(),
+            is_harmless: lost.is_none(),
+            ..Condition::advisory(what).advice(doing)
+        }
     }
 
     /// Told to operators when it is over.

@@ -20,7 +20,7 @@ use super::private_file::{self, replace_private};
 use super::process::{Process, allow_open_files};
 use crate::cluster::Daemon;
 use crate::desired::startup::enough_memory;
-use crate::facts::{Fact, Facts};
+use crate::facts::{ClusterEvent, Facts};
 use crate::notation::Name;
 use crate::notation::words::many;
 
@@ -124,7 +124,7 @@ pub async fn keep(
     started();
     let stopping = async {
         stopped(&stops, 1).await;
-        facts.happened(Fact::news(format!("stopping {}", many(daemons.len(), "daemon"))));
+        facts.emit(ClusterEvent::info(format!("stopping {}", many(daemons.len(), "daemon"))));
     };
     tokio::select! {
         _ = async { tokio::join!(stopping, running) } => {}
@@ -239,7 +239,7 @@ impl Keeper<'_> {
         // The log of a daemon that was well for long says nothing of its end.
         let last_words = ran.filter(|ran| *ran < WELL_AFTER).map(|_| last_lines(&paths.log, self.log_start));
         if let Some(fact) = self.failures.add(name, ending, ran, last_words.unwrap_or_default()) {
-            self.facts.happened(fact);
+            self.facts.emit(fact);
         }
         self.failures.pause()
     }
@@ -247,7 +247,7 @@ impl Keeper<'_> {
     /// Ends a process, by force if it takes long or the operator asks a second time.
     async fn end(&mut self, process: &mut Process) {
         let warn =
-            |what, doing| self.facts.happened(Fact::warning(format!("{} {what}", self.daemon.name)).because(doing));
+            |what, doing| self.facts.emit(ClusterEvent::warning(format!("{} {what}", self.daemon.name)).advice(doing));
         process.send(Signal::SIGTERM);
         tokio::select! {
             _ = process.ending() => {}
@@ -263,7 +263,7 @@ impl Keeper<'_> {
     }
 
     fn tell(&self, what: &str) {
-        self.facts.happened(Fact::news(format!("{} {what}", self.daemon.name)));
+        self.facts.emit(ClusterEvent::info(format!("{} {what}", self.daemon.name)));
     }
 
     fn write_pid(&mut self, pid: Option<u32>) {

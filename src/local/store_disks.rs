@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::full_disk::{Disk, Seen};
 use super::{ThisHost, hosts_here};
 use crate::cluster::Cluster;
-use crate::facts::{Fact, Facts, Tone};
+use crate::facts::{Condition, Facts, Tone};
 use crate::notation::{Name, NameSet};
 
 const LOOK_PAUSE: Duration = Duration::from_secs(5);
@@ -67,7 +67,7 @@ pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Fac
 
 /// The aggregators whose disks are known to take nothing.
 pub fn storing_nothing(facts: &Facts) -> NameSet {
-    let is_lost = |fact: &&Fact| fact.key.starts_with(DISK) && fact.tone == Tone::Alarm;
+    let is_lost = |fact: &&Condition| fact.key.starts_with(DISK) && fact.tone == Tone::Alarm;
     facts.lasting().iter().filter(is_lost).flat_map(|fact| &fact.names).cloned().collect()
 }
 

@@ -2,7 +2,7 @@
 //!
 //! An outage of etcd stops nothing: whoever manages the cluster goes on, until etcd says that another one does.
 
-use crate::facts::{Fact, Facts};
+use crate::facts::{ClusterEvent, Condition, Facts};
 use crate::store::{Absence, Presence};
 
 /// etcd does not show the claim to others.
@@ -46,12 +46,12 @@ impl Claim {
             Presence::Absent(Absence::Occupied(other)) => {
                 match self.standing {
                     Standing::Starting => {
-                        self.facts.happened(Fact::warning(other.clone()).because("waiting to take over"));
+                        self.facts.emit(ClusterEvent::warning(other.clone()).advice("waiting to take over"));
                     }
                     Standing::Managing => {
                         let what = format!("{other}, and has taken over while this one could not reach etcd");
                         let doing = "nothing is sent any more, waiting to take over again";
-                        self.facts.happened(Fact::warning(what).because(doing));
+                        self.facts.emit(ClusterEvent::warning(what).advice(doing));
                     }
                     Standing::Waiting => {}
                 }
@@ -66,14 +66,14 @@ impl Claim {
             Presence::Absent(Absence::Unknown(_) | Absence::Starting) => return,
         };
         if self.standing == Standing::Waiting {
-            self.facts.happened(Fact::news(format!("the other maestro of {cluster} has ended: taking over")));
+            self.facts.emit(ClusterEvent::info(format!("the other maestro of {cluster} has ended: taking over")));
         }
         self.standing = Standing::Managing;
         match hidden_because {
             Some(reason) => {
                 let what = format!("cannot tell other maestros through etcd that this one manages {cluster}");
                 let doing = format!("{reason}; going on, make sure that no other maestro is started for {cluster}");
-                self.facts.begin(HIDDEN, Fact::warning(what).because(doing));
+                self.facts.begin(HIDDEN, Condition::advisory(what).advice(doing));
             }
             None => {
                 let over = format!("other maestros can see in etcd again that this one manages {cluster}");

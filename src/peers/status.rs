@@ -6,7 +6,7 @@ use tracing::{info, warn};
 
 use super::coordinator::{Coordinator, Liveness, Statement, Told, difference_of};
 use super::role::{Role, configured, majority};
-use crate::facts::Fact;
+use crate::facts::Condition;
 use crate::notation::Name;
 use crate::status::Maestro;
 
@@ -117,14 +117,14 @@ impl Coordinator {
             &key,
             if theirs.members == ours.members {
                 let options = list(&|statement| format!("`{}`", statement.options));
-                Fact::warning(format!("instances of maestro have different options: {options}"))
-                    .because("give all the same, or what is balanced depends on who leads")
+                Condition::advisory(format!("instances of maestro have different options: {options}"))
+                    .advice("give all the same, or what is balanced depends on who leads")
             } else {
                 let names =
                     |statement: &Statement| statement.members.iter().map(Name::as_str).collect::<Vec<_>>().join(" ");
                 let members = list(&|statement| format!("`{}`", names(statement)));
-                Fact::warning(format!("instances of maestro have different `maestro_members`: {members}"))
-                    .because("make their etcd.yaml the same, or some daemons have two maestros or none")
+                Condition::advisory(format!("instances of maestro have different `maestro_members`: {members}"))
+                    .advice("make their etcd.yaml the same, or some daemons have two maestros or none")
             },
         );
     }

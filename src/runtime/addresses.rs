@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::task::Task;
 use crate::cluster::{Cluster, Daemon, Endpoint};
 use crate::controller::CheckpointEntries;
-use crate::facts::{Fact, Facts};
+use crate::facts::{Condition, Facts};
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions};
 use crate::notation::{Name, excerpt, hostlist};
@@ -129,7 +129,7 @@ impl Addresses {
         );
         let cure = "they are collected as before. Correct `hosts`, `ports` or `auth`, or start the ldmsds so";
         self.facts.forget(KEY);
-        self.facts.begin(KEY, Fact::warning(what).because(cure).of(names()));
+        self.facts.begin(KEY, Condition::advisory(what).advice(cure).affecting(&names().cloned().collect()));
     }
 }
 

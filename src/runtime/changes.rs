@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::cluster::Cluster;
-use crate::facts::{Fact, Facts};
+use crate::facts::{ClusterEvent, Facts};
 use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::Name;
 use crate::placement::Situation;
@@ -20,10 +20,10 @@ pub(super) fn tell(before: Arc<Cluster>, after: Arc<Cluster>, placement: BTreeMa
         let left_out = all.len().saturating_sub(MOST_TOLD);
         all.truncate(MOST_TOLD);
         for (loss, line) in all {
-            facts.happened(if loss == Loss::Data { Fact::warning(line) } else { Fact::news(line) });
+            facts.emit(if loss == Loss::Data { ClusterEvent::warning(line) } else { ClusterEvent::info(line) });
         }
         if left_out > 0 {
-            facts.happened(Fact::news(format!("{left_out} more changes are less important")));
+            facts.emit(ClusterEvent::info(format!("{left_out} more changes are less important")));
         }
     });
 }

@@ -12,7 +12,7 @@ use super::event_log_writer::told;
 use super::{CheckpointWriter, ExemptionStore, Update};
 use crate::cluster::ExemptionMap;
 use crate::controller::CheckpointEntries;
-use crate::facts::{Fact, Facts};
+use crate::facts::{ClusterEvent, Facts};
 use crate::notation::Name;
 use crate::store::{LocalCopies, StateKey, StateKind};
 
@@ -44,7 +44,7 @@ fn report_damage(copies: &LocalCopies, cluster: &str, facts: &Facts) {
         "changes that were made to the YAML file while maestro was stopped may not reach a daemon until the daemon \
          restarts. {kept}"
     );
-    facts.happened(Fact::warning(what).because(advice));
+    facts.emit(ClusterEvent::warning(what).advice(advice));
 }
 
 /// Ends the `--until-up` drains of samplers that are up again. Returns whether that is stored.

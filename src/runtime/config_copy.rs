@@ -7,7 +7,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 
 use super::task::result_of;
-use crate::facts::{Fact, Facts};
+use crate::facts::{Condition, Facts};
 use crate::notation::{ExponentialBackoff, Name};
 use crate::store::{LocalCopies, Tree};
 
@@ -61,7 +61,7 @@ impl ConfigCopy {
                     "{error}; {}. maestro retries; make the directory writable, or name another one with --state-dir",
                     self.effect
                 );
-                self.facts.begin(NO_COPY, Fact::warning(what).because(advice));
+                self.facts.begin(NO_COPY, Condition::advisory(what).advice(advice));
             }
         }
     }

@@ -15,7 +15,7 @@ use tracing::debug;
 use super::task::{Task, result_of};
 use super::{ConfigEvent, ExemptionStore, Update};
 use crate::cluster::{Cluster, EVERY_DAEMON, ExemptionMap, Exemptions};
-use crate::facts::{Fact, Facts, now_ms};
+use crate::facts::{ClusterEvent, Condition, Facts, now_ms};
 use crate::notation::{Name, NameSet};
 use crate::store::{ExemptionChanges, ExemptionFile, LocalCopies, StateKind, UnreadableFile, read_exemptions};
 
@@ -172,7 +172,7 @@ impl ExemptionWatcher {
                     "{cause}. The {noun} that maestro has read stay in effect, others may be missing, and {commands} \
                      are refused. Repair the file, or move it away to end all {noun}"
                 );
-                self.facts.begin(&unreadable_key(kind), Fact::warning(what).because(advice));
+                self.facts.begin(&unreadable_key(kind), Condition::advisory(what).advice(advice));
             }
         }
         self.forget_stored_renames();
@@ -205,7 +205,7 @@ impl ExemptionWatcher {
             let what = format!("the configuration does not have {}", absent.excerpt());
             let advice = "a drain or pause is kept under each of these names, and applies if the name returns. End it \
                           with `maestro_ctrl undrain` or `maestro_ctrl resume`";
-            self.facts.happened(Fact::news(what).because(advice).of(&absent));
+            self.facts.emit(ClusterEvent::info(what).advice(advice).of(&absent));
         }
     }
 
@@ -217,7 +217,7 @@ impl ExemptionWatcher {
             let what = format!("the drain or pause of {} now applies to another address", renumbered.excerpt());
             let advice = "the previous address belongs to a daemon with another name. If you meant that machine, drain or \
                           pause it under its new name";
-            self.facts.happened(Fact::warning(what).because(advice).of(&renumbered));
+            self.facts.emit(ClusterEvent::warning(what).advice(advice).of(&renumbered));
         }
     }
 

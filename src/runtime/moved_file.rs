@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::FileClaim;
 use crate::cluster::Cluster;
-use crate::facts::{Fact, Facts};
+use crate::facts::{ClusterEvent, Facts};
 use crate::store::{ExemptionFile, LocalCopies, StateKind, layout};
 
 /// If the cluster last ran from another path, moves its drains and pauses to `path`, whose files are called `name`.
@@ -27,11 +27,11 @@ pub(super) fn adopt_exemptions(copies: &LocalCopies, name: &str, path: &Path, cl
         } else {
             Err(format!("{path} has {noun} of its own"))
         };
-        facts.happened(match moved {
-            Ok(()) => Fact::news(format!("the {noun} of {previous_path} now apply to {path}"))
-                .because("both files describe the same daemons"),
-            Err(reason) => Fact::warning(format!("the {noun} of {previous_path} do not apply to {path}"))
-                .because(format!("{reason}. Repeat the commands that you still need")),
+        facts.emit(match moved {
+            Ok(()) => ClusterEvent::info(format!("the {noun} of {previous_path} now apply to {path}"))
+                .advice("both files describe the same daemons"),
+            Err(reason) => ClusterEvent::warning(format!("the {noun} of {previous_path} do not apply to {path}"))
+                .advice(format!("{reason}. Repeat the commands that you still need")),
         });
     }
 }

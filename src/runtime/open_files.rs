@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use crate::agent::ConnectionLimiter;
-use crate::facts::{Fact, Facts};
+use crate::facts::{Condition, Facts};
 use crate::notation::Name;
 use crate::notation::words::many;
 
@@ -46,11 +46,11 @@ pub(super) async fn tell_of_shortages(limiter: Arc<ConnectionLimiter>, limit: us
     }
 }
 
-fn complaint(waiting: usize, refusal: Option<io::Error>, limit: usize, host: &Name) -> Fact {
+fn complaint(waiting: usize, refusal: Option<io::Error>, limit: usize, host: &Name) -> Condition {
     let daemons = many(waiting, if refusal.is_some() { "daemon" } else { "sampler" });
     let they_stay = if waiting == 1 { "it stays as it is" } else { "they stay as they are" };
     let what = format!("maestro on {host} has no room for the connections to {daemons}; {they_stay}");
-    Fact::warning(what).because(match refusal {
+    Condition::advisory(what).advice(match refusal {
         Some(error) => format!("the host refuses more connections ({error}); trying again"),
         None => format!(
             "the limit of open files is {limit}. Raise it to {} or more (LimitNOFILE= in the unit of systemd, or ulimit \

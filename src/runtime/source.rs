@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
-use crate::facts::{Fact, Facts};
+use crate::facts::{ClusterEvent, Condition, Facts};
 use crate::notation::printable::shell_quoted;
 use crate::status::Configuration;
 use crate::store::{EtcdStore, Snapshot, StoreError, layout};
@@ -110,14 +110,14 @@ impl SourceFacts {
     /// A new configuration is not taken. The source says so once for each.
     pub(super) fn not_taken(&self, why: String) {
         self.taken();
-        self.0.begin(NOT_TAKEN, Fact::warning(why));
+        self.0.begin(NOT_TAKEN, Condition::advisory(why));
     }
 
     /// The source cannot be read. Operators are told once for each reason.
     pub(super) fn unreadable(&self, why: String) {
         if self.0.get(UNREADABLE).is_none_or(|known| known.what != why) {
             self.0.forget(UNREADABLE);
-            self.0.begin(UNREADABLE, Fact::warning(why));
+            self.0.begin(UNREADABLE, Condition::advisory(why));
         }
     }
 
@@ -128,7 +128,7 @@ impl SourceFacts {
     /// The source has the configuration in force again, or still.
     pub(super) fn as_before(&self, how: String) {
         self.taken();
-        self.0.happened(Fact::news(how));
+        self.0.emit(ClusterEvent::info(how));
     }
 
     /// The newest configuration is in force.
@@ -146,7 +146,7 @@ impl SourceFacts {
     }
 
     /// All other facts that last.
-    pub(super) fn others(&self) -> Vec<Fact> {
+    pub(super) fn others(&self) -> Vec<Condition> {
         self.0.lasting().into_iter().filter(|fact| ![NOT_TAKEN, UNREADABLE].contains(&fact.key.as_str())).collect()
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use crate::facts::{Fact, Facts};
+use crate::facts::{Condition, Facts};
 use crate::http::Metrics;
 use crate::store::EtcdStore;
 
@@ -27,7 +27,7 @@ pub async fn measure_etcd(store: EtcdStore, metrics: Metrics, facts: Facts) {
             Some(true) => {
                 let doing = "its members have different data: `etcdctl alarm list` names the member. Data flow on, and lost \
                              aggregators are replaced as before";
-                facts.begin(CORRUPT, Fact::warning("etcd is corrupt and refuses all writes").because(doing));
+                facts.begin(CORRUPT, Condition::advisory("etcd is corrupt and refuses all writes").advice(doing));
             }
             Some(false) => facts.end(CORRUPT, "etcd is no longer corrupt"),
             None => {}
@@ -48,7 +48,7 @@ pub(super) async fn tell_of_space(store: EtcdStore, facts: Facts) {
         let doing = "lost aggregators are replaced as before, but no maestro that starts now can join others or be seen by \
                      them, and the next one does not know what this one has sent; compact and defragment etcd, then \
                      `etcdctl alarm disarm`";
-        facts.begin(FULL, Fact::warning("etcd has no space left and refuses all writes").because(doing));
+        facts.begin(FULL, Condition::advisory("etcd has no space left and refuses all writes").advice(doing));
         while store.is_out_of_space().await {
             sleep(LOOK_INTERVAL).await;
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::{Fact, Phrase, Tone, in_ms, utc};
+use crate::facts::{Condition, Phrase, Tone, in_ms, utc};
 use crate::notation::{Name, NameSet, printable};
 
 /// So many calls may come at once.
@@ -85,13 +85,13 @@ struct Case {
 #[derive(Default)]
 struct Seen<'f> {
     /// The worst.
-    fact: Option<&'f Fact>,
+    fact: Option<&'f Condition>,
     since_ms: BTreeMap<Name, u64>,
 }
 
 impl Told {
     /// Takes all that lasts now as told: at the first start, it is no news.
-    pub fn all<'f>(matters: impl Iterator<Item = &'f Fact>, now_ms: u64) -> Told {
+    pub fn all<'f>(matters: impl Iterator<Item = &'f Condition>, now_ms: u64) -> Told {
         let mut told = Told::default();
         let seen = told.see(matters, now_ms);
         for (key, matter) in &mut told.matters {
@@ -102,7 +102,12 @@ impl Told {
     }
 
     /// Looks at the matters, the worst first, and says what is to be told now: what has been so for `after`.
-    pub fn look<'f>(&mut self, matters: impl Iterator<Item = &'f Fact>, after: Duration, now_ms: u64) -> Vec<News> {
+    pub fn look<'f>(
+        &mut self,
+        matters: impl Iterator<Item = &'f Condition>,
+        after: Duration,
+        now_ms: u64,
+    ) -> Vec<News> {
         let after_ms = in_ms(after);
         let seen = self.see(matters, now_ms);
         let mut due: Vec<(Tone, &String, &mut Matter)> = self
@@ -131,7 +136,7 @@ impl Told {
     }
 
     /// Notes what is so now. The answer has an entry for each matter that is kept.
-    fn see<'f>(&mut self, matters: impl Iterator<Item = &'f Fact>, now_ms: u64) -> BTreeMap<String, Seen<'f>> {
+    fn see<'f>(&mut self, matters: impl Iterator<Item = &'f Condition>, now_ms: u64) -> BTreeMap<String, Seen<'f>> {
         let mut all: BTreeMap<String, Seen<'f>> =
             self.matters.keys().map(|key| (key.clone(), Seen::default())).collect();
         for fact in matters.filter(|fact| fact.is_warning()) {
@@ -174,7 +179,7 @@ impl Matter {
     }
 
     /// How grave the call is that is due now.
-    fn due(&self, fact: Option<&Fact>, after_ms: u64, now_ms: u64) -> Option<Tone> {
+    fn due(&self, fact: Option<&Condition>, after_ms: u64, now_ms: u64) -> Option<Tone> {
         let tone = fact.map_or(Tone::Well, |fact| fact.tone);
         let lasts = |since_ms: u64, for_ms: u64| now_ms >= since_ms.saturating_add(for_ms);
         let is_due = |case: &Case| match case.over_ms {
@@ -186,7 +191,7 @@ impl Matter {
         ((is_graver || self.cases.values().any(is_due)) && is_rested).then_some(tone.min(self.tone))
     }
 
-    fn tell(&mut self, key: &str, fact: Option<&Fact>, after_ms: u64, now_ms: u64) -> News {
+    fn tell(&mut self, key: &str, fact: Option<&Condition>, after_ms: u64, now_ms: u64) -> News {
         let reported = self.cases.values().filter(|case| case.is_told || case.over_ms.is_none());
         let began_ms = self.began_ms.or(reported.map(Case::began_ms).min());
         let (mut new, mut over, mut left) = (NameSet::default(), NameSet::default(), NameSet::default());
@@ -307,18 +312,18 @@ mod tests {
 
     const AFTER: Duration = Duration::from_secs(30);
 
-    fn samplers(names: &[&str], tone: Tone) -> Fact {
+    fn samplers(names: &[&str], tone: Tone) -> Condition {
         let phrase = Phrase::new("sampler", "{are} down", "{are} up again");
         let cases = names.iter().map(|name| (1_000, NameSet::from_iter([Name::from(*name)]))).collect();
-        Fact { key: "samplers: refused".into(), tone, phrase: Some(phrase.into()), cases, ..Fact::default() }
+        Condition { key: "samplers: refused".into(), tone, phrase: Some(phrase.into()), cases, ..Condition::default() }
     }
 
-    fn matter(key: &str, tone: Tone) -> Fact {
-        Fact { key: key.into(), tone, what: format!("{key} is wrong"), ..Fact::default() }
+    fn matter(key: &str, tone: Tone) -> Condition {
+        Condition { key: key.into(), tone, what: format!("{key} is wrong"), ..Condition::default() }
     }
 
     /// The calls for a cluster that has these matters at each time, and is looked at every 10 s for so long.
-    fn told(told: &mut Told, seconds: std::ops::Range<u64>, matters: impl Fn(u64) -> Vec<Fact>) -> Vec<String> {
+    fn told(told: &mut Told, seconds: std::ops::Range<u64>, matters: impl Fn(u64) -> Vec<Condition>) -> Vec<String> {
         let news = seconds.step_by(10).flat_map(|time| told.look(matters(time).iter(), AFTER, 1_000 * time));
         news.map(|news| format!("{:?} {:?} {} [{}] over [{}]", news.event, news.tone, news.what, news.names, news.over))
             .collect()
@@ -406,7 +411,7 @@ mod tests {
     fn since_is_the_start_of_the_problem_in_each_of_its_notifications() {
         let down = |cases: &[(u64, &str)]| {
             let cases = cases.iter().map(|(since_s, name)| (since_s * 1_000, NameSet::from_iter([Name::from(*name)])));
-            vec![Fact { cases: cases.collect(), ..samplers(&[], Tone::Warning) }]
+            vec![Condition { cases: cases.collect(), ..samplers(&[], Tone::Warning) }]
         };
         let problems = |time_s| match time_s {
             60..500 => down(&[(60, "n1")]),
@@ -447,7 +452,7 @@ mod tests {
 
     #[test]
     fn a_script_finds_what_it_needs() {
-        let fact = Fact { doing: "Refused.".into(), ..samplers(&["node-1", "node-2"], Tone::Alarm) };
+        let fact = Condition { doing: "Refused.".into(), ..samplers(&["node-1", "node-2"], Tone::Alarm) };
         let mut people = Told::default();
         people.look([&fact].into_iter(), AFTER, 10_000);
         let news = people.look([&fact].into_iter(), AFTER, 40_000);

@@ -1,4 +1,4 @@
-//! What operators have said of daemons by command: how it is told, and what counts without those that nobody misses.
+//! Drains and pauses: their conditions, and the status without the drained samplers.
 
 use std::borrow::Cow;
 
@@ -6,14 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{Group, Samplers, Status, Why};
 use crate::cluster::{EVERY_DAEMON, Exemption};
-use crate::facts::{Fact, Phrase, Tone, clock};
-use crate::notation::words::{NAMES_WIDTH, are, capital, fitted};
+use crate::facts::catalog::collection::Obstacle;
+use crate::facts::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
+use crate::facts::{Condition, clock};
+use crate::notation::words::{NAMES_WIDTH, are, fitted};
 use crate::notation::{Name, NameSet, counted, printable};
 
-/// The key of the matter that everything is paused. Nobody is called for that.
-pub(crate) const ALL_PAUSED: &str = "all paused";
-
-/// Daemons of which an operator has said the same.
+/// Daemons that one command has drained or paused.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Exempted {
     #[serde(with = "counted")]
@@ -23,7 +22,7 @@ pub struct Exempted {
 }
 
 impl Exempted {
-    fn is_of_all(&self) -> bool {
+    pub(super) fn is_of_all(&self) -> bool {
         self.daemons.iter().any(|name| *name == *EVERY_DAEMON)
     }
 
@@ -34,55 +33,63 @@ impl Exempted {
             false => format!("{} {}", fitted(&self.daemons, Some(NAMES_WIDTH)), are(self.daemons.len())),
         }
     }
+}
 
-    fn matter(&self, phrase: Phrase, doing: &str, now_ms: u64) -> Fact {
-        let since_ms = self.terms.since_ms.unwrap_or_default();
-        let fact = Fact::so(phrase, vec![(since_ms, self.daemons.clone())], now_ms);
-        let key = format!("{} {since_ms}", fact.what);
-        let doing = format!("{doing}{}.", capital(&terms(&self.terms, now_ms)));
-        Fact { key, tone: Tone::Drained, doing, is_harmless: true, ..fact }
+/// Returns the author, the end and the reason of a drain or pause: `by anna@mgmt-1, until 15:00 UTC, reason: DIMM`.
+pub(crate) fn terms(terms: &Exemption, now_ms: u64) -> String {
+    let mut parts = Vec::new();
+    if !terms.by.is_empty() {
+        parts.push(format!("by {}", printable(&terms.by)));
+    }
+    parts.push(end_of(terms, now_ms));
+    if !terms.reason.is_empty() {
+        parts.push(format!("reason: {}", printable(&terms.reason)));
+    }
+    parts.join(", ")
+}
+
+/// Returns the same as [`terms`] as sentences that begin with `verb`: `Drained by anna until 15:00 UTC. Reason: DIMM.`
+pub(crate) fn terms_as_sentences(verb: &str, terms: &Exemption, now_ms: u64) -> String {
+    let mut text = verb.to_owned();
+    if !terms.by.is_empty() {
+        text += &format!(" by {}", printable(&terms.by));
+    }
+    text += &format!(" {}.", end_of(terms, now_ms));
+    if !terms.reason.is_empty() {
+        text += &format!(" Reason: {}.", printable(terms.reason.trim_end_matches('.')));
+    }
+    text
+}
+
+fn end_of(terms: &Exemption, now_ms: u64) -> String {
+    match (terms.until_up, terms.until_ms.map(|until_ms| clock(until_ms, now_ms))) {
+        (true, Some(time)) => format!("until ldmsd restarts ({time} UTC at the latest)"),
+        (true, None) => "until ldmsd restarts".to_owned(),
+        (false, Some(time)) => format!("until {time} UTC"),
+        (false, None) => "with no end time".to_owned(),
     }
 }
 
-/// `DIMM, says anna@mgmt-1, until 15:00 UTC`
-pub(crate) fn terms(terms: &Exemption, now_ms: u64) -> String {
-    let Exemption { until_ms, until_up, by, reason, .. } = terms;
-    let said = match (reason.as_str(), &*printable(by)) {
-        ("", "") => None,
-        ("", by) => Some(format!("by {by}")),
-        (reason, "") => Some(printable(reason).into_owned()),
-        (reason, by) => Some(format!("{}, says {by}", printable(reason))),
-    };
-    let time = until_ms.map(|until_ms| format!("until {} UTC", clock(until_ms, now_ms)));
-    let started = until_up.then(|| "until started again".to_owned());
-    let parts: Vec<String> = said.into_iter().chain(time).chain(started).collect();
-    if parts.is_empty() { "as an operator has said".to_owned() } else { parts.join(", ") }
-}
-
-/// The samplers that are out of service, and the daemons that are paused.
-pub(super) fn matters(status: &Status) -> Vec<Fact> {
-    let by_name = |thing, begun, over| Phrase { by_name: true, ..Phrase::new(thing, begun, over) };
-    let samplers = status
-        .out_of_service
-        .iter()
-        .map(|one| one.matter(by_name("sampler", "{are} out of service", "{are} in service again"), "", status.at_ms));
-    let paused = status.paused.iter().map(|one| match one.is_of_all() {
-        true => Fact {
-            key: ALL_PAUSED.to_owned(),
-            tone: Tone::Warning,
-            what: "All daemons are paused".to_owned(),
-            doing: format!(
-                "Nothing is sent to them, and nobody takes over if an aggregator fails. {}. `maestro_ctrl resume` ends it.",
-                capital(&terms(&one.terms, status.at_ms))
-            ),
-            since_ms: one.terms.since_ms,
-            ..Fact::default()
-        },
-        false => {
-            one.matter(by_name("daemon", "{are} paused", "{are} no longer paused"), "Nothing is sent there. ", status.at_ms)
-        }
-    });
-    samplers.chain(paused).collect()
+/// Returns the conditions for drained samplers and paused daemons.
+pub(super) fn conditions(status: &Status) -> Vec<Condition> {
+    let now_ms = status.at_ms;
+    let mut conditions = Vec::new();
+    for drain in &status.out_of_service {
+        let since_ms = drain.terms.since_ms.unwrap_or_default();
+        let terms = terms_as_sentences("Drained", &drain.terms, now_ms);
+        conditions.push(SamplerDrained { samplers: drain.daemons.clone(), since_ms, terms, now_ms }.into());
+    }
+    for pause in &status.paused {
+        let since_ms = pause.terms.since_ms;
+        let terms = terms_as_sentences("Paused", &pause.terms, now_ms);
+        conditions.push(if pause.is_of_all() {
+            ClusterPaused { since_ms, terms }.into()
+        } else {
+            let daemons = pause.daemons.clone();
+            DaemonPaused { daemons, since_ms: since_ms.unwrap_or_default(), terms, now_ms }.into()
+        });
+    }
+    conditions
 }
 
 impl Status {
@@ -114,21 +121,23 @@ impl Status {
             let gone = uncollected.extract_if(.., |these| these.is_out_of_service);
             *producers = producers.saturating_sub(gone.map(|these| these.producers.len()).sum());
             for these in uncollected.iter_mut().filter(|_| self.is_paused()) {
-                let cause = match these.why {
-                    Why::NotPlanned if *is_placed => {
-                        "Their aggregator is down, and nobody takes over while all is paused."
-                    }
-                    Why::NotPlanned => "maestro asks nobody while all is paused. What is collected goes on.",
-                    Why::AggregatorSilent => "Their aggregator is silent, and nobody takes over while all is paused.",
+                let obstacle = match these.why {
+                    Why::NotPlanned if *is_placed => Obstacle::FailoverPaused,
+                    Why::NotPlanned => Obstacle::DiscoveryPaused,
+                    Why::AggregatorSilent => Obstacle::UnresponsiveWhilePaused,
                     _ => continue,
                 };
-                these.cause = cause.to_owned();
+                these.cause = obstacle.explain();
+                these.cause_key = obstacle.key();
                 if !*is_placed {
                     these.why = Why::Unknown;
                 }
             }
         }
-        status.refusals.retain(|refusal| !rest(&refusal.daemons).is_empty());
+        for refusal in &mut status.refusals {
+            refusal.daemons = rest(&refusal.daemons);
+        }
+        status.refusals.retain(|refusal| !refusal.daemons.is_empty());
         Cow::Owned(status)
     }
 }

@@ -1,23 +1,36 @@
-//! Writes the facts that last so that other releases of maestro can read them, which know `doing` as `cure`.
+//! The JSON of the conditions that instances exchange. Earlier releases have no codes, and know `doing` as `cure`.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::matters::key_of;
-use crate::facts::{Fact, Tone};
+use crate::facts::catalog::instances::Unclassified;
+use crate::facts::{Condition, Tone};
 
 #[derive(Serialize, Deserialize)]
 struct Written {
     cure: String,
     #[serde(flatten)]
-    fact: Fact,
+    condition: Condition,
 }
 
-pub(super) fn serialize<S: Serializer>(facts: &[Fact], serializer: S) -> Result<S::Ok, S::Error> {
-    let written = |fact: &Fact| Written { cure: fact.doing.clone(), fact: Fact { key: key_of(fact), ..fact.clone() } };
-    serializer.collect_seq(facts.iter().map(written))
+impl From<Written> for Condition {
+    fn from(Written { cure, mut condition }: Written) -> Condition {
+        condition.doing = cure;
+        if !condition.code.is_empty() {
+            return condition;
+        }
+        condition.tone = condition.tone.min(Tone::Warning);
+        if condition.key.is_empty() {
+            condition.key = format!("found {}", condition.what);
+        }
+        Unclassified { reported: Box::new(condition) }.into()
+    }
 }
 
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Fact>, D::Error> {
-    let fact = |Written { cure, fact }| Fact { doing: cure, tone: fact.tone.min(Tone::Warning), ..fact };
-    Ok(Vec::<Written>::deserialize(deserializer)?.into_iter().map(fact).collect())
+pub(super) fn serialize<S: Serializer>(conditions: &[Condition], serializer: S) -> Result<S::Ok, S::Error> {
+    let written = |condition: &Condition| Written { cure: condition.doing.clone(), condition: condition.clone() };
+    serializer.collect_seq(conditions.iter().map(written))
+}
+
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Condition>, D::Error> {
+    Ok(Vec::<Written>::deserialize(deserializer)?.into_iter().map(Condition::from).collect())
 }

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::matters::{is_led, is_lost, lost_stores, matters};
-use super::{Group, Status, Uncollected, Why};
-use crate::facts::{Fact, Tone};
+use super::conditions::{conditions, is_lost, lost_stores};
+use super::{CodeSummary, Group, Status, Uncollected, Why};
+use crate::facts::{Condition, Tone};
 use crate::notation::words::{NAMES_WIDTH, are, fitted, many};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -12,20 +12,23 @@ pub struct Assessment {
     pub tone: Tone,
     /// One sentence without names and without a full stop.
     pub sentence: String,
-    /// The matters that an operator should know, the worst first.
-    pub matters: Vec<Fact>,
+    /// The current conditions, the most severe first.
+    pub matters: Vec<Condition>,
+    /// The same conditions with one entry per code. Releases without codes do not send this.
+    #[serde(default)]
+    pub by_code: Vec<CodeSummary>,
 }
 
 impl Assessment {
     pub(super) fn of(status: &Status) -> Assessment {
         let status = &*status.in_service();
-        let matters = matters(status);
+        let matters = conditions(status);
         let tone = match matters.iter().map(|matter| matter.tone).min() {
             _ if status.groups.is_empty() => Tone::Unknown,
             None | Some(Tone::Drained) => Tone::Well,
             Some(worst) => worst,
         };
-        Assessment { tone, sentence: sentence(status), matters }
+        Assessment { tone, sentence: sentence(status), matters, by_code: Vec::new() }
     }
 }
 
@@ -47,7 +50,7 @@ fn sentence(status: &Status) -> String {
         (lost, None) => lost.unwrap_or_else(collected),
         (lost, Some(0)) => format!("{}, but samples are lost", lost.unwrap_or_else(collected)),
         (lost, Some(sets)) => {
-            let are_stored = |fact: &Fact| fact.lost.is_none_or(|lost| lost == 0) || !fact.policies.is_empty();
+            let are_stored = |fact: &Condition| fact.lost.is_none_or(|lost| lost == 0) || !fact.policies.is_empty();
             let verb = match status.findings.iter().all(are_stored) {
                 true => format!("{} not stored", are(sets)),
                 false if sets == 1 => "does not arrive".to_owned(),
@@ -65,7 +68,7 @@ fn sentence(status: &Status) -> String {
     let (down, refused) = (also(down, "aggregator", "down"), also(status.refusals.len(), "command", "refused"));
     let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum();
     let out_of_service = also(out_of_service, "sampler", "out of service");
-    let leader = match is_led(status) {
+    let leader = match status.leader().is_some() {
         true if status.is_paused() => ", maestro is paused",
         true => "",
         false => ", no maestro leads",
@@ -94,7 +97,7 @@ fn not_lost(first: &[&Group], status: &Status) -> String {
     if missing.clone().any(|these| these.is_first) {
         return "waiting for the first samples".to_owned();
     }
-    if missing.clone().any(|these| is_unknown(these) || !is_led(status)) {
+    if missing.clone().any(|these| is_unknown(these) || status.leader().is_none()) {
         return "It is unknown whether all producers are collected".to_owned();
     }
     if missing.next().is_some() {

@@ -70,7 +70,7 @@ impl Group {
 }
 
 /// Said of stores whose work no request shows.
-pub(super) const UNSEEN: &str = " as far as can be seen";
+pub(super) const UNSEEN: &str = " (storing is not verified)";
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Aggregator {
@@ -178,9 +178,12 @@ pub fn work_comes_after(seconds: u64) -> String {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Uncollected {
     pub why: Why,
-    /// The cause of the producers not being collected, with its cure, as a sentence; empty if only `why` is known.
+    /// A more specific cause and its fix, as sentences; empty if only `why` is known.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
+    /// The fixed identifier of `cause`, for the key of the condition. Releases without it use `cause` itself.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cause_key: String,
     /// An operator has taken their samplers out of service.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_out_of_service: bool,
@@ -228,14 +231,14 @@ impl Why {
 impl fmt::Display for Why {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Why::NotPlanned => "maestro has not chosen an aggregator yet",
-            Why::Unknown => "no maestro that answers looks after the group",
+            Why::NotPlanned => "maestro has not assigned an aggregator yet",
+            Why::Unknown => "the maestro instance for its group is not responding",
             Why::NoAggregator => "no aggregator of the group is up",
-            Why::AggregatorSilent => "the aggregator does not answer, and may still collect them or not",
+            Why::AggregatorSilent => "the aggregator is not responding, but may still be collecting",
             Why::DaemonDown { reason } => return write!(f, "its daemon is down ({reason})"),
-            Why::NotConnected => "the aggregator has no connection",
-            Why::NoSets => "connected, but no metric sets are offered",
-            Why::NotReady => "the aggregator has not prepared the metric sets yet",
+            Why::NotConnected => "the aggregator is not connected",
+            Why::NoSets => "connected, but the daemon has no metric sets",
+            Why::NotReady => "the aggregator has not looked up the metric sets yet",
             Why::Stale => "connected, but no new samples arrive",
         })
     }

@@ -3,11 +3,13 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::conditions::summarize;
 use super::{
     Aggregator, Assessment, DaemonState, Down, Group, Refusal, Samplers, Status, Uncollected, Why, Words, text,
 };
 use crate::cluster::{Cluster, Relations, whole_of};
-use crate::facts::Fact;
+use crate::facts::Condition;
+use crate::facts::catalog::explain_down_reason;
 use crate::notation::{Name, NameSet};
 
 /// The answer of another instance that was asked for its status.
@@ -49,6 +51,8 @@ impl Status {
         }
         self.assessment = Assessment::of(&self);
         self.name_daemons(cluster);
+        self.assessment.by_code = summarize(&self.assessment.matters);
+        self.explain_reasons();
         self.words = Words {
             verdict: self.verdict(0).to_string(),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
@@ -69,9 +73,9 @@ impl Status {
         }
         self.samplers.add(samplers);
         self.refusals.extend(refusals);
-        // Several instances state the same trouble of etcd, which is one fact.
-        let is_new = |fact: &Fact| !self.findings.iter().any(|known| known.what == fact.what);
-        let new: Vec<Fact> = findings.into_iter().filter(is_new).collect();
+        // Several instances can report the same condition, such as a full etcd.
+        let is_new = |condition: &Condition| !self.findings.iter().any(|known| known.key == condition.key);
+        let new: Vec<Condition> = findings.into_iter().filter(is_new).collect();
         self.findings.extend(new);
         self.configuration.trouble = self.configuration.trouble.take().or(configuration.trouble);
     }
@@ -123,6 +127,27 @@ impl Status {
         for matter in &mut self.assessment.matters {
             for names in std::iter::once(&mut matter.names).chain(matter.cases.iter_mut().map(|(_, names)| names)) {
                 *names = names.iter().map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
+            }
+        }
+    }
+
+    /// Translates the reasons why daemons are down from their published form. The keys need that form, so this comes
+    /// after the assessment.
+    fn explain_reasons(&mut self) {
+        let explain = |reason: &mut String| *reason = explain_down_reason(reason);
+        for down in &mut self.samplers.down {
+            explain(&mut down.reason);
+        }
+        for group in &mut self.groups {
+            for aggregator in &mut group.aggregators {
+                if let DaemonState::Down { reason } = &mut aggregator.state {
+                    explain(reason);
+                }
+            }
+            for these in &mut group.uncollected {
+                if let Why::DaemonDown { reason } = &mut these.why {
+                    explain(reason);
+                }
             }
         }
     }

@@ -3,12 +3,12 @@
 //! An instance fills in what it knows. [`Status::join`] puts together what several instances know.
 
 mod calls;
+mod conditions;
 pub(crate) mod exempted;
 mod findings;
 mod first_line;
 mod group;
 mod join;
-mod matters;
 pub(crate) mod nodes;
 pub(crate) mod one_daemon;
 mod refusal;
@@ -23,11 +23,12 @@ pub use join::Answer;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
 
-use crate::facts::{Fact, LoggedEvent, Tone};
+use crate::facts::{Condition, LoggedEvent, Tone};
 use crate::notation::{Name, NameSet, counted};
 pub use calls::{News, Told};
+pub use conditions::CodeSummary;
+pub(crate) use conditions::loses_rows;
 pub use first_line::Assessment;
-pub(crate) use matters::loses_rows;
 pub use nodes::{Alike, Node, Only, alike, nodes};
 pub use one_daemon::{Story, Way, stories};
 
@@ -55,7 +56,7 @@ pub struct Status {
     pub refusals: Vec<Refusal>,
     /// The facts about what works otherwise than it seems.
     #[serde(default, with = "findings")]
-    pub findings: Vec<Fact>,
+    pub findings: Vec<Condition>,
     #[serde(default)]
     pub gaps: Gaps,
     /// How all of this is to be judged. Only [`Status::join`] fills it in.
@@ -225,7 +226,7 @@ impl Status {
             let has_reason = self.configuration.trouble.is_some() || self.configuration.daemons > 0;
             return if has_reason { Verdict::Warning } else { Verdict::Critical };
         }
-        match matters::worst(self, tolerated_percent > 0 && self.is_complete_but(tolerated_percent)) {
+        match conditions::worst(self, tolerated_percent > 0 && self.is_complete_but(tolerated_percent)) {
             None => Verdict::Ok,
             Some(Tone::Alarm) => Verdict::Critical,
             Some(_) => Verdict::Warning,

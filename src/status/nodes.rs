@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{DaemonState, Status, Uncollected};
 use crate::cluster::{Cluster, Daemon, Exemption, Relations, UnknownNames, daemons_named, whole_of};
-use crate::facts::{Fact, Tone};
+use crate::facts::{Condition, Tone};
 use crate::notation::{Name, NameSet, counted};
 
 /// A daemon, with what is known of its samples.
@@ -81,7 +81,7 @@ pub fn alike(nodes: &[Node]) -> Vec<Alike> {
 }
 
 /// What is wrong and concerns a daemon.
-pub(crate) fn concerning<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Fact> {
+pub(crate) fn concerning<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Condition> {
     status.findings.iter().filter(|fact| fact.names.contains(daemon)).collect()
 }
 

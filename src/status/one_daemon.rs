@@ -11,7 +11,7 @@ use super::nodes::concerning;
 use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, Why, nodes, work_comes_after};
 use crate::cluster::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
-use crate::facts::Fact;
+use crate::facts::Condition;
 use crate::notation::Name;
 use crate::notation::words::{lasting, many};
 
@@ -121,7 +121,7 @@ impl Teller<'_> {
 
     /// The ways of a daemon's samples, of which these `facts` tell. `passed` are the groups that they have passed: some
     /// collect from each other.
-    fn ways(&self, daemon: &Name, facts: &[&Fact], passed: &mut Vec<Name>) -> Vec<Way> {
+    fn ways(&self, daemon: &Name, facts: &[&Condition], passed: &mut Vec<Name>) -> Vec<Way> {
         let configured = self.relations.collected_by(daemon).iter();
         let configured = configured.flat_map(|(group, name)| self.told_as(group, name).map(move |name| (group, name)));
         let advertised = self.relations.advertises_to(daemon).filter_map(|group| {
@@ -224,8 +224,13 @@ pub(crate) fn about(story: &Story, status: &Status) -> Vec<String> {
 
 /// The commands that a daemon refuses, and what else is wrong with it.
 pub(crate) fn refusals(story: &Story, status: &Status) -> Vec<String> {
-    let refuses = |refusal: &Refusal| format!("refuses {}", refusal.in_words(&since(status, Some(refusal.since_ms))));
-    story.refusals.iter().map(refuses).chain(concerning(&story.daemon, status).into_iter().map(Fact::line)).collect()
+    let refuses = |refusal: &Refusal| refusal.begins().line();
+    story
+        .refusals
+        .iter()
+        .map(refuses)
+        .chain(concerning(&story.daemon, status).into_iter().map(Condition::line))
+        .collect()
 }
 
 /// The aggregator that a way leads to, and what is stored there.

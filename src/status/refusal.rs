@@ -1,10 +1,11 @@
-//! What daemons refuse, and how operators are told.
+//! Commands that daemons have rejected.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::{Fact, Phrase};
+use crate::facts::catalog::daemon_settings::CommandRejected;
+use crate::facts::{ClusterEvent, Condition};
 use crate::notation::{Name, NameSet, counted, printable, secrets};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -52,36 +53,17 @@ impl Refusal {
         together.into_values().collect()
     }
 
-    /// Told when a daemon begins to refuse it.
-    pub fn begins(&self) -> Fact {
-        let (daemon, what) = (self.daemons.folded(), self.in_words(""));
-        Fact::warning(format!("{daemon} refuses {what}; trying again, less and less often")).of(&self.daemons)
+    /// Returns the event for the first rejection.
+    pub fn begins(&self) -> ClusterEvent {
+        let what = format!("{} rejected {}", self.daemons.folded(), self.subject);
+        ClusterEvent { what, ..self.condition(false, self.since_ms).started() }
     }
 
-    /// The refused thing, since when in words, the command, and the answer.
-    pub(crate) fn in_words(&self, since: &str) -> String {
-        format!("{}{since}: `{}` answered {}", self.subject, self.command, self.answer)
-    }
-
-    /// Told as long as it lasts.
-    pub(super) fn lasts(&self, now_ms: u64) -> Fact {
-        let Refusal { subject, command, answer, since_ms, daemons, .. } = self;
-        let cure = match command.split(' ').next() {
-            Some("config") if answer.starts_with("2 ") => {
-                "ldmsd said that it is loaded, and has not made it. Of most plugins, a daemon has one instance only: call it \
-                 like its library."
-            }
-            Some("config") => {
-                "It does nothing until its `config:` in the YAML is right; the log of the ldmsd says what is wrong."
-            }
-            _ => "The log of the ldmsd may say why.",
-        };
-        let phrase = Phrase::new("daemon", &format!("refused {subject}"), &format!("accepted {subject}"));
-        Fact {
-            key: format!("refused {subject}: {command} {answer}"),
-            doing: format!("`{command}` answered {}. {cure}", answer.trim_end_matches('.')),
-            ..Fact::so(phrase, vec![(*since_ms, daemons.clone())], now_ms)
-        }
+    pub(super) fn condition(&self, is_losing_rows: bool, now_ms: u64) -> Condition {
+        let Refusal { subject, command, answer: reply, since_ms, daemons, .. } = self.clone();
+        // Instances exchange only the text of the reply, which begins with the error code.
+        let is_plugin_missing = command.starts_with("config ") && reply.starts_with("2 ");
+        CommandRejected { daemons, subject, command, reply, is_plugin_missing, is_losing_rows, since_ms, now_ms }.into()
     }
 }
 
@@ -124,6 +106,6 @@ mod tests {
         assert!(together[1].command.ends_with("host=node-1"));
 
         let absent = Refusal::by(&"s-1".into(), "plugin b".to_owned(), "config name=b".to_owned(), (2, "no b"), 5);
-        assert!(absent.lasts(5).doing.contains("a daemon has one instance only"), "{:?}", absent.lasts(5));
+        assert!(absent.condition(false, 5).details.get::<CommandRejected>().unwrap().is_plugin_missing);
     }
 }

@@ -59,9 +59,8 @@ pub(super) fn group_problems(group: &Name, missing: Vec<Missing>, copies: &[(&Na
     if !missing.is_empty() {
         return group_by_cause(group, missing, copies);
     }
-    let Some(fact) = memory_warning(group, copies) else { return Vec::new() };
-    let resolved_message = format!("the others of {group} have room for all metric sets");
-    vec![MissingSets { fact, resolved_message, sets: Vec::new() }]
+    let Some(condition) = memory_warning(group, copies) else { return Vec::new() };
+    vec![MissingSets { condition, sets: Vec::new() }]
 }
 
 /// Returns the connection on which the fetch of a missing set hangs, if that is why the set is missing.

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use crate::controller::finding::{Finding, FindingKind, Loss};
+use crate::controller::finding::Finding;
+use crate::facts::catalog::daemons::ClockSkew;
 use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now, WallTime, millis};
-use crate::notation::words::lasting;
+use crate::notation::time::{MonoTime, Now, WallTime};
 
 /// The smallest skew, or change of the skew, that is reported.
 const MIN_REPORTED_SKEW: Duration = Duration::from_secs(5);
@@ -94,20 +94,14 @@ impl HostClock {
     }
 
     pub(super) fn finding(&self, daemon: &Name) -> Option<Finding> {
-        let kind = match self.confirmed {
+        let is_ahead = match self.confirmed {
             Skew::None => return None,
-            Skew::Ahead(_) => FindingKind::ClockAhead,
-            Skew::Behind(_) => FindingKind::ClockBehind,
+            Skew::Ahead(_) => true,
+            Skew::Behind(_) => false,
         };
-        let skew_ms = millis(self.confirmed.size());
-        // The text truncates to minutes or to seconds, so half a unit is added to round it.
-        let rounding_ms = if skew_ms > 120_000 { 30_000 } else { 500 };
-        let fix = format!(
-            "it is {} off on {daemon}, by the clock of maestro's host, and each sample carries that time. \
-             `timedatectl` tells whether a time service sets it",
-            lasting(skew_ms + rounding_ms)
-        );
-        Some(Finding { loss: Loss::Time, ..Finding::new(kind, fix) })
+        let skew = self.confirmed.size();
+        let example = daemon.clone();
+        Some(Finding::new(move |all| ClockSkew { daemons: all.places, is_ahead, example: example.clone(), skew }))
     }
 }
 

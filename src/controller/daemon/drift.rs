@@ -10,8 +10,9 @@
 
 use std::time::Duration;
 
-use crate::controller::finding::{Finding, FindingKind, Loss};
+use crate::controller::finding::Finding;
 use crate::desired::{BoostConfig, Change};
+use crate::facts::catalog::daemon_settings::ConflictingWriter;
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::notation::{ExponentialBackoff, MonoTime};
 
@@ -135,9 +136,7 @@ impl ConflictBackoff {
         if !self.is_active() {
             return None;
         }
-        let fix = "probably another maestro with another configuration. End one of the two. Until then, maestro \
-                   corrects such a daemon less and less often";
-        Some(Finding { loss: Loss::Samples, ..Finding::new(FindingKind::ConflictingWriter, fix) })
+        Some(Finding::new(|all| ConflictingWriter { daemons: all.places }))
     }
 }
 

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::Reconciler;
-use crate::controller::finding::{Finding, FindingKind};
+use crate::controller::finding::Finding;
 use crate::desired::startup::{NotInForce, not_in_force};
 use crate::desired::{DaemonConfig, Renamed, Site, Strangers};
-use crate::notation::Name;
+use crate::facts::catalog::daemon_settings::{
+    CommandIneffective, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
+};
 
 impl Reconciler {
     /// Returns all current findings of the daemon.
@@ -26,41 +28,37 @@ impl Reconciler {
     /// Finds updaters and producers that maestro did not create, and that duplicate its own.
     fn unmanaged_duplicates(&self, site: &Site, config: &DaemonConfig) -> Vec<Finding> {
         let Strangers { updaters, producers } = site.strangers(self.name(), config, &self.observed);
-        let advice = |harm: &str, command: &str, first: &Name| {
-            format!(
-                "that costs twice{harm}. No maestro has made them, so maestro leaves them alone; {command} ends that \
-                 for {first}"
-            )
-        };
         let mut findings = Vec::new();
-        if let Some(first) = updaters.first() {
-            let fix = advice("", &format!("`updtr_stop name={first}`, then `updtr_del name={first}`"), first);
-            findings.push(Finding { objects: updaters, ..Finding::new(FindingKind::DuplicateUpdaters, fix) });
+        if !updaters.is_empty() {
+            let finding = Finding::new(|all| DuplicateUpdaters { aggregators: all.places, updaters: all.objects });
+            findings.push(finding.with_objects(updaters));
         }
-        if let Some(first) = producers.first() {
-            let fix = advice(", and the level above may miss samples", &format!("`prdcr_stop name={first}`"), first);
-            findings.push(Finding { objects: producers, ..Finding::new(FindingKind::DuplicateProducers, fix) });
+        if !producers.is_empty() {
+            let finding = Finding::new(|all| DuplicateProducers { aggregators: all.places, producers: all.objects });
+            findings.push(finding.with_objects(producers));
         }
         findings
     }
 
     fn sets_renamed_on_restart(&self, site: &Site, config: &DaemonConfig) -> Option<Finding> {
         let Renamed { plugin, now, then } = site.renamed(config, &self.observed, self.numbering)?;
-        let fix = format!(
-            "`{now}` becomes `{then}`, because plugin {plugin} will be configured as the YAML says. To keep the names, \
-             write them as `instance` and `producer` into its `config`"
-        );
-        Some(Finding::new(FindingKind::SetsRenamedOnRestart, fix))
+        Some(Finding::new(move |all| SetNamesWillChange {
+            daemons: all.places,
+            plugin: plugin.clone(),
+            current: now.clone(),
+            future: then.clone(),
+        }))
     }
 
     fn ineffective_commands(&self) -> impl Iterator<Item = Finding> {
         self.retries.ineffective().map(|(subject, command)| {
-            let fix = format!(
-                "the last one was `{}`. Something undoes that there, or the daemon takes another value than it is \
-                 given; its log may say why. Maestro sends it less and less often",
-                command.without_secrets()
-            );
-            Finding::new(FindingKind::IneffectiveCommands(subject.clone()), fix)
+            let subject = subject.to_string();
+            let command = command.without_secrets().to_string();
+            Finding::new(move |all| CommandIneffective {
+                daemons: all.places,
+                subject: subject.clone(),
+                command: command.clone(),
+            })
         })
     }
 
@@ -70,11 +68,13 @@ impl Reconciler {
         let daemon = site.cluster.daemons.get(self.name());
         let options = daemon.map(|daemon| not_in_force(&daemon.options, producers, &self.observed)).unwrap_or_default();
         options.into_iter().map(|NotInForce { option, value, present, line }| {
-            let fix = format!(
-                "it is {present} there, and ldmsd takes it at its start only. Start it again with `{line}` in its \
-                 configuration file"
-            );
-            Finding::new(FindingKind::OptionNeedsRestart { option, value }, fix)
+            Finding::new(move |all| OptionNeedsRestart {
+                daemons: all.places,
+                option: option.clone(),
+                value: value.clone(),
+                current: present.clone(),
+                line: line.clone(),
+            })
         })
     }
 }

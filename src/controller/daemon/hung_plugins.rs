@@ -9,8 +9,9 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use crate::arrival::SamplingTracker;
-use crate::controller::finding::{Finding, FindingKind};
+use crate::controller::finding::Finding;
 use crate::desired::{Change, Subject};
+use crate::facts::catalog::daemon_settings::PluginChangeDeferred;
 use crate::ldmsd::Verb;
 use crate::notation::{MonoTime, Name};
 
@@ -44,9 +45,8 @@ impl HungPluginGuard {
     pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         // Changes without `stop` only repeat commands that the daemon has probably had.
         self.hung.iter().filter(|plugin| self.pending_stops.contains_key(*plugin)).map(|plugin| {
-            let fix = "the plugin hangs or is blocked, and changing or removing it could block the whole ldmsd. \
-                       maestro applies the changes when the plugin recovers or when you restart the ldmsd";
-            Finding::new(FindingKind::PluginChangesWithheld(plugin.clone()), fix)
+            let plugin = plugin.clone();
+            Finding::new(move |all| PluginChangeDeferred { daemons: all.places, plugin: plugin.clone() })
         })
     }
 

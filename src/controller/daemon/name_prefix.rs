@@ -9,7 +9,7 @@ use std::path::Path;
 use super::Reconciler;
 use crate::agent::{Collected, Observed, Order, Report};
 use crate::desired::{Change, Site, is_made_by_maestro};
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 use crate::notation::Name;
 
@@ -22,7 +22,7 @@ impl Reconciler {
         report: &mut Report,
         site: &Site,
         cluster: &str,
-    ) -> Option<Fact> {
+    ) -> Option<ClusterEvent> {
         let mut event = None;
         if let Report::Up { numbering: Numbering::V45, observed, .. } = report
             && let (Some(producers), Some(updaters)) = (&observed.producers, &observed.updaters)
@@ -33,7 +33,7 @@ impl Reconciler {
             let prefix = prefix_of(cluster);
             let what = format!("{name} has the updaters of another cluster, too");
             let effect = format!("the names of those of this cluster begin with `{prefix}` there");
-            event = Some(Fact::news(what).because(effect).of([name]));
+            event = Some(ClusterEvent::info(what).advice(effect).of([name]));
             self.identity.set_name_prefix(prefix.into());
         }
         let prefix = self.identity.name_prefix()?;

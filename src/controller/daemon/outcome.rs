@@ -3,7 +3,7 @@
 use crate::agent::Order;
 use crate::arrival::NewSample;
 use crate::controller::finding::Finding;
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::time::earlier;
 use crate::notation::{MonoTime, Name};
 
@@ -34,9 +34,9 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) order_interrupted: bool,
     /// The event that the daemon has come up or gone down. Once an aggregator's group has a plan, the planner's event
     /// is more informative.
-    pub(in crate::controller) health_event: Option<Fact>,
+    pub(in crate::controller) health_event: Option<ClusterEvent>,
     /// Other events for operators.
-    pub(in crate::controller) facts: Vec<Fact>,
+    pub(in crate::controller) facts: Vec<ClusterEvent>,
 }
 
 /// The result of comparing a daemon with its desired state.
@@ -45,7 +45,7 @@ pub(in crate::controller) struct ReconcileOutcome {
     /// The changes or the query to send.
     pub(in crate::controller) order: Option<Order>,
     /// Events for operators.
-    pub(in crate::controller) facts: Vec<Fact>,
+    pub(in crate::controller) facts: Vec<ClusterEvent>,
     /// When to reconcile again even if nothing changes.
     pub(in crate::controller) requeue_at: Option<MonoTime>,
     /// The group must be planned again, because the daemon's view has changed.

@@ -8,7 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::finding::{Finding, FindingKind, Loss};
+use crate::controller::finding::Finding;
+use crate::facts::catalog::storage::StoragePolicyCrashes;
 use crate::notation::{MonoTime, Name};
 
 /// A crash within this time after the start of a policy makes the policy a suspect. A few samples are stored meanwhile.
@@ -96,10 +97,8 @@ impl PolicyQuarantine {
 
     pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         self.quarantined.iter().map(|policy| {
-            let fix = "the other policies store. If its metric sets have lists, one may be empty: add a \
-                       `decomposition` of the type `as_is`. maestro tries it again when the configuration changes";
-            let loss = Loss::NotStored { policy: policy.clone(), sets: 1 };
-            Finding { loss, ..Finding::new(FindingKind::CrashingPolicy(policy.clone()), fix) }
+            let policy = policy.clone();
+            Finding::new(move |all| StoragePolicyCrashes { aggregators: all.places, policy: policy.clone() })
         })
     }
 }

@@ -10,7 +10,7 @@ use crate::agent::Order;
 use crate::arrival::{PluginStats, Restart};
 use crate::controller::update_schedule::DELETION_WINDOW;
 use crate::desired::{Assignment, Change, DaemonConfig, Site, Subject, changes, doubt_messages, revival, samplers};
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::Now;
 
 impl Reconciler {
@@ -77,7 +77,7 @@ impl Reconciler {
             let is_subscribed_to = site.relations.subscriptions(&site.cluster, name).next().is_some();
             if !is_subscribed_to && !self.conflicts.is_active() {
                 let what = format!("somebody else has changed {name}: making sure that it is as configured");
-                outcome.facts.push(Fact::news(what));
+                outcome.facts.push(ClusterEvent::info(what));
             }
         }
         outcome.requeue_by(self.resync.next_deadline());
@@ -86,7 +86,9 @@ impl Reconciler {
     /// Reports the end of a conflict with another writer.
     fn expire_conflict(&mut self, outcome: &mut ReconcileOutcome, now: Now) {
         if self.conflicts.expire(now.mono) {
-            outcome.facts.push(Fact::news(format!("nobody undoes any more what maestro does to {}", self.name())));
+            outcome
+                .facts
+                .push(ClusterEvent::info(format!("nobody undoes any more what maestro does to {}", self.name())));
         }
         outcome.requeue_by(self.conflicts.next_deadline());
     }
@@ -139,7 +141,7 @@ impl Reconciler {
             {
                 let what = format!("removing updater {updater} of {}", self.name());
                 let why = "it is called like those of maestro, and the configuration has no such updater";
-                outcome.facts.push(Fact::news(what).because(why));
+                outcome.facts.push(ClusterEvent::info(what).advice(why));
             }
         }
     }

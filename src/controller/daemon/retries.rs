@@ -9,7 +9,7 @@ use litemap::LiteMap;
 use super::drift::stops_something;
 use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
-use crate::facts::{Fact, Measured};
+use crate::facts::{ClusterEvent, Measured};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::notation::{MonoTime, Name, Now};
 use crate::status::Refusal;
@@ -240,7 +240,7 @@ impl Retries {
         result: Outcome,
         last_applied: &mut LastApplied,
         now: Now,
-    ) -> Option<Fact> {
+    ) -> Option<ClusterEvent> {
         let previous = self.attempts.remove(&change.subject).map(|previous| *previous);
         let mut attempt = Attempt::after(previous, change, &result, now.mono);
         let event = match result {
@@ -249,7 +249,7 @@ impl Retries {
                     last_applied.enter(entry);
                 }
                 let was_refused = attempt.reported.take().is_some();
-                was_refused.then(|| Fact::news(format!("{daemon} has accepted {}", change.subject)))
+                was_refused.then(|| ClusterEvent::info(format!("{daemon} has accepted {}", change.subject)))
             }
             Outcome::Refused { step, code, text } => {
                 last_applied.refuse(change, step);
@@ -275,9 +275,11 @@ impl Retries {
         refused: &RefusedChange<'_>,
         attempt: &mut Attempt,
         now: Now,
-    ) -> Option<Fact> {
+    ) -> Option<ClusterEvent> {
         if refused.lacks_log_file() {
-            return Some(Fact::news(format!("{daemon} writes no log file: `log_rotation` has no effect there")));
+            return Some(ClusterEvent::info(format!(
+                "{daemon} writes no log file: `log_rotation` has no effect there"
+            )));
         }
         let command = refused.command?;
         let is_repeated = attempt.reported.as_ref().is_some_and(|reported| refused.repeats(reported));

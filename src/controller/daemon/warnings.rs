@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::Name;
 
 #[derive(Debug, Default)]
@@ -15,17 +15,17 @@ pub(super) struct ReportedWarnings {
 
 impl ReportedWarnings {
     /// Returns a warning that the daemon deviates from the configuration, unless this deviation has been reported.
-    pub(super) fn report_deviation(&mut self, daemon: &Name, what: &'static str, why: &str) -> Option<Fact> {
+    pub(super) fn report_deviation(&mut self, daemon: &Name, what: &'static str, why: &str) -> Option<ClusterEvent> {
         let is_new = self.deviations.insert(what);
-        is_new.then(|| Fact::warning(format!("{daemon} {what}")).because(why))
+        is_new.then(|| ClusterEvent::warning(format!("{daemon} {what}")).advice(why))
     }
 
     /// Sets the objects that only a restart removes. Returns a warning for each new one.
-    pub(super) fn report_kept_until_restart(&mut self, daemon: &Name, objects: BTreeSet<String>) -> Vec<Fact> {
+    pub(super) fn report_kept_until_restart(&mut self, daemon: &Name, objects: BTreeSet<String>) -> Vec<ClusterEvent> {
         let mut warnings = Vec::new();
         for kept in objects.difference(&self.kept_until_restart) {
             let what = format!("{kept} has left the configuration of {daemon}, which keeps it until it restarts");
-            warnings.push(Fact::warning(what));
+            warnings.push(ClusterEvent::warning(what));
         }
         self.kept_until_restart = objects;
         warnings

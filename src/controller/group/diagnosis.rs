@@ -13,6 +13,7 @@ use crate::controller::plan::PlanContext;
 use crate::controller::update_schedule::fetch_interval;
 use crate::controller::view::{CollectionState, DaemonView, Health, ProducerView};
 use crate::desired::Coverage;
+use crate::facts::catalog::collection::Obstacle;
 use crate::notation::{MonoTime, Name, address};
 use crate::status::Why;
 
@@ -151,28 +152,24 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns the likely cause of a problem and its fix, as a sentence; empty if nothing more is known.
-    pub(super) fn explain(&self, name: &Name, problem: &Problem<'_>) -> &'static str {
+    pub(super) fn explain(&self, name: &Name, problem: &Problem<'_>) -> Option<Obstacle> {
         let context = self.context;
         let is_collected = |daemon: &Name| self.producers_of(daemon).any(|producer| self.collected.contains(producer));
         let is_lasting = context.now.mono >= problem.since + STARTUP_TIMEOUT;
         let is_visible = || context.up().any(|(_, view)| view.producers.contains_key(name));
+        let is_paused = || self.daemon_of(name).is_some_and(|daemon| context.drains.is_paused(daemon));
         match (context.group.producers.get(name), &problem.why) {
-            (None, Why::NotPlanned) if !is_visible() => {
-                "They advertise themselves to none of the aggregators that are up: name all of the group in \
-                 `advertise`."
-            }
-            (None, Why::NotConnected) => {
-                "They have to advertise themselves anew. maestro has them do so as soon as they answer."
-            }
+            (None, Why::NotPlanned) if !is_visible() => Some(Obstacle::NotAdvertisedToLiveAggregator),
+            (None, Why::NotConnected) => Some(Obstacle::MustAdvertiseAgain),
             // The shares of one producer also have the same daemon, but each has its own sets.
             (Some(Producer { share: None, daemon, .. }), Why::NotReady | Why::NoSets) if is_collected(daemon) => {
-                "Another producer brings the metric sets of the same daemons: an aggregator takes each set once only."
+                Some(Obstacle::DuplicateSets)
             }
             (Some(Producer { daemon, .. }), Why::NotConnected) if is_lasting && context.views.is_up(daemon) => {
-                "Their aggregator has no connection, though maestro has: look at its network and, with \
-                 `getent ahosts HOST`, at the first address that it finds for their hosts. It calls no other."
+                Some(Obstacle::AggregatorCannotConnect)
             }
-            _ => "",
+            (_, Why::NoSets | Why::Stale) if is_paused() => Some(Obstacle::DaemonPaused),
+            _ => None,
         }
     }
 
@@ -200,14 +197,13 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns the likely cause for which a daemon that is not down has not advertised itself, as a sentence.
-    pub(super) fn explain_absent(&self, daemon: &Name) -> String {
+    pub(super) fn explain_absent(&self, daemon: &Name) -> Obstacle {
         let group = self.context.name;
         let daemon = self.context.site.cluster.daemons.get(daemon);
         match daemon.and_then(|daemon| find_name_conflict(daemon, &self.daemon_by_producer)) {
-            Some((other, host)) => format!(
-                "{other} calls itself `{host}`, and {group} takes one host of each name: correct the names with \
-                 `hostnamectl`."
-            ),
+            Some((other, host)) => {
+                Obstacle::HostNameConflict { group: group.clone(), other: other.clone(), host: host.to_owned() }
+            }
             None => explain_missing_advertisement(self.context),
         }
     }
@@ -289,7 +285,7 @@ fn collected_producers<'a>(context: PlanContext<'a>, failure_detector: &FailureD
 }
 
 /// Lists the possible reasons why an advertisement has not arrived, including the filters of the group's listeners.
-fn explain_missing_advertisement(context: PlanContext<'_>) -> String {
+fn explain_missing_advertisement(context: PlanContext<'_>) -> Obstacle {
     let mut filters = Vec::new();
     for listener in context.group.listeners.values() {
         for (key, filter) in [("regex", &listener.regex), ("ip", &listener.ip)] {
@@ -298,13 +294,7 @@ fn explain_missing_advertisement(context: PlanContext<'_>) -> String {
             }
         }
     }
-    let filtered = if filters.is_empty() {
-        String::new()
-    } else {
-        format!(", or no `prdcr_listen` takes them: it has {}", filters.join(" and "))
-    };
-    let group = context.name;
-    format!("{group} has no advertisement of theirs{filtered}. Another host may have the same name: `hostname` tells.")
+    Obstacle::NoAdvertisement { group: context.name.clone(), filters }
 }
 
 /// Returns another daemon that has advertised itself under the host name of `daemon`, or as `localhost`, together with

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use super::state::GroupState;
 use crate::controller::drains::{Drain, DrainCause};
 use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::Name;
 use crate::notation::words::many;
 use crate::status::Drained;
@@ -36,7 +36,7 @@ impl DrainEvents {
                 None => self.on_not_drained(state, aggregator),
             };
             if let Some(change) = change {
-                outcome.facts.push(Fact::news(format!("aggregator {aggregator} {change}")).of([aggregator]));
+                outcome.facts.push(ClusterEvent::info(format!("aggregator {aggregator} {change}")).of([aggregator]));
             }
         }
     }

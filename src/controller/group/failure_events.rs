@@ -4,7 +4,7 @@ use super::eligibility::Failure;
 use super::format_loads;
 use super::state::GroupState;
 use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::facts::{Fact, Measured, Moving, Tone};
+use crate::facts::{ClusterEvent, Measured, Moving, Tone};
 use crate::notation::words::many;
 
 /// Adds one event per failure to `outcome`. An aggregator that others take over from no longer counts as returned.
@@ -26,16 +26,16 @@ pub(super) fn report(
 }
 
 /// Returns the event for a failure that leaves no aggregator of the group up.
-fn group_down_event(state: &GroupState, context: PlanContext<'_>, failure: &Failure) -> Fact {
+fn group_down_event(state: &GroupState, context: PlanContext<'_>, failure: &Failure) -> ClusterEvent {
     let Failure { aggregator, reason } = failure;
     let count = many(state.owners.len(), "producer");
     let message = format!("aggregator {aggregator} {reason}; no other of {} is left", context.name);
-    let fact = Fact::warning(message).because(format!("nobody collects its {count}")).of([aggregator]);
-    Fact { uncollected: state.owners.keys().cloned().collect(), ..fact }
+    let fact = ClusterEvent::warning(message).advice(format!("nobody collects its {count}")).of([aggregator]);
+    ClusterEvent { uncollected: state.owners.keys().cloned().collect(), ..fact }
 }
 
 /// Returns the event that lists the new owners of a failed aggregator's producers.
-fn failover_event(context: PlanContext<'_>, failure: &Failure, failovers: &[Moving]) -> Fact {
+fn failover_event(context: PlanContext<'_>, failure: &Failure, failovers: &[Moving]) -> ClusterEvent {
     let Failure { aggregator, reason } = failure;
     let moves: Vec<Moving> = failovers.iter().filter(|moving| moving.from == *aggregator).cloned().collect();
     let message = if moves.is_empty() {
@@ -47,6 +47,8 @@ fn failover_event(context: PlanContext<'_>, failure: &Failure, failovers: &[Movi
     };
     // A drained aggregator is expected to be shut down.
     let tone = if context.drains.is_drained(aggregator) { Tone::Well } else { Tone::Warning };
-    let fact = Fact { tone, ..Fact::news(message) }.of([aggregator]).measured(Measured::Moves("loss"));
-    Fact { moves, ..fact }
+    let fact = ClusterEvent { is_warning: tone == Tone::Warning, ..ClusterEvent::info(message) }
+        .of([aggregator])
+        .measured(Measured::Moves("loss"));
+    ClusterEvent { moves, ..fact }
 }

@@ -21,7 +21,7 @@ use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::drains::DrainCause;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::slowest_interval;
-use crate::facts::{Fact, Measured, Moving};
+use crate::facts::{ClusterEvent, Measured, Moving};
 use crate::notation::words::many;
 use crate::notation::{MonoTime, Name, Now};
 
@@ -184,7 +184,7 @@ fn unboost_if_too_large(state: &mut GroupState, context: PlanContext<'_>, moving
     }
 }
 
-fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> Fact {
+fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> ClusterEvent {
     let Moving { from, to, producers } = moving;
     let count = many(producers.len(), "producer");
     let message = if context.is_weighed {
@@ -197,8 +197,8 @@ fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) 
 }
 
 /// Returns an event about a move, which concerns both aggregators.
-pub(super) fn move_event(message: String, moving: &Moving) -> Fact {
-    Fact { moves: vec![moving.clone()], ..Fact::news(message).of([&moving.from, &moving.to]) }
+pub(super) fn move_event(message: String, moving: &Moving) -> ClusterEvent {
+    ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::info(message).of([&moving.from, &moving.to]) }
 }
 
 /// Returns the cause of a handover, as a label for the metrics.

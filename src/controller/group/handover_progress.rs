@@ -12,7 +12,7 @@ use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{slowest_interval, until_best_handover};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::facts::{Fact, Moving};
+use crate::facts::{ClusterEvent, Moving};
 use crate::ldmsd::observation::ObservedProducer;
 use crate::notation::words::many;
 use crate::notation::{MonoTime, Name, Now};
@@ -96,7 +96,7 @@ fn abandon(state: &mut GroupState, key: &HandoverKey, now: Now, outcome: &mut Pl
     state.handovers.remove(key);
     if let Some(to) = state.owners.insert(producer.clone(), from.clone()) {
         let message = format!("{to} cannot collect {producer}, which {from} can");
-        outcome.facts.push(Fact::warning(message).because("it stays there").of([from, &to]));
+        outcome.facts.push(ClusterEvent::warning(message).advice("it stays there").of([from, &to]));
     }
     let pinned_until = now.mono + PIN_DURATION;
     state.pinned.insert(producer.clone(), pinned_until);

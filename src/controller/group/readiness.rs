@@ -10,7 +10,7 @@ use super::{balancer, format_loads};
 use crate::cluster::ProducerKind;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 use crate::notation::words::{NAMES_WIDTH, fitted};
 use crate::notation::{MonoTime, Name, NameSet};
 
@@ -70,7 +70,7 @@ impl Readiness {
         }
         self.is_reported = true;
         state.returned.retain(|aggregator| !context.views.is_up(aggregator));
-        outcome.facts.push(Fact::news(describe_balance(state, context) + &delivery.describe_missing()));
+        outcome.facts.push(ClusterEvent::info(describe_balance(state, context) + &delivery.describe_missing()));
     }
 
     /// Records the number of pending producers, and returns when it last reached a new low.

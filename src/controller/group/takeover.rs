@@ -7,7 +7,7 @@ use super::assignments::Assignments;
 use super::readiness::should_deliver;
 use super::state::GroupState;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
-use crate::facts::{Fact, Measured};
+use crate::facts::{ClusterEvent, Measured};
 use crate::notation::words::{are, many};
 use crate::notation::{MonoTime, Name, NameSet};
 
@@ -111,19 +111,19 @@ impl Takeover {
         Progress::Ongoing
     }
 
-    fn completed_event(&self, elapsed: Duration) -> Fact {
+    fn completed_event(&self, elapsed: Duration) -> ClusterEvent {
         let verb = are(self.producers.len());
         let message = format!("{} {verb} collected again, {}", self.describe_producers(), describe_elapsed(elapsed));
-        Fact::news(message).of([&self.aggregator]).measured(Measured::Takeover(elapsed))
+        ClusterEvent::info(message).of([&self.aggregator]).measured(Measured::Takeover(elapsed))
     }
 
-    fn overdue_event(&self, missing: NameSet, elapsed: Duration) -> Fact {
+    fn overdue_event(&self, missing: NameSet, elapsed: Duration) -> ClusterEvent {
         let count = missing.len();
         let producers = self.describe_producers();
         let message =
             format!("{count} of {producers} {} still not collected, {}", are(count), describe_elapsed(elapsed));
-        let fact = Fact::warning(message).because("the log of the aggregators that took over may say why");
-        Fact { uncollected: missing, ..fact.of([&self.aggregator]) }
+        let fact = ClusterEvent::warning(message).advice("the log of the aggregators that took over may say why");
+        ClusterEvent { uncollected: missing, ..fact.of([&self.aggregator]) }
     }
 
     fn describe_producers(&self) -> String {

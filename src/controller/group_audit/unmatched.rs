@@ -6,23 +6,17 @@ use regex::Regex;
 
 use crate::arrival::schemas_of;
 use crate::cluster::{AggregatorGroup, MatchField, StoragePolicy, Updater};
-use crate::controller::finding::{Finding, FindingKind, Loss};
+use crate::controller::finding::Finding;
 use crate::desired::Coverage;
+use crate::facts::catalog::metric_sets::{MatchedField, Mismatch, UpdaterMatchesNothing};
+use crate::facts::catalog::storage::StoragePolicyMatchesNothing;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet};
-use crate::notation::words::{NAMES_WIDTH, fitted};
 use crate::notation::{Name, NameSet};
 use crate::spec::diagnostic::nearest;
 
 /// The maximum number of names that are searched for a similar one.
 const MAX_CANDIDATES: usize = 1_000;
-
-/// Why a name or pattern matches nothing.
-struct Mismatch<'a> {
-    advice: String,
-    /// The existing name that was probably intended.
-    suggestion: Option<&'a str>,
-}
 
 /// Returns a finding for each storage policy and updater of a group that matches nothing.
 ///
@@ -48,27 +42,36 @@ pub(super) fn find(
     let mut findings = Vec::new();
     for policy in group.stores.values() {
         let mismatch = missing_producers(policy, group).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
-        let Some(Mismatch { advice, suggestion }) = mismatch else { continue };
-        let unstored = match suggestion {
-            Some(schema) if !group.stores.values().any(|other| schemas_of(other)(schema)) => {
+        let Some(mismatch) = mismatch else { continue };
+        let unstored_sets = match (mismatch.field, mismatch.suggestion.as_deref()) {
+            (MatchedField::Schema, Some(schema)) if !group.stores.values().any(|other| schemas_of(other)(schema)) => {
                 sets().filter(|set| *set.schema == *schema).count()
             }
             _ => 0,
         };
-        let loss =
-            if unstored > 0 { Loss::NotStored { policy: policy.name.clone(), sets: unstored } } else { Loss::Samples };
-        findings.push(Finding { loss, ..Finding::new(FindingKind::UnmatchedPolicy(policy.name.clone()), advice) });
+        let policy = policy.name.clone();
+        let finding = Finding::new(move |all| StoragePolicyMatchesNothing {
+            groups: all.places,
+            policy: policy.clone(),
+            mismatch: mismatch.clone(),
+            unstored_sets: all.unstored_sets,
+        });
+        findings.push(finding.with_unstored_sets(unstored_sets));
     }
     for updater in &group.updaters {
-        if let Some(advice) = why_nothing_is_fetched(updater, group, &producers, &schemas) {
-            findings.push(Finding::new(FindingKind::UnmatchedUpdater(updater.name.clone()), advice));
-        }
+        let Some(mismatch) = why_nothing_is_fetched(updater, group, &producers, &schemas) else { continue };
+        let updater = updater.name.clone();
+        findings.push(Finding::new(move |all| UpdaterMatchesNothing {
+            groups: all.places,
+            updater: updater.clone(),
+            mismatch: mismatch.clone(),
+        }));
     }
     findings
 }
 
 /// Returns a mismatch if a storage policy is restricted to producers that its group cannot have.
-fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<Mismatch<'static>> {
+fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<Mismatch> {
     let first_pattern = policy.producers.first()?;
     let may_match = |pattern: &String| {
         has_variable(pattern)
@@ -77,20 +80,18 @@ fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<
     if !group.listeners.is_empty() || policy.producers.iter().any(may_match) {
         return None;
     }
-    Some(Mismatch { advice: no_such_producer(first_pattern, group), suggestion: None })
+    Some(no_such_producer(first_pattern, group))
 }
 
 /// Returns a mismatch if a storage policy matches none of the schemas.
-fn missing_schema<'a>(policy: &StoragePolicy, schemas: &BTreeSet<&'a str>) -> Option<Mismatch<'a>> {
-    let explain = |what: &str, wanted: &str| {
-        suggest(&format!("none of the metric sets there has {what} `{wanted}`"), wanted, schemas.iter().copied())
-    };
+fn missing_schema(policy: &StoragePolicy, schemas: &BTreeSet<&str>) -> Option<Mismatch> {
+    let explain = |wanted: &str| mismatch(MatchedField::Schema, wanted, schemas.iter().copied());
     if let Some(schema) = policy.schema.as_deref().filter(|schema| !has_variable(schema)) {
-        return (!schemas.contains(schema)).then(|| explain("the schema", schema));
+        return (!schemas.contains(schema)).then(|| explain(schema));
     }
     let pattern = policy.regex.as_deref().filter(|pattern| !has_variable(pattern))?;
     let regex = Regex::new(pattern).ok()?;
-    (!schemas.iter().any(|schema| regex.is_match(schema))).then(|| explain("a schema that matches", pattern))
+    (!schemas.iter().any(|schema| regex.is_match(schema))).then(|| explain(pattern))
 }
 
 /// Only the daemon knows the value of a variable.
@@ -104,7 +105,7 @@ fn why_nothing_is_fetched(
     group: &AggregatorGroup,
     producers: &[(&Name, &ObservedProducer)],
     schemas: &BTreeSet<&str>,
-) -> Option<String> {
+) -> Option<Mismatch> {
     let coverage = Coverage::of(updater)?;
     let mut candidates: Vec<&ObservedProducerSet> = Vec::new();
     for (_, producer) in producers.iter().filter(|(name, _)| coverage.has(name)) {
@@ -121,33 +122,26 @@ fn why_nothing_is_fetched(
         return Some(no_such_producer(updater.producers.first()?, group));
     }
     let wanted = updater.sets.first()?;
-    let (what, names) = match wanted.field {
-        MatchField::Schema => ("has a schema", schemas.clone()),
-        MatchField::Instance => ("has a name", candidates.iter().map(|set| set.instance.as_str()).collect()),
+    let (field, names) = match wanted.field {
+        MatchField::Schema => (MatchedField::Schema, schemas.clone()),
+        MatchField::Instance => (MatchedField::Instance, candidates.iter().map(|set| set.instance.as_str()).collect()),
     };
-    let problem = format!("none of the metric sets of its producers {what} that matches `{}`", wanted.regex);
-    Some(suggest(&problem, &wanted.regex, names.into_iter()).advice)
+    Some(mismatch(field, &wanted.regex, names.into_iter()))
 }
 
-fn no_such_producer(pattern: &str, group: &AggregatorGroup) -> String {
-    let names = group.producers.keys().map(Name::as_str);
-    suggest(&format!("the name of no producer there matches `{pattern}`"), pattern, names).advice
+fn no_such_producer(pattern: &str, group: &AggregatorGroup) -> Mismatch {
+    mismatch(MatchedField::Producer, pattern, group.producers.keys().map(Name::as_str))
 }
 
-/// Appends to `problem` the name that was probably intended by `wanted`, or otherwise the existing names.
-fn suggest<'a>(problem: &str, wanted: &str, existing: impl Iterator<Item = &'a str>) -> Mismatch<'a> {
+/// Describes a pattern that matches nothing, with the name that was probably intended, or otherwise the existing names.
+fn mismatch<'a>(field: MatchedField, pattern: &str, existing: impl Iterator<Item = &'a str>) -> Mismatch {
     let existing: Vec<&str> = existing.take(MAX_CANDIDATES).collect();
-    let literal = wanted.trim_start_matches('^').trim_end_matches('$').replace(".*", "").replace('\\', "");
+    let literal = pattern.trim_start_matches('^').trim_end_matches('$').replace(".*", "").replace('\\', "");
     let completion = existing.iter().copied().find(|name| !literal.is_empty() && name.starts_with(&literal));
-    let suggestion = completion.or_else(|| nearest(&literal, existing.iter().copied()));
-    let advice = match suggestion {
-        Some(name) => format!("{problem}; did you mean `{name}`?"),
-        None => {
-            let names: NameSet = existing.into_iter().map(Name::from).collect();
-            format!("{problem}; there are {}", fitted(&names, Some(NAMES_WIDTH)))
-        }
-    };
-    Mismatch { advice, suggestion }
+    let suggestion = completion.or_else(|| nearest(&literal, existing.iter().copied())).map(str::to_owned);
+    let existing =
+        if suggestion.is_some() { NameSet::default() } else { existing.into_iter().map(Name::from).collect() };
+    Mismatch { field, pattern: pattern.to_owned(), suggestion, existing }
 }
 
 #[cfg(test)]

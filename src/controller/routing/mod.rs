@@ -25,7 +25,7 @@ mod reports;
 use super::Controller;
 use super::event::Action;
 use super::plan_context::PlanInputs;
-use crate::facts::Fact;
+use crate::facts::ClusterEvent;
 
 /// Borrows the [`PlanInputs`] from their components. Unlike a method, this leaves the other fields free to be changed.
 macro_rules! plan_inputs {
@@ -42,7 +42,7 @@ use plan_inputs;
 
 impl Controller {
     /// Reports events to operators.
-    fn emit(&mut self, events: impl IntoIterator<Item = Fact>) {
+    fn emit(&mut self, events: impl IntoIterator<Item = ClusterEvent>) {
         self.actions.extend(events.into_iter().map(Action::Emit));
     }
 

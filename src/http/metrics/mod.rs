@@ -19,7 +19,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
 use super::Overview;
-use crate::facts::{Fact, Measured};
+use crate::facts::{ClusterEvent, Measured};
 
 /// Why producers go to another aggregator.
 const REASONS: [&str; 4] = ["loss", "return", "balance", "drain"];
@@ -107,7 +107,7 @@ impl Default for Metrics {
 
 impl Metrics {
     /// Takes in what a fact measures.
-    pub fn measure(&self, fact: &Fact) {
+    pub fn measure(&self, fact: &ClusterEvent) {
         self.lost.inc_by(fact.gap.as_ref().map_or(0, |gap| gap.samples));
         match fact.measured {
             Some(Measured::Moves(reason)) => {
@@ -205,8 +205,8 @@ mod tests {
     fn prometheus_has_nothing_to_say_against_the_metrics() {
         let metrics = Metrics::default();
         metrics.moved("loss", 3);
-        metrics.measure(&Fact::default().measured(Measured::Refusal("prdcr_add")));
-        metrics.measure(&Fact::default().measured(Measured::Takeover(Duration::from_millis(900))));
+        metrics.measure(&ClusterEvent::default().measured(Measured::Refusal("prdcr_add")));
+        metrics.measure(&ClusterEvent::default().measured(Measured::Takeover(Duration::from_millis(900))));
         metrics.probes().observe(0.002);
         metrics.see_etcd(true, Some(20_480), Some(false));
         let text = metrics.written(&overview());

@@ -1,11 +1,11 @@
 //! The state of a whole cluster as text: first how it is, then what matters, then who collects what.
 
 use super::table::table;
-use crate::facts::{Fact, Tone};
+use crate::facts::{Condition, Tone};
 use crate::notation::NameSet;
 use crate::notation::words::{age, fitted, lasting, many, rate};
+use crate::status::conditions::is_lost;
 use crate::status::group::UNSEEN;
-use crate::status::matters::is_lost;
 use crate::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
 
 /// A list of names is given at least so much room, however narrow the terminal is.
@@ -68,8 +68,8 @@ fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String 
 }
 
 /// A matter in a line, and the names of those concerned in another one.
-fn told(matter: &Fact, status: &Status, width: Option<usize>, lists: &mut NameLists) -> Vec<String> {
-    let Fact { tone, what, since_ms, doing, names, .. } = matter;
+fn told(matter: &Condition, status: &Status, width: Option<usize>, lists: &mut NameLists) -> Vec<String> {
+    let Condition { tone, what, since_ms, doing, names, .. } = matter;
     let word = match tone {
         Tone::Alarm => "CRITICAL: ",
         Tone::Warning => "WARNING: ",

@@ -1,0 +1,279 @@
+//! Conditions about whether the producers of a group are being collected.
+
+use super::declare::conditions;
+use super::reasons::explain_down_reason;
+use crate::facts::{Cases, Condition, Phrase, Tone};
+use crate::notation::words::{are, many};
+use crate::notation::{Name, NameSet};
+
+/// Why producers are not being collected.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Obstacle {
+    /// maestro has just started, and is querying the aggregators.
+    Discovering,
+    /// The aggregators have just been told to connect.
+    Connecting,
+    NotAssigned,
+    /// No instance that responds manages the group.
+    Unmanaged,
+    NoAggregator {
+        is_only_aggregator: bool,
+    },
+    AggregatorUnresponsive,
+    /// The reason is in its published form.
+    DaemonDown {
+        reason: String,
+    },
+    NotConnected,
+    NotReady,
+    NoSets,
+    Stale,
+    /// The daemon is paused, so maestro does not configure its plugins.
+    DaemonPaused,
+    /// All daemons are paused, and the aggregator is down.
+    FailoverPaused,
+    /// All daemons are paused, and the aggregator is not responding.
+    UnresponsiveWhilePaused,
+    /// All daemons were paused when maestro started.
+    DiscoveryPaused,
+    /// The samplers advertise only to aggregators that are down.
+    NotAdvertisedToLiveAggregator,
+    MustAdvertiseAgain,
+    /// `filters` are the `regex` and `ip` settings of the group's listeners.
+    NoAdvertisement {
+        group: Name,
+        filters: Vec<String>,
+    },
+    /// `other` has advertised itself with the same host name.
+    HostNameConflict {
+        group: Name,
+        other: Name,
+        host: String,
+    },
+    /// Another producer already delivers the same metric sets.
+    DuplicateSets,
+    /// maestro can connect to the daemons, but their aggregator cannot.
+    AggregatorCannotConnect,
+    /// An obstacle that was received as JSON.
+    Published {
+        text: String,
+        key: String,
+    },
+}
+
+impl Obstacle {
+    /// Returns the cause and the action, as sentences.
+    pub fn explain(&self) -> String {
+        let text = match self {
+            Obstacle::Discovering => "maestro is querying the aggregators. Existing collection continues.",
+            Obstacle::Connecting => "The aggregators are still connecting, which usually takes a few seconds.",
+            Obstacle::NotAssigned => {
+                "maestro cannot assign producers until it knows the state of the group's aggregators. Check that \
+                 they are reachable."
+            }
+            Obstacle::Unmanaged => {
+                "The maestro instance that manages this group is not responding. The daemons keep running unchanged."
+            }
+            Obstacle::NoAggregator { .. } => "No aggregator of the group is up. Start one to resume collection.",
+            Obstacle::AggregatorUnresponsive => {
+                "An aggregator is not responding, but may still be collecting. If it stays unresponsive, the rest \
+                 of the group will take over."
+            }
+            Obstacle::DaemonDown { reason } => {
+                let reason = explain_down_reason(reason);
+                return format!("The daemon behind each producer is down ({reason}). Restart its ldmsd.");
+            }
+            Obstacle::NotConnected => {
+                "The aggregator cannot connect, and keeps retrying. Check that the ldmsd on each node is running and \
+                 reachable from the aggregator."
+            }
+            Obstacle::NotReady => {
+                "The aggregator is connected, but has not finished looking up the metric sets. Check its ldmsd log."
+            }
+            Obstacle::NoSets => {
+                "The aggregator is connected, but finds no metric sets. Check the ldmsd log on each node for sampler \
+                 plugins that failed to start."
+            }
+            Obstacle::Stale => {
+                "The aggregator is connected, but receives no new samples. Check for hung sampler plugins or an \
+                 overloaded aggregator."
+            }
+            Obstacle::DaemonPaused => {
+                "Each of these daemons is paused and is not sampling, and maestro does not configure paused \
+                 daemons. Run `maestro_ctrl resume` with the daemon's name."
+            }
+            Obstacle::FailoverPaused => {
+                "The aggregator is down, and failover is disabled while all daemons are paused. Run \
+                 `maestro_ctrl resume`."
+            }
+            Obstacle::UnresponsiveWhilePaused => {
+                "The aggregator is not responding, and failover is disabled while all daemons are paused. Run \
+                 `maestro_ctrl resume`."
+            }
+            Obstacle::DiscoveryPaused => {
+                "maestro started while all daemons were paused, so it has not assigned any producers. Existing \
+                 collection continues."
+            }
+            Obstacle::NotAdvertisedToLiveAggregator => {
+                "The samplers advertise only to aggregators that are down. List every aggregator of the group under \
+                 `advertise`."
+            }
+            Obstacle::MustAdvertiseAgain => {
+                "The samplers must advertise again. maestro triggers that as soon as they respond."
+            }
+            Obstacle::NoAdvertisement { group, filters } => {
+                let mut text = format!("{group} has not received an advertisement. ");
+                if !filters.is_empty() {
+                    text += &format!("Check that the samplers match {} in `prdcr_listen`. ", filters.join(" and "));
+                }
+                return text + "Check with `hostname` that no two nodes have the same host name.";
+            }
+            Obstacle::HostNameConflict { group, other, host } => {
+                return format!(
+                    "{other} already advertises with the host name `{host}`, and {group} accepts each name only \
+                     once. Give the nodes unique host names with `hostnamectl`."
+                );
+            }
+            Obstacle::DuplicateSets => {
+                "Another producer already delivers the same metric sets, and an aggregator accepts each set only \
+                 once. Remove the duplicate from `peers`."
+            }
+            Obstacle::AggregatorCannotConnect => {
+                "maestro can reach the daemons, but their aggregator cannot. Check the aggregator's network, and run \
+                 `getent ahosts HOST` there: ldmsd tries only the first address."
+            }
+            Obstacle::Published { text, .. } => text,
+        };
+        text.to_owned()
+    }
+
+    /// Returns the part of the condition's key that follows the group. These are identifiers, not messages.
+    pub fn key(&self) -> String {
+        let key = match self {
+            Obstacle::Discovering => "maestro asks the daemons who collects what. What is collected already goes on.",
+            Obstacle::Connecting => "Their aggregators are connecting. That takes a second or two.",
+            Obstacle::NotAssigned => {
+                "maestro has not chosen an aggregator yet. It does so when it has heard of the aggregators."
+            }
+            Obstacle::Unmanaged => "No maestro that answers looks after the group. The daemons go on as they are.",
+            Obstacle::NoAggregator { is_only_aggregator: true } => {
+                "No aggregator of the group is up. It collects them again as soon as it is back."
+            }
+            Obstacle::NoAggregator { is_only_aggregator: false } => {
+                "No aggregator of the group is up. The first one that is back gets all of them."
+            }
+            Obstacle::AggregatorUnresponsive => {
+                "The aggregator does not answer, and may still collect them or not. Others take over if it stays \
+                 silent."
+            }
+            Obstacle::DaemonDown { reason } => {
+                return format!("Its daemon is down ({reason}). Collected again as soon as it is back.");
+            }
+            Obstacle::NotConnected => "The aggregator has no connection. It keeps trying.",
+            Obstacle::NotReady => "The aggregator has not prepared the metric sets yet. It keeps trying.",
+            Obstacle::NoSets => {
+                "Connected, but no metric sets are offered. The plugins do not run, or refuse their configuration."
+            }
+            Obstacle::Stale => {
+                "Connected, but no new samples arrive. Either the plugins hang, or the aggregator is overloaded."
+            }
+            Obstacle::DaemonPaused => "paused",
+            Obstacle::FailoverPaused => "Their aggregator is down, and nobody takes over while all is paused.",
+            Obstacle::UnresponsiveWhilePaused => {
+                "Their aggregator is silent, and nobody takes over while all is paused."
+            }
+            Obstacle::DiscoveryPaused => "maestro asks nobody while all is paused. What is collected goes on.",
+            Obstacle::NotAdvertisedToLiveAggregator => {
+                "They advertise themselves to none of the aggregators that are up: name all of the group in \
+                 `advertise`."
+            }
+            Obstacle::MustAdvertiseAgain => {
+                "They have to advertise themselves anew. maestro has them do so as soon as they answer."
+            }
+            Obstacle::NoAdvertisement { group, filters } => {
+                let mut key = format!("{group} has no advertisement of theirs");
+                if !filters.is_empty() {
+                    key += &format!(", or no `prdcr_listen` takes them: it has {}", filters.join(" and "));
+                }
+                return key + ". Another host may have the same name: `hostname` tells.";
+            }
+            Obstacle::HostNameConflict { group, other, host } => {
+                return format!(
+                    "{other} calls itself `{host}`, and {group} takes one host of each name: correct the names with \
+                     `hostnamectl`."
+                );
+            }
+            Obstacle::DuplicateSets => {
+                "Another producer brings the metric sets of the same daemons: an aggregator takes each set once only."
+            }
+            Obstacle::AggregatorCannotConnect => {
+                "Their aggregator has no connection, though maestro has: look at its network and, with \
+                 `getent ahosts HOST`, at the first address that it finds for their hosts. It calls no other."
+            }
+            Obstacle::Published { key, .. } => key,
+        };
+        key.to_owned()
+    }
+}
+
+conditions! {
+    /// Producers of a group are not being collected, for the same reason.
+    PRODUCERS_NOT_COLLECTED = ProducersNotCollected {
+        group: Name,
+        producers: Cases,
+        obstacle: Obstacle,
+        severity: Tone,
+        now_ms: u64,
+    } => {
+        let phrase = Phrase::new("producer", "{are} not being collected", "{are} being collected again");
+        Condition::per_daemon(*severity, Phrase { of: format!(" of {group}"), ..phrase }, producers, *now_ms)
+            .advice(obstacle.explain())
+            .in_group(group)
+            .object(group)
+            .key(format!("{group}: {}", obstacle.key()))
+    }
+
+    /// maestro cannot determine whether producers are being collected.
+    COLLECTION_UNKNOWN = CollectionUnknown { group: Name, producers: NameSet, obstacle: Obstacle, severity: Tone } => {
+        Condition::new(*severity, format!("maestro cannot confirm that {group} is collecting its producers"))
+            .advice(obstacle.explain())
+            .resolution(format!("maestro knows the state of {group} again"))
+            .harmless(false)
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("{group}: {}", obstacle.key()))
+    }
+
+    /// A group has just been configured, and has not received samples from these producers yet.
+    WAITING_FOR_SAMPLES = WaitingForSamples { group: Name, producers: NameSet } => {
+        let count = many(producers.len(), "producer");
+        Condition::new(Tone::Moving, format!("{group} is waiting for the first samples from {count}"))
+            .advice("They should arrive within a few seconds or one sampling interval.")
+            .harmless(false)
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("{group}: They come within some seconds, or an interval of their plugins."))
+    }
+
+    /// Producers are moving between aggregators in a planned move.
+    HANDOVER_IN_PROGRESS = HandoverInProgress {
+        group: Name,
+        producers: NameSet,
+        /// The old and the new aggregator, if all producers take the same route.
+        route: Option<(Name, Name)>,
+    } => {
+        let route = match route {
+            Some((from, to)) => format!("from {from} to {to}"),
+            None => format!("within {group}"),
+        };
+        let count = producers.len();
+        Condition::new(Tone::Moving, format!("{} {} being handed over {route}", many(count, "producer"), are(count)))
+            .advice("Collection continues during the handover.")
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("moving {group}"))
+    }
+}

@@ -1,0 +1,213 @@
+//! Conditions about the availability of daemons: down, drained or paused.
+
+use std::time::Duration;
+
+use super::declare::conditions;
+use super::reasons::explain_down_reason;
+use super::wording::{list, plural};
+use crate::facts::{Cases, Condition, Phrase, Tone};
+use crate::notation::time::millis;
+use crate::notation::words::{are, capital, lasting, many};
+use crate::notation::{Name, NameSet};
+
+/// What has become of the producers of aggregators that are down.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Failover {
+    /// No aggregator of the group is up, so this number of producers is not being collected.
+    Impossible {
+        uncollected: usize,
+        is_only_aggregator: bool,
+    },
+    /// The aggregators have kept their producers, because they may still be collecting them.
+    Withheld,
+    /// The other aggregators are drained, or have only just returned.
+    NoActiveAggregator,
+    /// All daemons are paused.
+    Paused,
+    /// `last` is the only aggregator that is still working, if there is only one.
+    InProgress {
+        last: Option<Name>,
+    },
+    Complete {
+        last: Option<Name>,
+    },
+}
+
+impl Failover {
+    fn describe(&self, down: usize) -> String {
+        let its = plural(down, "its", "their");
+        match self {
+            Failover::Impossible { uncollected, is_only_aggregator } => {
+                let group =
+                    if *is_only_aggregator { "The group has no other aggregator" } else { "The whole group is down" };
+                format!("{group}, so {} {} not being collected.", many(*uncollected, "producer"), are(*uncollected))
+            }
+            Failover::Withheld => format!("maestro has not moved {its} producers, which may still be collected."),
+            Failover::NoActiveAggregator => "No other aggregator of the group is active.".to_owned(),
+            Failover::Paused => format!("All daemons are paused, so {its} producers cannot fail over."),
+            Failover::InProgress { last: None } => format!("The rest of the group is taking over {its} producers."),
+            Failover::InProgress { last: Some(last) } => {
+                format!("{last} is taking over {its} producers, and the group has no spare left.")
+            }
+            Failover::Complete { last: None } => format!("The rest of the group is collecting {its} producers."),
+            Failover::Complete { last: Some(last) } => {
+                format!("{last} is collecting {its} producers, and the group has no spare left.")
+            }
+        }
+    }
+}
+
+fn count(cases: &Cases) -> usize {
+    cases.iter().map(|(_, names)| names.len()).sum()
+}
+
+fn aggregators_of(group: &Name, state: &str, end: &str) -> Phrase {
+    Phrase { of: format!(" in {group}"), by_name: true, ..Phrase::new("aggregator", state, end) }
+}
+
+/// Returns the key of a drain or a pause, which includes its start time.
+fn exemption_key(daemons: &NameSet, kind: &str, state: &str, since_ms: u64) -> String {
+    let subject = match daemons.first() {
+        Some(name) if daemons.len() == 1 => name.to_string(),
+        _ => many(daemons.len(), kind),
+    };
+    format!("{subject} {} {state} {since_ms}", are(daemons.len()))
+}
+
+/// Replaces the advice of a condition whose daemons are all paused, because maestro repairs nothing there.
+pub fn while_paused(condition: Condition) -> Condition {
+    let subject = plural(condition.names.len(), "The daemon is", "These daemons are");
+    condition.advice(format!("{subject} paused, so maestro will not repair this until you run `maestro_ctrl resume`."))
+}
+
+conditions! {
+    /// Aggregators of one group are down.
+    AGGREGATOR_DOWN = AggregatorDown {
+        group: Name,
+        aggregators: Cases,
+        /// The distinct reasons, in their published form.
+        reasons: Vec<String>,
+        failover: Failover,
+        is_losing_data: bool,
+        /// Whether the group can survive another failure.
+        has_spare: bool,
+        now_ms: u64,
+    } => {
+        let tone = if *is_losing_data { Tone::Alarm } else { Tone::Warning };
+        let down = count(aggregators);
+        let mut reasons: Vec<String> = reasons.iter().map(|reason| explain_down_reason(reason)).collect();
+        reasons.dedup();
+        let action = plural(down, "Check the host and restart its ldmsd.", "Check the hosts and restart their ldmsds.");
+        Condition::per_daemon(tone, aggregators_of(group, "{are} down", "{are} up again"), aggregators, *now_ms)
+            .advice(format!("{}. {} {action}", capital(&reasons.join("; ")), failover.describe(down)))
+            .harmless(*has_spare)
+            .in_group(group)
+            .object(group)
+            .key(format!("down {group}"))
+    }
+
+    /// Aggregators are up again, and must stay up for a while before they get their producers back.
+    AGGREGATOR_RETURNING = AggregatorReturning { group: Name, aggregators: Cases, remaining_s: u64, now_ms: u64 } => {
+        let its = plural(count(aggregators), "its", "their");
+        Condition::per_daemon(Tone::Moving, aggregators_of(group, "{are} up again", ""), aggregators, *now_ms)
+            .advice(format!("maestro will move {its} producers back in {remaining_s} s."))
+            .in_group(group)
+            .object(group)
+            .key(format!("back {group}"))
+    }
+
+    /// maestro has drained aggregators that cannot store data.
+    AGGREGATOR_CANNOT_STORE = AggregatorCannotStore { group: Name, aggregators: Cases, now_ms: u64 } => {
+        let its = plural(count(aggregators), "its", "their");
+        Condition::per_daemon(Tone::Drained, aggregators_of(group, "cannot store data", ""), aggregators, *now_ms)
+            .advice(format!("maestro has moved {its} producers to the rest of the group until storing works again."))
+            .in_group(group)
+            .object(group)
+            .key(format!("without work {group}"))
+    }
+
+    /// An operator or the configuration has drained aggregators.
+    AGGREGATOR_DRAINED = AggregatorDrained {
+        group: Name,
+        aggregators: Cases,
+        /// The number of producers that have not been handed over yet.
+        remaining: usize,
+        /// Who drained them, until when and why, as sentences.
+        terms: Vec<String>,
+        now_ms: u64,
+    } => {
+        let phrase = aggregators_of(group, "{are} drained", "");
+        let condition = if *remaining > 0 {
+            Condition::per_daemon(Tone::Moving, phrase, aggregators, *now_ms)
+                .advice(format!("{} {} still being handed over.", many(*remaining, "producer"), are(*remaining)))
+        } else {
+            let its = plural(count(aggregators), "its", "their");
+            let advice = format!("The rest of the group is collecting {its} producers. {}", terms.join(" "));
+            Condition::per_daemon(Tone::Drained, phrase, aggregators, *now_ms).advice(advice.trim_end())
+        };
+        condition.in_group(group).object(group).key(format!("drained {group}"))
+    }
+
+    /// Samplers are down for the same reason.
+    SAMPLER_DOWN = SamplerDown {
+        samplers: Cases,
+        /// In its published form.
+        reason: String,
+        is_critical: bool,
+        now_ms: u64,
+    } => {
+        let tone = if *is_critical { Tone::Alarm } else { Tone::Warning };
+        let advice = plural(
+            count(samplers),
+            "The node's data is not being collected. Check the node and its ldmsd.",
+            "Data from these nodes is not being collected. Check the nodes and their ldmsds.",
+        );
+        Condition::per_daemon(tone, Phrase::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
+            .advice(format!("{}. {advice}", capital(&explain_down_reason(reason))))
+            .key(format!("samplers: {reason}"))
+    }
+
+    /// An operator has drained samplers with one command.
+    SAMPLER_DRAINED = SamplerDrained { samplers: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
+        let phrase = Phrase { by_name: true, ..Phrase::new("sampler", "{are} drained", "") };
+        Condition::per_daemon(Tone::Drained, phrase, &vec![(*since_ms, samplers.clone())], *now_ms)
+            .advice(terms)
+            .key(exemption_key(samplers, "sampler", "out of service", *since_ms))
+    }
+
+    /// An operator has paused daemons with one command.
+    DAEMON_PAUSED = DaemonPaused { daemons: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
+        let phrase = Phrase { by_name: true, ..Phrase::new("daemon", "{are} paused", "") };
+        let target = plural(daemons.len(), "this daemon", "these daemons");
+        Condition::per_daemon(Tone::Drained, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
+            .advice(format!("maestro sends no commands to {target}. {terms}").trim_end())
+            .key(exemption_key(daemons, "daemon", "paused", *since_ms))
+    }
+
+    /// An operator has paused all daemons.
+    CLUSTER_PAUSED = ClusterPaused { since_ms: Option<u64>, terms: String } => {
+        let advice = "maestro sends no commands, so failover is disabled. Run `maestro_ctrl resume` to end the pause.";
+        Condition { since_ms: *since_ms, ..Condition::warning("all daemons are paused") }
+            .advice(format!("{advice} {terms}").trim_end())
+            .key("all paused")
+    }
+
+    /// The clocks of daemons differ from that of maestro's host.
+    CLOCK_SKEW = ClockSkew { daemons: NameSet, is_ahead: bool, example: Name, skew: Duration } => {
+        let places = list(daemons);
+        let direction = if *is_ahead { "ahead" } else { "behind" };
+        let relation = if *is_ahead { "ahead of" } else { "behind" };
+        let skew_ms = millis(*skew);
+        // `lasting` truncates to minutes or to seconds, so half a unit is added to round it.
+        let skew = lasting(skew_ms + if skew_ms > 120_000 { 30_000 } else { 500 });
+        Condition { is_misdated: true, ..Condition::warning(format!("the clock is wrong on {places}")) }
+            .advice(format!(
+                "{example} is {skew} {relation} maestro's host, so its samples have wrong timestamps. Check the time \
+                 synchronization with `timedatectl`."
+            ))
+            .resolution("the clocks are synchronized again")
+            .affecting(daemons)
+            .object(direction)
+            .key(format!("found the clock of {places} is {direction}"))
+    }
+}

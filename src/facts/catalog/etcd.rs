@@ -1,0 +1,5 @@
+//! Conditions about etcd.
+
+use super::declare::conditions;
+
+conditions! {}

@@ -1,0 +1,5 @@
+//! Events about balancing and handovers.
+
+use crate::facts::catalog::declare::events;
+
+events! {}

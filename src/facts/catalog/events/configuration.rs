@@ -1,0 +1,5 @@
+//! Events about the cluster configuration.
+
+use crate::facts::catalog::declare::events;
+
+events! {}

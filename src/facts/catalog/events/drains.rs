@@ -1,0 +1,5 @@
+//! Events about drains and pauses.
+
+use crate::facts::catalog::declare::events;
+
+events! {}

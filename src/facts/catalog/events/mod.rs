@@ -1,0 +1,26 @@
+//! The events, by area.
+
+pub mod balancing;
+pub mod configuration;
+pub mod daemons;
+pub mod drains;
+pub mod failover;
+pub mod instances;
+pub mod service;
+pub mod supervision;
+
+use crate::facts::Code;
+
+pub(super) fn codes() -> impl Iterator<Item = Code> {
+    let areas = [
+        balancing::CODES,
+        configuration::CODES,
+        daemons::CODES,
+        drains::CODES,
+        failover::CODES,
+        instances::CODES,
+        service::CODES,
+        supervision::CODES,
+    ];
+    areas.into_iter().flatten().cloned()
+}

@@ -1,0 +1,5 @@
+//! Events about the ldmsds that maestro starts.
+
+use crate::facts::catalog::declare::events;
+
+events! {}

@@ -1,0 +1,5 @@
+//! Conditions about maestro's own host and process.
+
+use super::declare::conditions;
+
+conditions! {}

@@ -1,0 +1,68 @@
+//! Conditions about sampler plugins that take no samples.
+
+use super::declare::conditions;
+use super::wording::list;
+use crate::facts::{Condition, Tone};
+use crate::notation::{Name, NameSet};
+
+/// Adds what all plugin conditions share. `state` is the part of the key between the plugin and the samplers.
+fn about(condition: Condition, plugin: &Name, samplers: &NameSet, state: &str) -> Condition {
+    condition
+        .resolution(format!("plugin {plugin} is sampling again"))
+        .affecting(samplers)
+        .object(plugin)
+        .key(format!("found plugin {plugin} {state} on {}", list(samplers)))
+}
+
+conditions! {
+    /// A plugin was sampling, and ldmsd has stopped it.
+    PLUGIN_STOPPED = PluginStopped { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let condition = Condition::critical(*lost_sets, format!("plugin {plugin} has stopped on {}", list(samplers)))
+            .advice(
+                "ldmsd stops a plugin after one failed sample. maestro restarts the plugin with backoff. Check the \
+                 ldmsd log for the error.",
+            );
+        about(condition, plugin, samplers, "has stopped")
+    }
+
+    /// A plugin has begun a sample and does not finish it.
+    PLUGIN_HUNG = PluginHung { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let condition = Condition::critical(*lost_sets, format!("plugin {plugin} is hung on {}", list(samplers)))
+            .advice(
+                "The plugin began a sample and has not finished it. maestro does not stop the plugin, because that \
+                 would block the whole ldmsd. Check the device or file system that the plugin reads, then restart \
+                 the ldmsd.",
+            );
+        about(condition, plugin, samplers, "hangs")
+    }
+
+    /// A plugin is running, but its thread is stuck.
+    PLUGIN_BLOCKED = PluginBlocked { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let condition = Condition::critical(*lost_sets, format!("plugin {plugin} is blocked on {}", list(samplers)))
+            .advice(
+                "The plugin is running but takes no samples, usually because another plugin hangs in the same \
+                 thread. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` for it \
+                 (LDMS 4.5 or later).",
+            );
+        about(condition, plugin, samplers, "is blocked")
+    }
+
+    /// A plugin has never taken a sample on any daemon.
+    PLUGIN_NO_SAMPLES = PluginNoSamples { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let what = format!("plugin {plugin} has never taken a sample on {}", list(samplers));
+        let condition = Condition::critical(*lost_sets, what).advice(
+            "ldmsd accepted the plugin's configuration. Check that the nodes have something to sample, and that no \
+             required option is missing (procnetdev needs `ifaces`, for example).",
+        );
+        about(condition, plugin, samplers, "samples nothing")
+    }
+
+    /// A plugin samples on other daemons, but has nothing to sample on these.
+    PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet } => {
+        let what = format!("plugin {plugin} finds nothing to sample on {}", list(samplers));
+        let condition = Condition::new(Tone::Well, what).advice(
+            "The plugin works on other nodes. This is normal if the device, mount or file that it reads is absent.",
+        );
+        about(condition, plugin, samplers, "finds nothing to sample")
+    }
+}

@@ -1,0 +1,14 @@
+//! Small helpers for the texts of the catalog.
+
+use crate::notation::NameSet;
+use crate::notation::words::{NAMES_WIDTH, fitted};
+
+/// Returns names as a hostlist that fits into a message. Keys contain such lists, so the format must not change.
+pub(super) fn list(names: &NameSet) -> String {
+    fitted(names, Some(NAMES_WIDTH))
+}
+
+/// Chooses the singular or the plural form for a count.
+pub(super) fn plural<'a>(count: usize, one: &'a str, several: &'a str) -> &'a str {
+    if count == 1 { one } else { several }
+}

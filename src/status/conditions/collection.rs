@@ -1,0 +1,124 @@
+//! The conditions for producers that are not being collected, and for samplers that are down.
+
+use std::collections::BTreeMap;
+
+use super::timing::is_recent;
+use crate::facts::catalog::collection::{CollectionUnknown, Obstacle, ProducersNotCollected, WaitingForSamples};
+use crate::facts::catalog::daemons::SamplerDown;
+use crate::facts::{Cases, Condition, Tone};
+use crate::notation::NameSet;
+use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why};
+
+/// Daemons that are down are critical above this percentage of a group's producers. Among thousands of nodes, a few are
+/// always down. `config/alerts.yaml` uses the same threshold.
+const CRITICAL_PERCENT: usize = 10;
+
+/// Returns whether producers are known not to be collected. While maestro starts, that is still unknown.
+pub(in crate::status) fn is_lost(these: &Uncollected, now_ms: u64) -> bool {
+    match these.why {
+        _ if these.is_first => false,
+        Why::Unknown | Why::AggregatorSilent => false,
+        Why::NotPlanned => !is_recent(these.since_ms, now_ms),
+        _ => true,
+    }
+}
+
+/// Returns one condition for each reason why producers of a group are not being collected.
+pub(super) fn uncollected(group: &Group, status: &Status) -> Vec<Condition> {
+    let now_ms = status.at_ms;
+    let mut starting = NameSet::default();
+    let mut by_obstacle: BTreeMap<(Obstacle, Tone), Vec<&Uncollected>> = BTreeMap::new();
+    for these in group.uncollected.iter().filter(|these| !is_reported_as_down(&these.why, group, status)) {
+        if these.is_first {
+            starting.extend(these.producers.iter().cloned());
+        } else {
+            by_obstacle
+                .entry((obstacle(these, group, now_ms), severity(these, group, now_ms)))
+                .or_default()
+                .push(these);
+        }
+    }
+    let mut conditions = Vec::new();
+    for ((obstacle, severity), entries) in by_obstacle {
+        let group = group.name.clone();
+        conditions.push(if entries.iter().any(|these| is_lost(these, now_ms)) {
+            let producers = entries.iter().map(|these| (these.since_ms, these.producers.clone())).collect();
+            ProducersNotCollected { group, producers, obstacle, severity, now_ms }.into()
+        } else {
+            let producers = entries.iter().flat_map(|these| &these.producers).cloned().collect();
+            CollectionUnknown { group, producers, obstacle, severity }.into()
+        });
+    }
+    if !starting.is_empty() {
+        conditions.push(WaitingForSamples { group: group.name.clone(), producers: starting }.into());
+    }
+    conditions
+}
+
+/// Returns whether the cause is a daemon that has a condition of its own for being down.
+fn is_reported_as_down(why: &Why, group: &Group, status: &Status) -> bool {
+    match why {
+        Why::NoAggregator => group.aggregators.iter().any(Aggregator::is_down),
+        Why::DaemonDown { reason } if group.level == 1 => {
+            status.samplers.down.iter().any(|down| down.reason == *reason)
+        }
+        Why::DaemonDown { reason } => {
+            let down = DaemonState::Down { reason: reason.clone() };
+            status.aggregators().any(|aggregator| aggregator.state == down)
+        }
+        _ => false,
+    }
+}
+
+fn obstacle(these: &Uncollected, group: &Group, now_ms: u64) -> Obstacle {
+    if !these.cause.is_empty() {
+        let key = if these.cause_key.is_empty() { &these.cause } else { &these.cause_key };
+        return Obstacle::Published { text: these.cause.clone(), key: key.clone() };
+    }
+    let is_recent = is_recent(these.since_ms, now_ms);
+    match &these.why {
+        Why::NotPlanned if is_recent => Obstacle::Discovering,
+        Why::NotConnected | Why::NoSets | Why::NotReady if is_recent => Obstacle::Connecting,
+        Why::NotPlanned => Obstacle::NotAssigned,
+        Why::Unknown => Obstacle::Unmanaged,
+        Why::NoAggregator => Obstacle::NoAggregator { is_only_aggregator: group.aggregators.len() == 1 },
+        Why::AggregatorSilent => Obstacle::AggregatorUnresponsive,
+        Why::DaemonDown { reason } => Obstacle::DaemonDown { reason: reason.clone() },
+        Why::NotConnected => Obstacle::NotConnected,
+        Why::NotReady => Obstacle::NotReady,
+        Why::NoSets => Obstacle::NoSets,
+        Why::Stale => Obstacle::Stale,
+    }
+}
+
+fn severity(these: &Uncollected, group: &Group, now_ms: u64) -> Tone {
+    let is_recent = is_recent(these.since_ms, now_ms);
+    let has_specific_cause = !these.cause.is_empty();
+    if these.why == Why::NotPlanned && is_recent && !has_specific_cause {
+        return Tone::Moving;
+    }
+    let is_ordinary_outage = these.why.is_out_of_reach() && !has_specific_cause && !are_many_down(group);
+    if is_recent || is_ordinary_outage || these.why == Why::Unknown { Tone::Warning } else { Tone::Alarm }
+}
+
+/// Returns whether too many producers of a group are missing because their daemons are down or unreachable.
+fn are_many_down(group: &Group) -> bool {
+    100 * group.missing(|these| these.why.is_out_of_reach()) > CRITICAL_PERCENT * group.producers
+}
+
+/// Returns one condition for each reason why samplers are down.
+pub(super) fn samplers_down(status: &Status) -> impl Iterator<Item = Condition> {
+    let now_ms = status.at_ms;
+    let mut by_reason: BTreeMap<&str, Cases> = BTreeMap::new();
+    for down in &status.samplers.down {
+        let since_ms = if down.is_older { 0 } else { down.since_ms };
+        by_reason.entry(&down.reason).or_default().push((since_ms, down.daemons.clone()));
+    }
+    by_reason.into_iter().map(move |(reason, samplers)| {
+        let why = Why::DaemonDown { reason: reason.to_owned() };
+        let is_affected = |group: &Group| group.level == 1 && group.uncollected.iter().any(|these| these.why == why);
+        let is_widespread = status.groups.iter().any(|group| is_affected(group) && are_many_down(group));
+        let is_recent = samplers.iter().all(|(since_ms, _)| is_recent(*since_ms, now_ms));
+        SamplerDown { samplers, reason: reason.to_owned(), is_critical: is_widespread && !is_recent, now_ms }.into()
+    })
+}
