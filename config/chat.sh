@@ -1,11 +1,17 @@
 #!/bin/sh
-# Writes what `maestro --notify FILE` tells into a chat, with FILE for this script. CHAT_URL is the address of an incoming
-# webhook of Slack, Mattermost or Rocket.Chat. Needs jq and curl. `mail.sh` says what maestro writes.
+# Posts each notification of `maestro --notify FILE` to CHAT_URL, an incoming webhook of Slack, Mattermost or Rocket.Chat.
+# Requires jq and curl. `mail.sh` shows the input.
 message=$(jq --compact-output '
     # Slack reads <!channel> and <URL|label> as markup. The others notify on @channel, unless a zero-width space splits it.
     def escape: gsub("&"; "&amp;") | gsub("<"; "&lt;") | gsub(">"; "&gt;")
         | gsub("@(?=(all|channel|everyone|here)\\b)"; "@\u200b"; "i");
+    # Chat servers reject or split messages of more than about 4,000 characters.
+    def shorten: if length > 700 then .[:700] + "… (truncated)" else . end;
     (if .event == "ends" then "OVER" else .tone | ascii_upcase end) as $word
-    | {text: ([ "\($word): \(.what) (\(.cluster))", .doing, (select(.names != "") | .names) ] | join("\n") | escape)}') || exit
+    | [ "\($word): \(.what) (\(.cluster))", .doing, (select(.names != "") | .names),
+        (select((.over // "") != "") | "Recovered: \(.over)"), (select(.code) | "Code: \(.code)") ]
+    | {text: (map(shorten) | join("\n") | escape)}') || exit
+# curl obeys Retry-After. All attempts together must stay within the 20 s that maestro allows.
 printf '%s\n' "$message" |
-    curl --fail --silent --show-error --max-time 15 --header "Content-Type: application/json" --data @- "$CHAT_URL"
+    curl --fail --silent --show-error --max-time 9 --retry 2 --retry-max-time 9 \
+        --header "Content-Type: application/json" --data @- "$CHAT_URL"

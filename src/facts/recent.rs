@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use super::LoggedEvent;
-use crate::notation::Name;
-use crate::notation::words::many;
+use super::{Code, LoggedEvent};
+use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::notation::{Name, NameSet};
 
 /// The most events that are kept.
 const KEPT: usize = 1000;
@@ -31,15 +31,27 @@ pub(super) struct Recent {
 pub(super) struct Joint {
     /// As it was noted first, but with all daemons.
     pub(super) event: Arc<LoggedEvent>,
+    /// The daemon that the text names, if others can join it.
+    first: Option<Name>,
     /// How many have joined the first one.
     joined: usize,
+}
+
+/// What events must have in common to be merged, and to count against one limit.
+#[derive(Debug, PartialEq, Eq)]
+struct Kind {
+    code: Code,
+    is_warning: bool,
+    group: Option<Name>,
+    /// The text without the daemon's name and without words that contain digits, such as addresses and counts. A merged
+    /// event keeps only one text, so events with different reasons must stay separate.
+    text: String,
 }
 
 #[derive(Debug)]
 struct Entry {
     joint: Joint,
-    /// The text of the event without the name of its daemon and without numbers. Events of one kind share it.
-    kind: String,
+    kind: Kind,
     /// It stays the same as long as this program runs.
     serial: u64,
     /// The number that it is written under. It is used again when the event is no longer kept.
@@ -162,7 +174,7 @@ impl Entry {
 
 impl From<LoggedEvent> for Joint {
     fn from(event: LoggedEvent) -> Joint {
-        Joint { event: Arc::new(event), joined: 0 }
+        Joint { first: event.daemons.first().cloned(), event: Arc::new(event), joined: 0 }
     }
 }
 
@@ -171,24 +183,26 @@ impl Joint {
     pub(super) fn told(&self) -> LoggedEvent {
         let mut event = LoggedEvent::clone(&self.event);
         if self.joined > 0 {
-            event.text += &format!(" (likewise {})", many(self.joined, "more daemon"));
+            let others: NameSet =
+                event.daemons.iter().filter(|name| self.first.as_ref() != Some(name)).cloned().collect();
+            event.text += &format!(" (also {})", fitted(&others, Some(NAMES_WIDTH)));
         }
         event
     }
 }
 
-/// The text of an event without the name of its daemon and without words that have numbers: addresses and counts
-/// differ where the same happens to many.
-fn kind_of(event: &LoggedEvent) -> String {
-    let without = |text: String, daemon: &Name| text.replace(daemon.as_str(), "");
-    let text = event.daemons.iter().take(1).fold(event.text.clone(), without);
-    text.split_whitespace().filter(|word| !word.contains(|character: char| character.is_ascii_digit())).collect()
+fn kind_of(event: &LoggedEvent) -> Kind {
+    let text = match event.daemons.first() {
+        Some(daemon) => event.text.replace(daemon.as_str(), ""),
+        None => event.text.clone(),
+    };
+    let words = text.split_whitespace().filter(|word| !word.contains(|character: char| character.is_ascii_digit()));
+    Kind { code: event.code.clone(), is_warning: event.is_warning, group: event.group.clone(), text: words.collect() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::notation::NameSet;
 
     fn down(sampler: usize, at_ms: u64) -> LoggedEvent {
         let text = format!("node-{sampler} cannot be reached: cannot connect to [fd00::a{sampler}]:411: refused");
@@ -215,7 +229,7 @@ mod tests {
         let all = all(&recent);
         assert_eq!(all.len(), 2);
         assert_eq!(all[1].daemons.len(), 5_000);
-        let text = "node-1 cannot be reached: cannot connect to [fd00::a1]:411: refused (likewise 4999 more daemons)";
+        let text = "node-1 cannot be reached: cannot connect to [fd00::a1]:411: refused (also node-[2-5000])";
         assert_eq!(all[1].text, text);
     }
 
@@ -227,6 +241,16 @@ mod tests {
         recent.note(down(1, 2));
         recent.note(down(3, TOGETHER_MS + 2));
         assert_eq!(all(&recent).len(), 4);
+    }
+
+    #[test]
+    fn warning_does_not_join_the_same_event_of_a_drained_node() {
+        let mut recent = Recent::default();
+        recent.note(LoggedEvent { is_warning: false, ..down(1, 0) });
+        recent.note(down(2, 1));
+        recent.note(down(3, 2));
+        let events: Vec<_> = all(&recent).iter().map(|event| (event.is_warning, event.daemons.folded())).collect();
+        assert_eq!(events, [(false, "node-1".to_owned()), (true, "node-[2-3]".to_owned())]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! Tells the same to a command of the operator, which may send a mail or open a ticket.
+//! Runs the operator's `--notify` program, which may send a mail or open a ticket.
 //!
-//! Only the leader runs the command: once at a time, and not for long. What has been told is noted for the next leader, and
-//! for the next maestro.
+//! Only the leader runs the program, one notification at a time. Delivered notifications are recorded for the next leader
+//! and the next process.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -14,145 +14,183 @@ use serde::Serialize;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
-use tracing::info;
 
 use super::other_instances::joined;
 use super::question::ControlLoop;
-use crate::facts::{Condition, Facts};
+use crate::facts::catalog::events::notifier::NotificationsEnabled;
+use crate::facts::catalog::notifier::{NotificationFailed, NotifierError};
+use crate::facts::{Facts, now_ms};
 use crate::local::find_program;
 use crate::notation::Name;
-use crate::status::{News, Told};
+use crate::status::Status;
+use crate::status::notifications::{Notification, NotificationState, Snapshot};
 
-/// How long the command may take.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// How long the program may run.
+const PROGRAM_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long it may take until a group has another instance of maestro.
-const TAKEN_OVER_WITHIN: Duration = Duration::from_secs(60);
+/// How long another instance may take to take over a group.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The longest pause between two looks at the cluster.
-const PAUSE: Duration = Duration::from_secs(10);
+/// The longest interval between two checks of the status.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The end of what operators are told of a command that cannot tell them anything.
-const FAILS: &str = "tells nobody by --notify";
-
-/// Who is told what is not OK.
+/// The options for notifications.
 #[derive(Debug, Clone)]
 pub struct Notify {
-    /// It is run without arguments.
+    /// The program, which is run without arguments.
     pub command: PathBuf,
-    /// How long something must be so before it is told.
+    /// How long a change must last before it is notified.
     pub after: Duration,
 }
 
-/// The JSON that the command reads.
+/// The JSON that the program reads.
 #[derive(Serialize)]
-struct Call<'t> {
-    cluster: &'t str,
+struct Input<'n> {
+    cluster: &'n str,
     #[serde(flatten)]
-    news: &'t News,
+    notification: &'n Notification,
 }
 
-/// Tells for ever.
-pub(super) async fn tell(notify: Notify, control_loop: ControlLoop, facts: Facts) {
-    let Notify { command, after } = &notify;
-    let (mut is_missing, mut told) = (false, None::<Told>);
-    let (mut ready_since, mut unsettled_since) = (None, None);
+/// Sends notifications. Never returns.
+pub(super) async fn tell(options: Notify, control_loop: ControlLoop, facts: Facts) {
+    let interval = MAX_POLL_INTERVAL.min(options.after / 3);
+    let mut notifier =
+        Notifier { options, facts, state: None, is_program_missing: false, ready_since: None, unsettled_since: None };
     loop {
-        sleep(PAUSE.min(*after / 3)).await;
+        sleep(interval).await;
         let Ok(overview) = control_loop.overview().await else { continue };
         let me = overview.me.clone();
-        let is_found = find_program(command, &env::var_os("PATH").unwrap_or_default()).is_some();
-        if !is_found {
-            facts.begin(FAILS, fails(&me, format!("there is no program `{}`", command.display())));
-        } else if is_missing {
-            facts.end(FAILS, format!("`{}` is there now", command.display()));
-        }
-        is_missing = !is_found;
-        // An instance that only waits for the end of another maestro knows nothing of the cluster.
-        if overview.is_waiting || (told.is_none() && overview.unready.is_some()) {
-            (ready_since, told) = (None, None);
+        notifier.check_program(&me);
+        // A spare instance knows nothing about the cluster.
+        if overview.is_waiting || (notifier.state.is_none() && overview.unready.is_some()) {
+            notifier.ready_since = None;
+            notifier.state = None;
             continue;
         }
         let Ok(status) = joined(overview).await else { continue };
-        // While nobody leads, everything stays to be told by the next leader. One that does not answer has all that is known
-        // of the aggregators.
-        let Some(leader) = status.leader().filter(|leader| leader.silent.is_none()) else { continue };
-        let now = Instant::now();
-        // Another instance may just be taking over a group. What is wrong there has not ended only because nobody says so.
-        if status.is_settled() {
-            unsettled_since = None;
-        } else if now - *unsettled_since.get_or_insert(now) < TAKEN_OVER_WITHIN {
-            continue;
+        if notifier.may_notify(&status, &me) {
+            notifier.notify(&status, &me).await;
         }
-        // Nobody is called for what is planned.
-        let is_news = |matter: &&Condition| !matter.key.ends_with(FAILS) && matter.key != "all paused";
-        let matters = status.assessment.matters.iter().filter(is_news);
-        // Refusals and samplers that are down are found out little by little.
-        if now - *ready_since.get_or_insert(now) < *after {
-            continue;
-        }
-        // Another instance may have told something until now.
-        if leader.name != me {
-            told = None;
-            continue;
-        }
-        let told = match &mut told {
-            Some(told) => told,
-            None => {
-                facts.renew().await;
-                let known = facts.told().and_then(|text| serde_json::from_str(&text).ok());
-                info!("`{}` is run from now on when something begins or ends that is not OK", command.display());
-                told.insert(known.unwrap_or_else(|| Told::all(matters.clone(), status.at_ms)))
-            }
-        };
-        if !is_found {
-            continue;
-        }
-        let is_drained = |name: &Name| status.aggregator(name).is_some_and(|one| one.drained.is_some());
-        told.forget(|name| !is_drained(name) && status.out_of_service(name).is_none());
-        for news in told.look(matters, *after, status.at_ms) {
-            match notify.run(&Call { cluster: &status.cluster, news: &news }).await {
-                Ok(()) => facts.end(FAILS, format!("`{}` works again", command.display())),
-                Err(reason) => facts.begin(FAILS, fails(&me, format!("`{}` {reason}", command.display()))),
-            }
-        }
-        serde_json::to_string(told).into_iter().for_each(|text| facts.note_told(text));
     }
 }
 
-fn fails(me: &Name, reason: String) -> Condition {
-    Condition::advisory(format!("maestro {me} {FAILS}")).advice(reason)
+struct Notifier {
+    options: Notify,
+    facts: Facts,
+    /// `None` until this instance sends the notifications.
+    state: Option<NotificationState>,
+    is_program_missing: bool,
+    ready_since: Option<Instant>,
+    unsettled_since: Option<Instant>,
+}
+
+impl Notifier {
+    fn check_program(&mut self, me: &Name) {
+        let is_missing = find_program(&self.options.command, &env::var_os("PATH").unwrap_or_default()).is_none();
+        if is_missing {
+            self.report_failure(me, NotifierError::NotFound);
+        } else if self.is_program_missing {
+            self.facts.clear(NotificationFailed::CODE);
+        }
+        self.is_program_missing = is_missing;
+    }
+
+    /// Returns whether this instance is the leader, and the status is complete enough to base notifications on.
+    fn may_notify(&mut self, status: &Status, me: &Name) -> bool {
+        // Without a leader, the next one sends what is due. A leader that does not respond has the state of the
+        // aggregators, so the status is incomplete.
+        let Some(leader) = status.leader().filter(|leader| leader.silent.is_none()) else { return false };
+        let now = Instant::now();
+        // While another instance takes over a group, the problems of that group are missing but have not ended.
+        if status.is_settled() {
+            self.unsettled_since = None;
+        } else if now - *self.unsettled_since.get_or_insert(now) < TAKEOVER_TIMEOUT {
+            return false;
+        }
+        // After a start, rejected commands and samplers that are down are discovered gradually.
+        if now - *self.ready_since.get_or_insert(now) < self.options.after {
+            return false;
+        }
+        if leader.name != *me {
+            // The leader changes the stored state, so this copy becomes outdated.
+            self.state = None;
+        }
+        leader.name == *me
+    }
+
+    async fn notify(&mut self, status: &Status, me: &Name) {
+        let snapshot = Snapshot::of(status);
+        let mut state = match self.state.take() {
+            Some(state) => state,
+            None => self.load_state(&snapshot).await,
+        };
+        let mut due = state.poll(&snapshot, self.options.after);
+        if self.is_program_missing {
+            due.clear();
+        }
+        for pending in due {
+            let input = Input { cluster: &status.cluster, notification: &pending.notification };
+            if let Err(error) = self.options.run(&input).await {
+                state.record_failure(&pending, now_ms());
+                self.report_failure(me, error);
+                // The program may have hung, so the other notifications wait for a current status.
+                break;
+            }
+            state.record_delivery(pending, status.at_ms);
+            self.facts.clear(NotificationFailed::CODE);
+            self.save(&state);
+        }
+        self.save(&state);
+        self.state = Some(state);
+    }
+
+    async fn load_state(&self, snapshot: &Snapshot<'_>) -> NotificationState {
+        self.facts.renew().await;
+        let stored = self.facts.told().and_then(|json| serde_json::from_str(&json).ok());
+        self.facts.emit(NotificationsEnabled { program: self.options.command.clone() });
+        stored.unwrap_or_else(|| NotificationState::assuming_notified(snapshot))
+    }
+
+    fn save(&self, state: &NotificationState) {
+        if let Ok(json) = serde_json::to_string(state) {
+            self.facts.note_told(json);
+        }
+    }
+
+    fn report_failure(&self, me: &Name, error: NotifierError) {
+        self.facts.raise(NotificationFailed { instance: me.clone(), program: self.options.command.clone(), error });
+    }
 }
 
 impl Notify {
-    /// Runs the command to its end, or ends it.
-    async fn run(&self, call: &Call<'_>) -> Result<(), String> {
-        let cannot = |error: io::Error| format!("cannot be run: {error}");
-        let mut text = serde_json::to_vec(call).map_err(|error| cannot(error.into()))?;
-        text.push(b'\n');
+    /// Runs the program until it exits or times out.
+    async fn run(&self, input: &Input<'_>) -> Result<(), NotifierError> {
+        let cannot_start = |error: io::Error| NotifierError::CannotStart(error.to_string());
+        let mut json = serde_json::to_vec(input).map_err(|error| cannot_start(error.into()))?;
+        json.push(b'\n');
         let mut command = Command::new(&self.command);
-        // Its complaints go to the log. In a group of its own, all that it has started can be ended with it,
-        // and a mail that is on its way is sent even if maestro ends.
+        // Standard error goes to the log. In its own process group, the program can be killed with all its children,
+        // and it can finish sending a mail if maestro exits.
         command.stdin(Stdio::piped()).stdout(Stdio::null()).process_group(0);
-        let mut child = command.spawn().map_err(cannot)?;
-        let input = child.stdin.take();
-        let ending = async {
-            if let Some(mut input) = input {
-                // It need not read.
-                let _ = input.write_all(&text).await;
+        let mut child = command.spawn().map_err(cannot_start)?;
+        let stdin = child.stdin.take();
+        let exit = async {
+            if let Some(mut stdin) = stdin {
+                // The program does not have to read its input.
+                let _ = stdin.write_all(&json).await;
             }
             child.wait().await
         };
-        match timeout(PATIENCE, ending).await {
+        match timeout(PROGRAM_TIMEOUT, exit).await {
             Ok(Ok(status)) if status.success() => Ok(()),
-            Ok(Ok(status)) => Err(format!("has failed ({status}); what it said stands in the log")),
-            Ok(Err(error)) => Err(cannot(error)),
+            Ok(Ok(status)) => Err(NotifierError::Failed(status.to_string())),
+            Ok(Err(error)) => Err(cannot_start(error)),
             Err(_) => {
                 if let Some(group) = child.id().and_then(|id| i32::try_from(id).ok()) {
                     let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
                 }
                 let _ = child.wait().await;
-                Err(format!("has taken {} s, and was killed", PATIENCE.as_secs()))
+                Err(NotifierError::TimedOut(PROGRAM_TIMEOUT))
             }
         }
     }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::conditions::{conditions, is_lost, lost_stores};
 use super::{CodeSummary, Group, Status, Uncollected, Why};
 use crate::facts::{Condition, Tone};
+use crate::notation::NameSet;
 use crate::notation::words::{NAMES_WIDTH, are, fitted, many};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -17,6 +18,9 @@ pub struct Assessment {
     /// The same conditions with one entry per code. Releases without codes do not send this.
     #[serde(default)]
     pub by_code: Vec<CodeSummary>,
+    /// The daemons with a producer that is not being collected, including drained ones.
+    #[serde(skip)]
+    pub uncollected: NameSet,
 }
 
 impl Assessment {
@@ -28,7 +32,7 @@ impl Assessment {
             None | Some(Tone::Drained) => Tone::Well,
             Some(worst) => worst,
         };
-        Assessment { tone, sentence: sentence(status), matters, by_code: Vec::new() }
+        Assessment { tone, sentence: sentence(status), matters, ..Assessment::default() }
     }
 }
 
@@ -113,8 +117,12 @@ fn not_lost(first: &[&Group], status: &Status) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::notation::{Name, NameSet};
-    use crate::status::{Aggregator, Configuration, DaemonState, Down, Drained, Maestro, Refusal, Verdict};
+    use crate::facts::Code;
+    use crate::facts::catalog::collection::{Obstacle, ProducersNotCollected};
+    use crate::facts::catalog::daemons::{AggregatorDown, AggregatorDrained, Failover, SamplerDown};
+    use crate::facts::catalog::instances::NoLeader;
+    use crate::notation::Name;
+    use crate::status::{Aggregator, Configuration, DaemonState, Down, Drained, Exempted, Maestro, Refusal, Verdict};
 
     const NOW_MS: u64 = 1_000_000;
     const LONG_AGO_MS: u64 = 400_000;
@@ -147,34 +155,39 @@ mod tests {
         DaemonState::Down { reason: "connection lost".to_owned() }
     }
 
-    /// The tone, the sentence, and the matters in the order in which they are shown.
-    fn judged(status: &Status) -> (Tone, String, Vec<String>) {
-        let Assessment { tone, sentence, matters } = Assessment::of(status);
-        (tone, sentence, matters.into_iter().map(|matter| format!("{}. {}", matter.what, matter.doing)).collect())
+    /// Returns the severity, the sentence, and the code and severity of each condition in the order shown.
+    fn judged(status: &Status) -> (Tone, String, Vec<(Code, Tone)>) {
+        let Assessment { tone, sentence, matters, .. } = Assessment::of(status);
+        (tone, sentence, matters.into_iter().map(|matter| (matter.code, matter.tone)).collect())
     }
 
-    fn expected(tone: Tone, sentence: &str, matters: &[&str]) -> (Tone, String, Vec<String>) {
-        (tone, sentence.to_owned(), matters.iter().map(|text| (*text).to_owned()).collect())
+    fn expected(tone: Tone, sentence: &str, matters: &[(Code, Tone)]) -> (Tone, String, Vec<(Code, Tone)>) {
+        (tone, sentence.to_owned(), matters.to_vec())
+    }
+
+    /// Returns the details of the most severe condition.
+    fn worst<T: Clone + 'static>(status: &Status) -> T {
+        Assessment::of(status).matters[0].details.get::<T>().unwrap().clone()
     }
 
     const ALL: &str = "All 8 producers are collected";
 
     #[test]
-    fn a_lost_aggregator_is_a_warning_when_the_others_do_its_work() {
+    fn aggregator_that_is_down_is_a_warning_when_its_group_takes_over() {
         let mut status = well();
         assert_eq!(judged(&status), expected(Tone::Well, ALL, &[]));
         status.groups[0].aggregators[1].state = down();
-        let matter = "agg-2 is down. Connection lost. The others collect its producers.";
         let sentence = "All 8 producers are collected, 1 aggregator is down";
-        assert_eq!(judged(&status), expected(Tone::Warning, sentence, &[matter]));
+        assert_eq!(judged(&status), expected(Tone::Warning, sentence, &[(AggregatorDown::CODE, Tone::Warning)]));
+        assert_eq!(worst::<AggregatorDown>(&status).failover, Failover::Complete { last: None });
+        assert_eq!(status.verdict(0), Verdict::Ok);
         status.groups[0].aggregators[2].state = down();
-        let matter = "2 aggregators of agg-[1-3] are down. Connection lost. The others collect their producers. \
-                      Only agg-1 is left in this group.";
-        assert_eq!(judged(&status).2, [matter]);
+        assert_eq!(worst::<AggregatorDown>(&status).failover, Failover::Complete { last: Some("agg-1".into()) });
+        assert_eq!(status.verdict(0), Verdict::Warning);
     }
 
     #[test]
-    fn a_cluster_without_a_store_is_the_worst_at_once() {
+    fn cluster_without_a_store_is_critical_at_once() {
         let mut status = well();
         status.groups[1].stores = names(&["csv"]);
         status.groups[1].aggregators[0].state = down();
@@ -184,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn all_is_well_only_when_the_first_samples_have_come() {
+    fn cluster_is_not_ok_before_its_first_samples() {
         let mut status = well();
         let first = missing(Why::NotReady, LONG_AGO_MS, &["node-1"]);
         status.groups[0].uncollected = vec![Uncollected { is_first: true, ..first }];
@@ -194,55 +207,59 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_collected_is_an_alarm_unless_it_has_just_begun() {
+    fn uncollected_producers_are_critical_after_the_grace_period() {
         let mut status = well();
         let sentence = "2 of 8 producers are not collected";
-        let what = "2 producers of agg-[1-3] are not collected";
-        for (since_ms, tone, doing) in [
-            (NOW_MS - 2_000, Tone::Warning, "Their aggregators are connecting. That takes a second or two."),
-            (LONG_AGO_MS, Tone::Alarm, "The aggregator has no connection. It keeps trying."),
-        ] {
+        for (since_ms, tone, obstacle) in
+            [(NOW_MS - 2_000, Tone::Warning, Obstacle::Connecting), (LONG_AGO_MS, Tone::Alarm, Obstacle::NotConnected)]
+        {
             status.groups[0].uncollected = vec![missing(Why::NotConnected, since_ms, &["node-1", "node-2"])];
-            assert_eq!(judged(&status), expected(tone, sentence, &[&format!("{what}. {doing}")]));
+            assert_eq!(judged(&status), expected(tone, sentence, &[(ProducersNotCollected::CODE, tone)]));
+            assert_eq!(worst::<ProducersNotCollected>(&status).obstacle, obstacle);
         }
     }
 
     #[test]
-    fn what_a_producer_is_not_collected_for_is_told_as_soon_as_it_is_known() {
+    fn specific_cause_is_reported_as_soon_as_it_is_known() {
         let mut status = well();
         let cause = "They have not advertised themselves.".to_owned();
         let missing = missing(Why::NotConnected, NOW_MS - 2_000, &["node-1"]);
-        status.groups[0].uncollected = vec![Uncollected { cause, ..missing }];
-        let matter = "1 producer of agg-[1-3] is not collected. They have not advertised themselves.";
-        assert_eq!(judged(&status), expected(Tone::Warning, "1 of 8 producers is not collected", &[matter]));
+        status.groups[0].uncollected = vec![Uncollected { cause: cause.clone(), ..missing }];
+        let condition = Assessment::of(&status).matters.remove(0);
+        assert_eq!((condition.tone, condition.doing), (Tone::Warning, cause));
     }
 
     #[test]
-    fn a_sampler_that_is_down_is_told_once() {
+    fn sampler_that_is_down_has_one_condition() {
         let mut status = well();
         let reason = "connection refused".to_owned();
         let why = Why::DaemonDown { reason: reason.clone() };
         status.groups[0].uncollected = vec![missing(why, LONG_AGO_MS, &["node-1-ep"])];
         status.samplers.down =
             vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
-        let matter = "1 sampler is down. Connection refused. Collected again as soon as it is back.";
-        assert_eq!(judged(&status), expected(Tone::Alarm, "1 of 8 producers is not collected", &[matter]));
-        // Among many, one is always down.
+        let only = |tone| [(SamplerDown::CODE, tone)];
+        assert_eq!(judged(&status), expected(Tone::Alarm, "1 of 8 producers is not collected", &only(Tone::Alarm)));
+        // Among many nodes, one is always down.
         status.groups[0].producers = 10;
-        assert_eq!(judged(&status), expected(Tone::Warning, "1 of 10 producers is not collected", &[matter]));
+        let sentence = "1 of 10 producers is not collected";
+        assert_eq!(judged(&status), expected(Tone::Warning, sentence, &only(Tone::Warning)));
     }
 
     #[test]
-    fn all_is_not_well_while_a_daemon_refuses_a_part_of_its_configuration() {
+    fn rejected_command_is_a_warning_unless_its_sampler_is_drained() {
         let mut status = well();
-        status.refusals = vec![Refusal { subject: "plugin vmstat".into(), ..Refusal::default() }];
-        status.assessment = Assessment::of(&status);
-        assert_eq!(status.assessment.sentence, "All 8 producers are collected, 1 command is refused");
+        let daemons = names(&["node-1", "node-2"]);
+        status.refusals = vec![Refusal { subject: "plugin vmstat".into(), daemons, ..Refusal::default() }];
+        assert_eq!(Assessment::of(&status).sentence, "All 8 producers are collected, 1 command is refused");
+        status.out_of_service = vec![Exempted { daemons: names(&["node-1"]), ..Exempted::default() }];
         assert_eq!(status.verdict(0), Verdict::Warning);
+        assert_eq!(Assessment::of(&status).matters[0].names, names(&["node-2"]));
+        status.out_of_service[0].daemons.insert("node-2".into());
+        assert_eq!(status.verdict(0), Verdict::Ok);
     }
 
     #[test]
-    fn an_aggregator_that_is_down_like_a_sampler_is_told_apart_from_it() {
+    fn aggregator_and_sampler_with_the_same_reason_have_separate_conditions() {
         let mut status = well();
         let reason = "connection refused".to_owned();
         let why = Why::DaemonDown { reason: reason.clone() };
@@ -251,13 +268,9 @@ mod tests {
         status.groups[1].uncollected = vec![missing(why, LONG_AGO_MS, &["agg-1-ep"])];
         status.samplers.down =
             vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
-        let matters = [
-            "1 producer of top is not collected. Its daemon is down (connection refused). Collected again as soon as it is back.",
-            "1 sampler is down. Connection refused. Collected again as soon as it is back.",
-        ];
+        let matters = [(ProducersNotCollected::CODE, Tone::Alarm), (SamplerDown::CODE, Tone::Warning)];
         let sentence = "1 of 3 aggregators and 1 of 10 producers are not collected";
         assert_eq!(judged(&status), expected(Tone::Alarm, sentence, &matters));
-        assert_eq!(Assessment::of(&status).matters[1].tone, Tone::Warning);
     }
 
     #[test]
@@ -266,25 +279,25 @@ mod tests {
         status.groups[0].uncollected = vec![missing(Why::NotConnected, LONG_AGO_MS, &["node-1"])];
         status.groups[1].uncollected = vec![missing(Why::NoAggregator, LONG_AGO_MS, &["agg-1", "agg-2", "agg-3"])];
         status.groups[1].aggregators[0].state = down();
-        status.maestros[0].suspended = Some("etcd does not answer".to_owned());
+        status.maestros[0].suspended = Some("etcd is unreachable".to_owned());
         let sentence =
             "3 of 3 aggregators and 1 of 8 producers are not collected, 1 aggregator is down, no maestro leads";
         assert_eq!(judged(&status).1, sentence);
     }
 
     #[test]
-    fn a_drain_is_no_trouble_even_if_the_aggregator_is_stopped_then() {
+    fn drained_aggregator_is_no_problem_even_if_it_is_stopped() {
         let mut status = well();
         status.groups[0].aggregators[1].drained = Some(Drained { left: 3, ..Drained::default() });
-        let matter = "agg-2 is drained. 3 producers yet to be handed over.";
-        assert_eq!(judged(&status), expected(Tone::Moving, ALL, &[matter]));
+        assert_eq!(judged(&status), expected(Tone::Moving, ALL, &[(AggregatorDrained::CODE, Tone::Moving)]));
+        assert_eq!(worst::<AggregatorDrained>(&status).remaining, 3);
         status.groups[0].aggregators[1].drained = Some(Drained::default());
         status.groups[0].aggregators[1].state = down();
-        assert_eq!(judged(&status), expected(Tone::Well, ALL, &["agg-2 is drained. The others have its work."]));
+        assert_eq!(judged(&status), expected(Tone::Well, ALL, &[(AggregatorDrained::CODE, Tone::Drained)]));
     }
 
     #[test]
-    fn a_maestro_that_has_just_started_raises_no_alarm() {
+    fn maestro_that_has_just_started_raises_no_alarm() {
         let mut status = well();
         status.groups[0].uncollected = vec![missing(Why::NotPlanned, NOW_MS - 2_000, &["node-1"])];
         let (tone, sentence, _) = judged(&status);
@@ -295,11 +308,11 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_comes_first_and_a_cluster_without_a_leader_is_a_warning() {
+    fn worst_condition_comes_first_and_a_cluster_without_a_leader_is_a_warning() {
         let mut status = well();
         status.maestros[0].leads = false;
-        let matter = "No maestro leads. Nobody takes over if an aggregator fails.";
-        assert_eq!(judged(&status), expected(Tone::Warning, &format!("{ALL}, no maestro leads"), &[matter]));
+        let sentence = format!("{ALL}, no maestro leads");
+        assert_eq!(judged(&status), expected(Tone::Warning, &sentence, &[(NoLeader::CODE, Tone::Warning)]));
         status.groups[0].uncollected = vec![
             missing(Why::Stale, LONG_AGO_MS, &["node-1"]),
             missing(Why::NoSets, LONG_AGO_MS, &["node-2", "node-3"]),

@@ -124,6 +124,8 @@ impl Status {
                 }
             }
         }
+        let uncollected = self.groups.iter().flat_map(|group| &group.uncollected).flat_map(|these| &these.producers);
+        self.assessment.uncollected = uncollected.map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
         for matter in &mut self.assessment.matters {
             for names in std::iter::once(&mut matter.names).chain(matter.cases.iter_mut().map(|(_, names)| names)) {
                 *names = names.iter().map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
@@ -210,6 +212,9 @@ fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, 
 mod tests {
     use super::*;
     use crate::cluster::AggregatorGroup;
+    use crate::facts::ConditionId;
+    use crate::facts::catalog::collection::ProducersNotCollected;
+    use crate::facts::catalog::instances::InstanceUnreachable;
     use crate::spec;
     use crate::status::{Configuration, Maestro};
 
@@ -241,6 +246,7 @@ mod tests {
         let (name, AggregatorGroup { .. }) = cluster.groups.first_key_value().unwrap();
         let uncollected = |why, producers: &[&str]| Uncollected {
             cause: String::new(),
+            cause_key: String::new(),
             is_first: false,
             why,
             aggregator: Some("agg-1".into()),
@@ -280,7 +286,7 @@ mod tests {
         let expected = [uncollected(reason, &["node-3-ep"]), uncollected(Why::NotConnected, &["node-4-ep"])];
         assert_eq!(joined.groups[0].uncollected, expected);
         let matters = &joined.assessment.matters;
-        let matter = matters.iter().find(|matter| matter.what.ends_with("not collected")).unwrap();
+        let matter = matters.iter().find(|matter| matter.code == ProducersNotCollected::CODE).unwrap();
         assert_eq!(matter.names, names(&["node-4"]), "the operator knows daemons");
         assert_eq!(joined.maestros[1].suspended.as_deref(), Some("it is just starting"));
         assert_eq!(joined.maestros[2].silent.as_deref(), Some("no answer"));
@@ -302,7 +308,7 @@ mod tests {
         assert_eq!(group.uncollected[0].why, Why::Unknown);
         assert!(!joined.is_complete());
         assert_eq!(joined.assessment.sentence, "It is unknown whether all producers are collected");
-        assert_eq!(joined.assessment.matters[1].what, "maestro b:1 cannot be asked");
+        assert_eq!(joined.assessment.matters[1].id(), ConditionId::new(InstanceUnreachable::CODE, "b:1"));
     }
 
     #[test]

@@ -2,7 +2,6 @@
 //!
 //! An instance fills in what it knows. [`Status::join`] puts together what several instances know.
 
-mod calls;
 mod conditions;
 pub(crate) mod exempted;
 mod findings;
@@ -10,6 +9,7 @@ mod first_line;
 mod group;
 mod join;
 pub(crate) mod nodes;
+pub mod notifications;
 pub(crate) mod one_daemon;
 mod refusal;
 pub mod text;
@@ -25,7 +25,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::{Condition, LoggedEvent, Tone};
 use crate::notation::{Name, NameSet, counted};
-pub use calls::{News, Told};
 pub use conditions::CodeSummary;
 pub(crate) use conditions::loses_rows;
 pub use first_line::Assessment;

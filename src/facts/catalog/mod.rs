@@ -30,6 +30,7 @@ pub mod events;
 pub mod host;
 pub mod instances;
 pub mod metric_sets;
+pub mod notifier;
 pub mod plugins;
 mod reasons;
 pub mod storage;
@@ -52,6 +53,7 @@ pub fn condition_codes() -> BTreeSet<Code> {
         host::CODES,
         instances::CODES,
         metric_sets::CODES,
+        notifier::CODES,
         plugins::CODES,
         storage::CODES,
     ];

@@ -1,5 +1,7 @@
 //! Tells the state of a cluster in plain text, for `maestro_ctrl status` and for `curl`.
 
+mod conditions;
+mod name_lists;
 mod overview;
 mod table;
 

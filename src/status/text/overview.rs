@@ -1,17 +1,18 @@
 //! The state of a whole cluster as text: first how it is, then what matters, then who collects what.
 
+use super::conditions::condition_lines;
+use super::name_lists::{NameLists, room};
 use super::table::table;
-use crate::facts::{Condition, Tone};
 use crate::notation::NameSet;
 use crate::notation::words::{age, fitted, lasting, many, rate};
 use crate::status::conditions::is_lost;
 use crate::status::group::UNSEEN;
 use crate::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
 
-/// A list of names is given at least so much room, however narrow the terminal is.
-const LEAST_WIDTH: usize = 24;
 /// The first line gives the names of what is not collected so much room.
 const NAMES_IN_HEADLINE: usize = 60;
+
+const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.\n";
 
 /// The status as text for a terminal of this width; `None` for all names. The first line begins with the
 /// `verdict`.
@@ -20,9 +21,7 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     let mut lines = vec![headline(status, verdict, &mut lists)];
     if !status.assessment.matters.is_empty() {
         lines.push(String::new());
-        for matter in &status.assessment.matters {
-            lines.extend(told(matter, status, width, &mut lists));
-        }
+        lines.extend(condition_lines(status, width, &mut lists));
     }
     if !status.groups.is_empty() {
         lines.push(String::new());
@@ -33,25 +32,8 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     lines.extend(service(status));
     let text = lines.join("\n") + "\n";
     let is_cut = width.is_some() && lists.is_any_truncated;
-    let hint = "Lists are cut to the width of the terminal: `maestro_ctrl status | less -S` shows all names.\n";
+    let hint = TRUNCATION_HINT;
     if is_cut { text + hint } else { text }
-}
-
-/// Formats the name lists of one overview, and records whether any of them had to be truncated.
-#[derive(Default)]
-struct NameLists {
-    is_any_truncated: bool,
-}
-
-impl NameLists {
-    /// Returns the names as a hostlist, truncated to `width` characters if a width is given.
-    fn fit(&mut self, names: &NameSet, width: Option<usize>) -> String {
-        let list = fitted(names, width);
-        if width.is_some() && list != names.folded() {
-            self.is_any_truncated = true;
-        }
-        list
-    }
 }
 
 /// One line that says how the cluster is, and who is not collected: the output of a monitoring check.
@@ -67,28 +49,9 @@ fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String 
     format!("{verdict}: {}{detail}", status.assessment.sentence)
 }
 
-/// A matter in a line, and the names of those concerned in another one.
-fn told(matter: &Condition, status: &Status, width: Option<usize>, lists: &mut NameLists) -> Vec<String> {
-    let Condition { tone, what, since_ms, doing, names, .. } = matter;
-    let word = match tone {
-        Tone::Alarm => "CRITICAL: ",
-        Tone::Warning => "WARNING: ",
-        _ => "",
-    };
-    let lasts = since_ms.map(|since_ms| format!(" ({})", lasting(status.at_ms.saturating_sub(since_ms))));
-    let line = format!("{word}{what}{}. {doing}", lasts.unwrap_or_default());
-    let names = (!names.is_empty()).then(|| format!("    {}", lists.fit(names, room(width, 4))));
-    std::iter::once(line).chain(names).collect()
-}
-
 /// ` for 12 min`
 pub(crate) fn since(status: &Status, since_ms: Option<u64>) -> String {
     since_ms.map_or_else(String::new, |since_ms| format!(" for {}", lasting(status.at_ms.saturating_sub(since_ms))))
-}
-
-/// The room that is left for names after so many characters.
-fn room(width: Option<usize>, used: usize) -> Option<usize> {
-    width.map(|width| width.saturating_sub(used).max(LEAST_WIDTH))
 }
 
 /// The table of the aggregators by their groups. In each group, those with trouble come first.
@@ -104,7 +67,7 @@ fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> 
     title.push("COLLECTS FROM".to_owned());
     let mut rows = vec![title];
     for group in &status.groups {
-        let alone = if group.aggregators.len() == 1 { "; no other could take over" } else { "" };
+        let alone = if group.aggregators.len() == 1 { ", no spare aggregator" } else { "" };
         let stores = match group.stores.is_empty() {
             true => String::new(),
             false => {
@@ -155,15 +118,15 @@ fn row(status: &Status, aggregator: &Aggregator, is_weighed: bool) -> Vec<String
 pub(crate) fn state(status: &Status, aggregator: &Aggregator) -> String {
     let since_ms = aggregator.since_ms;
     let word = match &aggregator.state {
-        DaemonState::Unknown => "not heard of yet".to_owned(),
+        DaemonState::Unknown => "unknown".to_owned(),
         DaemonState::Up => format!("up{}", since(status, since_ms)),
-        DaemonState::Returning { in_s } => format!("back, gets work in {in_s} s"),
+        DaemonState::Returning { in_s } => format!("up, producers return in {in_s} s"),
         DaemonState::Down { .. } => format!("down{}", since(status, since_ms)),
     };
     match &aggregator.drained {
         Some(drained) => {
             let by = if drained.is_configured { " by the configuration" } else { "" };
-            let left = if drained.left > 0 { format!(", {} left", drained.left) } else { String::new() };
+            let left = if drained.left > 0 { format!(", {} to hand over", drained.left) } else { String::new() };
             format!("{word}, drained{}{by}{left}", since(status, drained.terms.since_ms))
         }
         None => word,
@@ -174,11 +137,11 @@ pub(crate) fn samplers(Status { samplers, out_of_service, .. }: &Status) -> Stri
     let down: usize = samplers.down.iter().map(|down| down.daemons.len()).sum();
     let unknown = match samplers.unknown.len() {
         0 => String::new(),
-        unknown => format!(", {unknown} not heard of yet"),
+        unknown => format!(", {unknown} not contacted yet"),
     };
     let exempted = match out_of_service.iter().map(|one| one.daemons.len()).sum() {
         0_usize => String::new(),
-        exempted => format!(", {exempted} of them out of service"),
+        exempted => format!("; {exempted} drained (up or down)"),
     };
     format!("{} up, {down} down{unknown}{exempted}", samplers.up.len())
 }
@@ -189,7 +152,7 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
     let mut lines = Vec::new();
     if gaps.incidents > 0 {
         lines.push(format!(
-            "lost within a day: about {} in {}, the last one {} ago; `maestro_ctrl events --since 1day` tells of whom",
+            "lost in the last 24 h: about {} in {} (latest {} ago). For details, run `maestro_ctrl events --since 1day`.",
             many(gaps.samples, "sample"),
             many(gaps.incidents, "incident"),
             lasting(status.at_ms.saturating_sub(gaps.last_ms))
@@ -197,19 +160,18 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
     }
     for maestro in maestros {
         let role = match maestro {
-            Maestro { is_alive: false, .. } => "is down".to_owned(),
-            Maestro { silent: Some(reason), .. } => format!("cannot be asked: {reason}"),
-            Maestro { suspended: Some(reason), .. } => format!("suspended: {reason}"),
-            Maestro { leads: true, .. } => "leads".to_owned(),
-            _ => "follows the leader".to_owned(),
+            Maestro { is_alive: false, .. } => "down".to_owned(),
+            Maestro { silent: Some(reason), .. } => format!("status unavailable ({reason})"),
+            Maestro { suspended: Some(reason), .. } => format!("suspended ({reason})"),
+            Maestro { leads: true, .. } => "leader".to_owned(),
+            _ => "follower".to_owned(),
         };
-        lines.push(format!("maestro {}: {role}", maestro.name));
+        lines.push(format!("maestro instance {}: {role}", maestro.name));
     }
-    lines.extend(configuration.trouble.iter().map(|trouble| format!("configuration: {trouble}")));
     let age = since(status, Some(configuration.since_ms));
     lines.push(match configuration.daemons {
         0 => "configuration: none yet".to_owned(),
-        daemons => format!("configuration: {}, {}, in force{age}", status.cluster, many(daemons, "daemon")),
+        daemons => format!("configuration: {}, {}, active{age}", status.cluster, many(daemons, "daemon")),
     });
     lines
 }
@@ -219,7 +181,7 @@ mod tests {
     use super::*;
     use crate::cluster::{Cluster, Exemption};
     use crate::notation::Name;
-    use crate::status::{Configuration, Drained, Group, Newest, Uncollected, Why};
+    use crate::status::{Configuration, Down, Drained, Exempted, Group, Newest, Uncollected, Why};
 
     fn names(prefix: &str, numbers: impl Iterator<Item = usize>) -> NameSet {
         numbers.map(|number| Name::from(format!("{prefix}-{number}"))).collect()
@@ -228,7 +190,7 @@ mod tests {
     #[test]
     fn truncation_hint_appears_only_if_a_list_was_cut_to_a_terminal() {
         let status = large();
-        let has_hint = |width| overview(&status, width, status.verdict(0)).contains("Lists are cut");
+        let has_hint = |width| overview(&status, width, status.verdict(0)).ends_with(TRUNCATION_HINT);
         assert!(has_hint(Some(80)));
         assert!(!has_hint(Some(usize::MAX)));
         assert!(!has_hint(None));
@@ -275,9 +237,8 @@ mod tests {
             let text = text(large(), width);
             let lines: Vec<&str> = text.lines().collect();
             assert_eq!(lines[0], "OK: All 30000 producers are collected, 1 aggregator is down");
-            let matter = "WARNING: agg-3 is down (12 min). Connection lost: reset. The others collect its producers.";
-            assert_eq!(lines[2], matter);
-            assert!(lines[6].starts_with("  agg-3     down for 12 min"), "{text}");
+            assert!(lines[2].starts_with("WARNING: agg-3 ") && lines[2].ends_with(" [AGGREGATOR_DOWN]"), "{text}");
+            assert!(lines[7].starts_with("  agg-3     down for 12 min"), "{text}");
             let widest = lines.iter().filter(|line| line.starts_with("  agg-")).map(|line| line.chars().count()).max();
             assert!(widest <= Some(width) && lines.len() < 80, "{text}");
         }
@@ -288,6 +249,7 @@ mod tests {
         let mut status = large();
         status.groups[0].uncollected = vec![Uncollected {
             cause: String::new(),
+            cause_key: String::new(),
             is_first: false,
             is_out_of_service: false,
             why: Why::NoSets,
@@ -295,14 +257,8 @@ mod tests {
             since_ms: 1_700_000,
             producers: names("orion", 7..=8),
         }];
-        let begin = "CRITICAL: 2 of 30000 producers are not collected, 1 aggregator is down. Missing: orion-[7-8]
-
-CRITICAL: 2 producers of agg-[1-64] are not collected (20 s). Connected, but no metric sets are offered. \
-                     The plugins do not run, or refuse their configuration.
-    orion-[7-8]
-WARNING: agg-3 is down";
-        let text = text(status, 100);
-        assert!(text.starts_with(begin), "{text}");
+        status.groups[0].aggregators.truncate(4);
+        crate::golden::compare("status/uncollected.txt", &text(status, 100));
     }
 
     #[test]
@@ -338,7 +294,7 @@ WARNING: agg-3 is down";
             left: 2,
         });
         let text = text(status, 160);
-        assert!(text.contains("  up, drained for 12 min by the configuration, 2 left  "), "{text}");
+        assert!(text.contains("  up, drained for 12 min by the configuration, 2 to hand over  "), "{text}");
     }
 
     #[test]
@@ -355,6 +311,30 @@ WARNING: agg-3 is down";
         let mut status = large();
         status.maestros[0].silent = Some("no answer".to_owned());
         let text = text(status, 80);
-        assert!(text.contains("maestro m-1: cannot be asked: no answer\n"), "{text}");
+        assert!(
+            text.lines().any(|line| line.starts_with("maestro instance m-1") && line.contains("no answer")),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn conditions_with_one_code_fold_into_one_line() {
+        let mut status = large();
+        status.groups[0].aggregators.truncate(4);
+        for number in 1..=100 {
+            let terms =
+                Exemption { since_ms: Some(number as u64), reason: format!("ticket {number}"), ..Exemption::default() };
+            status.out_of_service.push(Exempted { daemons: names("orion", 7 * number..=7 * number), terms });
+        }
+        for number in 1..=7 {
+            let daemons = names("orion", 1_000 * number..=1_000 * number + 1);
+            status.samplers.down.push(Down {
+                reason: format!("error {number}"),
+                since_ms: 1_000,
+                is_older: false,
+                daemons,
+            });
+        }
+        crate::golden::compare("status/folded.txt", &text(status, 100));
     }
 }

@@ -6,6 +6,7 @@ pub mod daemons;
 pub mod drains;
 pub mod failover;
 pub mod instances;
+pub mod notifier;
 pub mod service;
 pub mod supervision;
 
@@ -19,6 +20,7 @@ pub(super) fn codes() -> impl Iterator<Item = Code> {
         drains::CODES,
         failover::CODES,
         instances::CODES,
+        notifier::CODES,
         service::CODES,
         supervision::CODES,
     ];

@@ -1,0 +1,334 @@
+//! One problem, from its first notification to its last.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::case::{self, Case};
+use super::notification::{Notification, Transition};
+use super::snapshot::Snapshot;
+use crate::facts::catalog::instances::Unclassified;
+use crate::facts::{Code, Condition, ConditionId, Phrase, Tone, in_ms, utc};
+use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::notation::{ExponentialBackoff, Name, NameSet, printable};
+
+/// The delay before a failed notification is retried.
+const RETRY_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
+
+/// How long a new process may take to find an audited problem again. Until then, its absence is no recovery.
+const REDISCOVERY_TIMEOUT_MS: u64 = 90_000;
+
+/// Returns whether a key belongs to a problem that maestro finds by periodic checks, and not from the state of its
+/// connections.
+pub(super) fn is_audited(key: &str) -> bool {
+    key.starts_with("found ")
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Problem {
+    /// `None` if a release without codes has stored the problem, and it has not been seen since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) id: Option<ConditionId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    group: Option<Name>,
+    /// The severity in the last notification.
+    tone: Tone,
+    #[serde(rename = "called_ms")]
+    notified_ms: u64,
+    /// The start that the notifications report, until the problem ends. Earlier releases did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    began_ms: Option<u64>,
+    /// The texts of the condition, which are needed after it has ended.
+    phrase: Option<Box<Phrase>>,
+    pub(super) what: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    resolution: String,
+    /// A problem that affects no particular daemon has one case, with an empty name.
+    #[serde(with = "case")]
+    cases: BTreeMap<Name, Case>,
+    /// Until when this process waits for a stored problem to be found again. `None` before the first update.
+    #[serde(skip)]
+    awaited_until_ms: Option<u64>,
+    /// The number of failed deliveries in a row.
+    #[serde(skip)]
+    failures: u32,
+    #[serde(skip)]
+    retry_at_ms: u64,
+}
+
+/// The daemons of a problem, by what a notification says about them.
+#[derive(Default)]
+struct Changes {
+    new: NameSet,
+    recovered: NameSet,
+    unchanged: NameSet,
+    suspended: NameSet,
+}
+
+impl Problem {
+    pub(super) fn is_empty(&self) -> bool {
+        self.cases.is_empty()
+    }
+
+    /// Returns whether the problem is ongoing or its end is still to be notified, as opposed to being only remembered.
+    pub(super) fn is_active(&self) -> bool {
+        self.cases.is_empty() || self.cases.values().any(|case| case.is_notified || case.recovered_ms.is_none())
+    }
+
+    /// Sets the ID, so that further conditions with the same ID join this problem.
+    pub(super) fn identify(&mut self, condition: &Condition) {
+        self.id.get_or_insert_with(|| condition.id());
+    }
+
+    fn code(&self) -> Code {
+        self.id.as_ref().map_or(Unclassified::CODE, |id| id.code.clone())
+    }
+
+    pub(super) fn assume_notified(&mut self, conditions: &[&Condition]) {
+        self.tone = conditions.first().map_or(self.tone, |worst| worst.tone);
+        for case in self.cases.values_mut() {
+            case.is_notified = true;
+        }
+    }
+
+    /// Updates the cases from the current conditions of this problem.
+    pub(super) fn update(&mut self, key: &str, conditions: &[&Condition], snapshot: &Snapshot<'_>) {
+        let now_ms = snapshot.now_ms;
+        if let Some(worst) = conditions.first() {
+            self.id = Some(worst.id());
+            self.group.clone_from(&worst.group);
+            self.phrase.clone_from(&worst.phrase);
+            self.what.clone_from(&worst.what);
+            self.resolution.clone_from(&worst.resolution);
+            self.awaited_until_ms = Some(now_ms);
+        }
+        let awaited_until_ms = *self.awaited_until_ms.get_or_insert(now_ms + REDISCOVERY_TIMEOUT_MS);
+        let is_awaited = is_audited(key) && now_ms < awaited_until_ms;
+
+        let affected = self.affected(conditions, snapshot);
+        self.name_unnamed_case(&affected);
+        for (name, since_ms) in &affected {
+            let case = self.cases.entry(name.clone()).or_insert(Case::new(*since_ms, now_ms));
+            case.is_suspended = false;
+            if case.recovered_ms.take().is_some() && !case.is_notified {
+                *case = Case { recoveries: case.recoveries, ..Case::new(*since_ms, now_ms) };
+            }
+        }
+        let code = self.code();
+        self.cases.retain(|name, case| {
+            if affected.contains_key(name) {
+                return true;
+            }
+            if !case.is_notified || (!is_awaited && snapshot.confirms_recovery(&code, name)) {
+                return case.record_recovery(now_ms);
+            }
+            case.is_suspended = true;
+            case.recovered_ms = None;
+            case.needs_reminder |= snapshot.drained.contains(name);
+            true
+        });
+    }
+
+    /// Returns the daemons for which the problem is reported and not muted, each with the start time or 0.
+    fn affected(&self, conditions: &[&Condition], snapshot: &Snapshot<'_>) -> BTreeMap<Name, u64> {
+        let has_begun = self.cases.values().any(Case::is_ongoing);
+        let mut affected = BTreeMap::new();
+        for condition in conditions {
+            let mut add = |name: &Name, since_ms: u64| {
+                if !snapshot.is_muted(&condition.code, name) {
+                    affected.insert(name.clone(), since_ms);
+                }
+            };
+            let since_ms = condition.since_ms.unwrap_or_default();
+            if !condition.cases.is_empty() {
+                for (since_ms, names) in &condition.cases {
+                    for name in names {
+                        add(name, *since_ms);
+                    }
+                }
+            } else if condition.names.is_empty() {
+                add(&unnamed(), since_ms);
+            } else {
+                // The start of the condition does not apply to a daemon that joins it later.
+                for name in &condition.names {
+                    add(name, if has_begun { 0 } else { since_ms });
+                }
+            }
+        }
+        affected
+    }
+
+    /// Gives each affected daemon a copy of the unnamed case. Earlier releases did not track the daemons of most
+    /// problems, and their notification covered all of them.
+    fn name_unnamed_case(&mut self, affected: &BTreeMap<Name, u64>) {
+        if affected.is_empty() || affected.contains_key(&unnamed()) {
+            return;
+        }
+        let Some(case) = self.cases.remove(&unnamed()) else { return };
+        for name in affected.keys() {
+            self.cases.entry(name.clone()).or_insert(case);
+        }
+    }
+
+    /// Returns the severity of the notification that is due now, if one is due.
+    pub(super) fn due(&self, conditions: &[&Condition], delay_ms: u64, now_ms: u64) -> Option<Tone> {
+        let tone = self.current_tone(conditions);
+        let has_lasted = |since_ms: u64| now_ms >= since_ms.saturating_add(delay_ms);
+        let has_changed = |case: &Case| {
+            (case.is_new() && has_lasted(case.began_ms()))
+                || case.is_resolved(delay_ms, now_ms)
+                || (case.is_notified && case.is_ongoing() && tone < self.tone)
+        };
+        let may_send = now_ms >= self.retry_at_ms && (has_lasted(self.notified_ms) || tone == Tone::Alarm);
+        (may_send && self.cases.values().any(has_changed)).then_some(tone.min(self.tone))
+    }
+
+    fn current_tone(&self, conditions: &[&Condition]) -> Tone {
+        match conditions.first() {
+            Some(worst) if self.cases.values().any(Case::is_ongoing) => worst.tone,
+            _ => self.tone,
+        }
+    }
+
+    pub(super) fn back_off(&mut self, now_ms: u64) {
+        self.failures = self.failures.saturating_add(1);
+        self.retry_at_ms = now_ms + in_ms(RETRY_BACKOFF.delay(self.failures));
+    }
+
+    /// Returns the notification for all changes since the last one, and records it as delivered.
+    pub(super) fn notify(&mut self, key: &str, conditions: &[&Condition], delay_ms: u64, now_ms: u64) -> Notification {
+        let changes = self.take_changes(delay_ms, now_ms);
+        let event = match (changes.new.is_empty(), changes.unchanged.is_empty()) {
+            (true, true) => Transition::Ends,
+            (false, true) if changes.recovered.is_empty() => Transition::Begins,
+            _ => Transition::Changes,
+        };
+        let listed = match event {
+            Transition::Ends => &changes.recovered,
+            // Only the severity has changed.
+            _ if changes.new.is_empty() && changes.recovered.is_empty() => &changes.unchanged,
+            _ => &changes.new,
+        };
+        let began_ms = match self.began_ms {
+            Some(began_ms) if event != Transition::Begins => Some(began_ms),
+            _ => self.earliest_start(&changes),
+        };
+        self.began_ms = if event == Transition::Ends { None } else { began_ms };
+        self.tone = self.current_tone(conditions);
+        self.notified_ms = now_ms;
+        self.failures = 0;
+        if event == Transition::Ends {
+            // The receiver now considers the problem closed, so a suspended case has to reopen it.
+            for case in self.cases.values_mut().filter(|case| case.is_suspended) {
+                case.needs_reminder = true;
+            }
+        }
+
+        let doing = match event {
+            Transition::Ends if changes.suspended.is_empty() => "No action is needed.".to_owned(),
+            Transition::Ends => {
+                format!("Recovery is not confirmed for {} (drained or unavailable).", list(&changes.suspended))
+            }
+            _ => advice(conditions, listed),
+        };
+        let is_in_text = self.phrase.as_ref().is_some_and(|phrase| phrase.has_name_of(listed));
+        let names = if is_in_text { NameSet::default() } else { named(listed) };
+        Notification {
+            event,
+            code: self.code(),
+            tone: self.tone,
+            what: printable(&self.summary(event, &changes)).into_owned(),
+            doing: printable(&doing).into_owned(),
+            since: began_ms.map(utc),
+            names: names.folded(),
+            count: names.len(),
+            over: if event == Transition::Changes { named(&changes.recovered).folded() } else { String::new() },
+            group: self.group.clone(),
+            key: key.to_owned(),
+        }
+    }
+
+    /// Marks the new and the recovered cases as notified, and returns them.
+    fn take_changes(&mut self, delay_ms: u64, now_ms: u64) -> Changes {
+        let mut changes = Changes::default();
+        for (name, case) in &mut self.cases {
+            // A first recovery need not wait for its quiet period if a notification is sent anyway.
+            let is_first_recovery = case.is_notified && case.recovered_ms.is_some() && case.recoveries == 0;
+            let list = if case.is_new() {
+                case.is_notified = true;
+                case.needs_reminder = false;
+                &mut changes.new
+            } else if is_first_recovery || case.is_resolved(delay_ms, now_ms) {
+                case.is_notified = false;
+                case.needs_reminder = false;
+                case.recoveries = case.recoveries.saturating_add(1);
+                &mut changes.recovered
+            } else if case.is_suspended {
+                &mut changes.suspended
+            } else if case.is_notified {
+                &mut changes.unchanged
+            } else {
+                continue;
+            };
+            list.insert(name.clone());
+        }
+        changes
+    }
+
+    fn earliest_start(&self, changes: &Changes) -> Option<u64> {
+        let names = changes.new.iter().chain(&changes.recovered).chain(&changes.unchanged);
+        names.filter_map(|name| self.cases.get(name)).map(Case::began_ms).min()
+    }
+
+    fn summary(&self, event: Transition, Changes { new, recovered, unchanged, .. }: &Changes) -> String {
+        let Some(phrase) = &self.phrase else {
+            return match event {
+                Transition::Ends if self.resolution.is_empty() => format!("resolved: {}", self.what),
+                Transition::Ends => self.resolution.clone(),
+                _ => self.what.clone(),
+            };
+        };
+        let mut begun = phrase.begun(new);
+        if !unchanged.is_empty() {
+            begun += &format!(" ({} in total)", new.len() + unchanged.len());
+        }
+        match (new.len(), recovered.len(), unchanged.len()) {
+            (0, 0, _) => phrase.begun(unchanged),
+            (0, _, 0) => phrase.over(recovered),
+            (0, count, remaining) => format!("{} ({remaining} still affected)", phrase.over_for(count)),
+            (_, 0, _) => begun,
+            (_, count, _) => format!("{begun}, and {}", phrase.over_for(count)),
+        }
+    }
+}
+
+/// Returns the advice for these daemons. If they are affected for different reasons, each reason lists its daemons.
+fn advice(conditions: &[&Condition], daemons: &NameSet) -> String {
+    let mut by_reason: Vec<(NameSet, &str)> = Vec::new();
+    for condition in conditions {
+        let affected: NameSet = condition.daemons().intersection(daemons).cloned().collect();
+        if !affected.is_empty() {
+            by_reason.push((affected, &condition.doing));
+        }
+    }
+    match &by_reason[..] {
+        [] => conditions.first().map(|worst| worst.doing.clone()).unwrap_or_default(),
+        [(_, doing)] => (*doing).to_owned(),
+        all => all.iter().map(|(names, doing)| format!("{}: {doing}", list(names))).collect::<Vec<_>>().join(" "),
+    }
+}
+
+fn unnamed() -> Name {
+    Name::from("")
+}
+
+/// Returns the names without that of the unnamed case.
+fn named(names: &NameSet) -> NameSet {
+    names.iter().filter(|name| !name.is_empty()).cloned().collect()
+}
+
+fn list(names: &NameSet) -> String {
+    fitted(names, Some(NAMES_WIDTH))
+}
