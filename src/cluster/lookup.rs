@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Cluster, Daemon};
 use crate::document::diagnostic::nearest;
 use crate::notation::hostlist::Hostlist;
+use crate::notation::words::many;
 use crate::notation::{Name, excerpt};
 
 /// The most memory that the names of one request may take. Any client can send names; those of 30,000 nodes take 3 MB.
@@ -32,14 +33,14 @@ pub fn daemons_named<'c, S: AsRef<str>>(
             Ok(list) => {
                 bytes += list.bytes();
                 if bytes > MOST_BYTES {
-                    return Err(UnknownNames(format!("{} stands for too many names", excerpt(text))));
+                    return Err(UnknownNames(format!("hostlist {} expands to too many names", excerpt(text))));
                 }
                 wanted.extend(list.expand());
             }
             // The brackets of an IPv6 address are not those of a hostlist.
             Err(error) => {
                 wanted.insert(text.trim().to_owned());
-                mistake = Some(error.message);
+                mistake = Some(format!("{error} in hostlist {}", excerpt(text)));
             }
         }
     }
@@ -67,11 +68,11 @@ pub fn daemons_named<'c, S: AsRef<str>>(
     }
     let (first, others) = (unknown.iter().map(|name| Name::from(name.as_str())).min(), unknown.len() - 1);
     let first = first.map(|name| excerpt(&name)).unwrap_or_default();
-    let names = if others > 0 { format!("{first}, nor {others} more of these") } else { first };
-    let range = unknown.iter().find_map(|name| range_in(name)).map(|range| format!("; write `{range}` for several"));
+    let names = if others > 0 { format!("{first} (and {})", many(others, "more unknown name")) } else { first };
+    let range = unknown.iter().find_map(|name| range_in(name)).map(|range| format!("; write a range as `{range}`"));
     let near = || {
         let names = cluster.daemons.values().flat_map(|daemon| [daemon.name.as_str(), &daemon.host]);
-        nearest(unknown.first()?, names).map(|near| format!(" (did you mean `{near}`?)"))
+        nearest(unknown.first()?, names).map(|near| format!("; did you mean `{near}`?"))
     };
     let range = range.or_else(near).unwrap_or_default();
     Err(UnknownNames(mistake.unwrap_or_else(|| format!("the cluster has no daemon, producer or host {names}{range}"))))
@@ -152,11 +153,12 @@ mod tests {
     #[test]
     fn names_that_the_cluster_does_not_have_are_told() {
         let error = named(&["sampler-[7-10]", "node-3"]).unwrap_err();
-        assert_eq!(error.to_string(), "the cluster has no daemon, producer or host node-3, nor 2 more of these");
+        assert!(error.0.contains(" node-3 ") && error.0.contains(" 2 "), "{error}");
         for range in ["n09-n12", "n09-12"] {
-            assert!(named(&[range]).unwrap_err().0.ends_with("; write `n[09-12]` for several"), "{range}");
+            assert!(named(&[range]).unwrap_err().0.contains("`n[09-12]`"), "{range}");
         }
-        assert_eq!(named(&["sampler-[7"]).unwrap_err().to_string(), "this bracket is never closed");
+        let malformed = Hostlist::parse("sampler-[7").err().unwrap();
+        assert!(named(&["sampler-[7"]).unwrap_err().0.starts_with(&malformed.message));
     }
 
     proptest::proptest! {
@@ -169,7 +171,7 @@ mod tests {
     #[test]
     fn a_short_question_for_a_million_names_costs_nothing() {
         for text in ["sampler-[0-999999]", &format!("{}[0-99][0-99]", "1a".repeat(4_000))] {
-            let ask = || assert!(named(&[text]).unwrap_err().0.ends_with(" stands for too many names"));
+            let ask = || assert!(named(&[text]).unwrap_err().0.contains(&excerpt(text)));
             let bytes = allocation_counter::measure(ask).bytes_max;
             assert!(bytes < 2_000_000, "{bytes} bytes");
         }

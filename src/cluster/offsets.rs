@@ -29,18 +29,20 @@ pub struct Collision {
 
 impl Collision {
     /// The advice against it.
-    pub const CURE: &str = "leave `offset` out: then each level fetches some 150 ms after the one below";
+    pub const CURE: &str =
+        "remove the updater's `offset`, so that maestro schedules the updater about 150 ms after its producers";
 
     /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
-    pub const SIMULTANEOUS: &str = "ticks at the same instant as the level below, and misses up to 29 % of the samples";
+    pub const SIMULTANEOUS: &str =
+        "pulls at the same instant as its producers update, and misses up to 29% of the samples";
 
     /// A sentence that lacks its subject, the updater: what it does, and what is lost by it.
     pub fn told(&self) -> String {
         let distance_ms = self.after_us.unsigned_abs() as f64 / 1000.0;
         match self.after_us {
             0 => Collision::SIMULTANEOUS.to_owned(),
-            1.. => format!("ticks only {distance_ms} ms after the level below, and misses a sample now and then"),
-            _ => format!("ticks only {distance_ms} ms before the level below, and misses a sample now and then"),
+            1.. => format!("pulls only {distance_ms} ms after its producers update, and occasionally misses a sample"),
+            _ => format!("pulls only {distance_ms} ms before its producers update, and occasionally misses a sample"),
         }
     }
 }

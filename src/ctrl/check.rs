@@ -16,15 +16,22 @@ pub fn check(selection: &Selection) -> anyhow::Result<()> {
     let ldms_config = selection.yaml()?;
     let cluster = cli::read_cluster(ldms_config)?;
     for (error, daemons) in wrong_options(&cluster) {
-        errln!("{}: warning: {} would not start from a file: {error}", ldms_config.display(), hostlist::fold(&daemons));
+        errln!(
+            "{}: warning: {} would not start from a generated configuration file: {error}",
+            ldms_config.display(),
+            hostlist::fold(&daemons)
+        );
     }
-    outln!("{} is right: {}", ldms_config.display(), size(&cluster));
+    outln!("{} is valid: {}", ldms_config.display(), size(&cluster));
     Ok(())
 }
 
-/// `12 daemons, 4 of them aggregators in 2 groups`
+/// `12 daemons, including 4 aggregators in 2 groups`
 pub(super) fn size(cluster: &Cluster) -> String {
     let aggregators: usize = cluster.groups.values().map(|group| group.aggregators.len()).sum();
-    let (daemons, groups) = (many(cluster.daemons.len(), "daemon"), many(cluster.groups.len(), "group"));
-    format!("{daemons}, {aggregators} of them aggregators in {groups}")
+    let daemons = many(cluster.daemons.len(), "daemon");
+    if aggregators == 0 {
+        return format!("{daemons}, no aggregators");
+    }
+    format!("{daemons}, including {} in {}", many(aggregators, "aggregator"), many(cluster.groups.len(), "group"))
 }

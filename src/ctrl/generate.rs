@@ -18,6 +18,7 @@ use crate::cluster::Cluster;
 use crate::desired::startup::{MARK, StartupError, StartupFiles, enough_memory};
 use crate::local::replace_private;
 use crate::notation::Name;
+use crate::notation::words::many;
 use crate::spec::diagnostic::nearest;
 
 /// How many file names the warning about stale files lists.
@@ -51,7 +52,7 @@ pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&s
     let files = StartupFiles::of(&cluster)?;
     in_parallel(&names, |name| files.file(name).map(drop))?;
 
-    fs::create_dir_all(directory).with_context(|| format!("cannot make the directory {}", directory.display()))?;
+    fs::create_dir_all(directory).with_context(|| format!("cannot create directory {}", directory.display()))?;
     let written = AtomicUsize::new(0);
     in_parallel(&names, |name| {
         let path = directory.join(file_name(name));
@@ -63,7 +64,7 @@ pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&s
     })?;
     outln!("LDMSD v4 config files generated");
     let written = written.into_inner();
-    errln!("{}: {} written, {} as they were", directory.display(), written, names.len() - written);
+    errln!("{}: {} written, {} unchanged", directory.display(), many(written, "file"), names.len() - written);
     if daemon.is_none() {
         warn_of_stale_files(directory, &names);
     }
@@ -121,10 +122,16 @@ fn warn_of_stale_files(directory: &Path, names: &[&Name]) {
     let named: Vec<&str> = stale.iter().take(NAMED_IN_WARNING).map(Name::as_str).collect();
     match stale.len() {
         0 => {}
-        1 => errln!("warning: one file is of no daemon of this cluster, and stays: {}", named.join(", ")),
+        1 => errln!(
+            "warning: 1 generated file belongs to no daemon of this cluster and was not deleted: {}",
+            named.join(", ")
+        ),
         number => {
             let more = if number > named.len() { ", …" } else { "" };
-            errln!("warning: {number} files are of no daemon of this cluster, and stay: {}{more}", named.join(", "));
+            errln!(
+                "warning: {number} generated files belong to no daemon of this cluster and were not deleted: {}{more}",
+                named.join(", ")
+            );
         }
     }
 }

@@ -94,7 +94,7 @@ impl<'de> Deserialize<'de> for NameSet {
                 }
                 Item::Run([before, first, last, after]) => {
                     let length = run_length(&first, &last).ok_or_else(|| {
-                        de::Error::custom(format!("{first:?} to {last:?} are no numbers to count through"))
+                        de::Error::custom(format!("{first:?} to {last:?} is not a valid range of numbers"))
                     })?;
                     let run = Run { before: &before, first: &first, after: &after };
                     names.extend((0..length).map(|index| Name::from(run.name(index))));

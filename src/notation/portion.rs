@@ -42,7 +42,7 @@ impl Portion {
         let percent = percent.filter(|percent| (1.0..=f64::from(MOST_PERCENT)).contains(percent));
         // It is a whole number within the bounds.
         percent.map(|percent| Portion { percent: percent as u32 }).ok_or_else(|| {
-            let help = "1 is an even share, 2 is twice as much, and 0.5 or 50% is half";
+            let help = "write 1 for the normal load, 2 for twice the load, or 0.5 or 50% for half";
             Mistake::at(0, format!("`{trimmed}` is not a number from 0.01 to 100"), help)
         })
     }

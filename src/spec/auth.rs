@@ -55,7 +55,11 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
         if report.is_of_etcd {
             return Some(AuthDomain::none());
         }
-        report.error(fields.position, "an authentication domain needs `plugin`", "add `plugin: munge`, for example");
+        report.error(
+            fields.position,
+            "missing key `plugin` in an authentication domain",
+            "add `plugin: munge`, for example",
+        );
         return None;
     };
     let place = fields.get("plugin").or(fields.get("name")).map_or(fields.position, |node| node.position);
@@ -95,7 +99,7 @@ fn plugin_of<'p>(plugin: &'p str, position: Position, report: &Report) -> &'p st
     if known.is_some() || report.is_of_etcd {
         return known.unwrap_or(plugin);
     }
-    let message = format!("LDMS comes with no authentication plugin `{plugin}`");
+    let message = format!("`{plugin}` is not a standard LDMS authentication plugin");
     match nearest(plugin, PLUGINS) {
         Some(near) => report.error(position, message, format!("did you mean `{near}`?")),
         None => report.warning(position, message, "use `none`, `naive`, `ovis` or `munge`"),
@@ -106,7 +110,8 @@ fn plugin_of<'p>(plugin: &'p str, position: Position, report: &Report) -> &'p st
 fn warn_missing(path: &str, position: Position, report: &Report) {
     // A path with a variable is expanded by the daemon.
     if !path.contains("${") && !(report.file_exists)(Path::new(path)) {
-        let help = "maestro needs the file where it runs, to talk to daemons of this domain";
-        report.warning(position, format!("the secret file `{path}` is not here"), help);
+        let help = "copy the file to each host that runs maestro; without the secret, maestro cannot connect to \
+                    the daemons that use it";
+        report.warning(position, format!("secret file `{path}` was not found on this host"), help);
     }
 }

@@ -5,7 +5,7 @@ use crate::notation::{Interval, size};
 
 /// The levels of messages, and the word by which a log gets that of the daemon again.
 const LEVELS: [&str; 7] = ["QUIET", "DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL", "DEFAULT"];
-const A_LEVEL: &str = "a level: QUIET, DEBUG, INFO, WARNING, ERROR or CRITICAL";
+const A_LEVEL: &str = "a log level (QUIET, DEBUG, INFO, WARNING, ERROR or CRITICAL)";
 
 /// The shortest time that a daemon may write into one log file.
 pub(crate) const SHORTEST_ROTATION_US: i64 = 60_000_000;
@@ -18,19 +18,19 @@ pub(crate) fn expected(option: &str, value: &str) -> Option<&'static str> {
         "log_levels" => {
             let is_set =
                 |word: &str| word.split_once('=').is_some_and(|(log, level)| !log.is_empty() && is_level(level));
-            (value.split_whitespace().all(is_set), "a level for each log, such as `{ store: DEBUG }`")
+            (value.split_whitespace().all(is_set), "a mapping of log names to levels, such as `{ store: DEBUG }`")
         }
         "log_rotation" => {
             let us = Interval::parse(value).ok().and_then(|interval| interval.us());
-            (us.is_some_and(|us| us >= SHORTEST_ROTATION_US), "a time of at least a minute, such as `1d`")
+            (us.is_some_and(|us| us >= SHORTEST_ROTATION_US), "a duration of at least 1 minute, such as `1d`")
         }
         "credits" | "default_quota" | "memory" | "quota" | "set_memory" if !value.contains('=') => {
             (size::parse(value).is_some(), "a size, such as `64k` or `1.5M`")
         }
         "storage_threads" | "worker_threads" if !value.contains('=') => {
-            (value.parse::<u32>().is_ok_and(|count| count > 0), "a number of threads")
+            (value.parse::<u32>().is_ok_and(|count| count > 0), "a positive number of threads")
         }
-        "storage_queue" if !value.contains('=') => (value.parse::<i32>().is_ok(), "a number of sets"),
+        "storage_queue" if !value.contains('=') => (value.parse::<i32>().is_ok(), "a number of metric sets"),
         _ => return None,
     };
     (!is_right).then_some(expected)

@@ -64,15 +64,19 @@ impl Daemons {
             names.list.iter().cloned().partition(|name| all.contains_key(name));
         let Some(first) = unknown.first().filter(|_| !self.incomplete) else { return known };
         let message = match unknown.as_slice() {
-            [name] => format!("no {kind} is called `{name}`"),
-            _ => format!("no {kind}s are called {}", abbreviated(&unknown)),
+            [name] => format!("unknown {kind} `{name}`"),
+            _ => format!("unknown {kind}s {}", abbreviated(&unknown)),
         };
         let series: Vec<&Name> = all.keys().filter(|name| without_digits(name).eq(without_digits(first))).collect();
         let help = if series.is_empty() {
-            let otherwise = format!("define it in the section `daemons` (this is `{}`)", names.written);
+            let otherwise =
+                format!("correct `{}`, or define each missing {kind} in the `daemons` section", names.written);
             suggestion(first, all.keys().map(Name::as_str), &otherwise)
         } else {
-            format!("there are `{}`; define more in the section `daemons`", hostlist::fold(&series))
+            format!(
+                "the `daemons` section defines `{}`; correct the name, or add the {kind} there",
+                hostlist::fold(&series)
+            )
         };
         report.error(names.position, message, help);
         known
@@ -102,9 +106,15 @@ impl Daemons {
         for (position, domain) in uses {
             let (first, other) = *first_uses.entry(&domain.name).or_insert((position, domain));
             if other != domain {
-                let message =
-                    format!("the authentication domain `{}` is not what it is at line {}", domain.name, first.line);
-                report.warning(position, message, "give each domain a name of its own");
+                let message = format!(
+                    "authentication domain `{}` is defined differently for the endpoints on line {}",
+                    domain.name, first.line
+                );
+                report.warning(
+                    position,
+                    message,
+                    "give each domain a unique name; an aggregator can use only one definition per name",
+                );
             }
         }
     }
@@ -124,10 +134,12 @@ impl Daemons {
                     continue;
                 };
                 let (host, port, _) = address;
-                let message =
-                    format!("`{}` listens where `{}` does, on port {port} of `{host}`", endpoint.name, first.name);
+                let message = format!(
+                    "endpoints `{}` and `{}` both listen on port {port} of `{host}`",
+                    first.name, endpoint.name
+                );
                 let help = format!(
-                    "give the daemons `{}` and `{}` ports of their own: `ports: \"[…]\"`",
+                    "give daemons `{}` and `{}` different ports, for example with a range in `ports`",
                     other.name, daemon.name
                 );
                 let are_collected = collected.contains(&other.name) && collected.contains(&daemon.name);
@@ -219,8 +231,8 @@ fn report_taken(kind: &str, taken: &[(Name, Position)], position: Position, repo
     let (plural, are) = if names.len() == 1 { ("", "is") } else { ("s", "are") };
     report.error(
         position,
-        format!("{kind}{plural} {} {are} defined twice, first at line {}", abbreviated(&names), first.line),
-        format!("give each {kind} a name of its own"),
+        format!("{kind}{plural} {} {are} already defined on line {}", abbreviated(&names), first.line),
+        format!("give each {kind} a unique name"),
     );
 }
 
@@ -244,7 +256,7 @@ fn read_options(fields: &Fields<'_>, report: &Report) -> BTreeMap<String, String
             report.error(
                 entry.value.position,
                 message,
-                "with this value, ldmsd would not do what is meant, or not start",
+                "correct the value; ldmsd would misinterpret it or fail to start",
             );
         }
         if let Some(value) = value {

@@ -17,17 +17,22 @@ pub fn decode(file_name: &str, bytes: Vec<u8>) -> Result<String, Box<Diagnostic>
         let units: Vec<u16> =
             bytes[2..].chunks(2).map(|pair| order([pair[0], pair.get(1).copied().unwrap_or(0)])).collect();
         return String::from_utf16(&units).map_err(|_| {
-            error_after(file_name, b"", "this file begins as UTF-16, and is none", "convert it to UTF-8 with an editor")
+            error_after(
+                file_name,
+                b"",
+                "the file has a UTF-16 byte order mark, but is not valid UTF-16",
+                "save the file as UTF-8",
+            )
         });
     }
     if let Some(zero) = bytes.iter().position(|byte| *byte == 0) {
-        let message = "this is no text, but a binary file";
-        return Err(error_after(file_name, &bytes[..zero], message, "name the YAML file of the cluster"));
+        let message = "the file is binary, not text";
+        return Err(error_after(file_name, &bytes[..zero], message, "check that the path names the YAML file"));
     }
     String::from_utf8(bytes).map_err(|error| {
         let valid = error.utf8_error().valid_up_to();
-        let help = "convert the file: `iconv -f ISO-8859-1 -t UTF-8`, for example";
-        error_after(file_name, &error.as_bytes()[..valid], "this byte is no UTF-8 text", help)
+        let help = "convert the file to UTF-8, for example with `iconv -f ISO-8859-1 -t UTF-8`";
+        error_after(file_name, &error.as_bytes()[..valid], "invalid UTF-8", help)
     })
 }
 

@@ -6,6 +6,7 @@ use super::diagnostic::{Position, Report};
 use super::fields::{Fields, Names, items_of, text_of};
 use super::yaml::{Node, Value};
 use crate::notation::spread::{Spread, spread};
+use crate::notation::words::many;
 
 #[derive(Default)]
 pub(super) struct Environment {
@@ -22,7 +23,7 @@ impl Environment {
         for item in items_of(node) {
             if let Value::Text(text) = item.value() {
                 let Some((name, value)) = text.split_once('=') else {
-                    let message = format!("`{text}` is no variable with a value");
+                    let message = format!("environment variable `{text}` has no value");
                     report.error(item.position, message, "write `NAME: value`, or `- NAME=value` in a list");
                     return None;
                 };
@@ -42,8 +43,14 @@ impl Environment {
         match spread(value, daemons.list.len()) {
             Spread::Same => {
                 if value.contains(char::is_whitespace) {
-                    let message = format!("a running ldmsd takes `{name}={value}` up to the first blank only");
-                    report.warning(position, message, "write a value without blanks, or set it where ldmsd is started");
+                    let message = format!(
+                        "`{name}={value}` is cut off at the first space when maestro sends it to a running ldmsd"
+                    );
+                    report.warning(
+                        position,
+                        message,
+                        "remove the spaces, or set the variable in the script or unit that starts ldmsd",
+                    );
                 }
                 self.same.insert(name.to_owned(), value.to_owned());
             }
@@ -61,6 +68,10 @@ impl Environment {
 }
 
 pub(super) fn report_uneven_values(name: &str, values: usize, daemons: usize, position: Position, report: &Report) {
-    let message = format!("`{name}` has {values} values for {daemons} daemons");
-    report.error(position, message, format!("write one for each daemon, such as `[1-{daemons}]`, or one for all"));
+    let message = format!("`{name}` has {} for {}", many(values, "value"), many(daemons, "daemon"));
+    report.error(
+        position,
+        message,
+        format!("write one value per daemon, such as `[1-{daemons}]`, or a single value for all daemons"),
+    );
 }

@@ -72,14 +72,19 @@ pub(super) fn resolve(groups: PendingGroups, table: &mut PluginTable, report: &R
         for used in &pending.plugins {
             let Some(key) = plugins::resolve(used, &pending.daemons, table, report) else { continue };
             if !listed.insert(key.clone()) {
-                report.error(used.position, format!("plugin `{key}` is listed twice for `{name}`"), "list it once");
+                report.error(
+                    used.position,
+                    format!("plugin `{key}` is listed twice for `{name}`"),
+                    "remove the duplicate",
+                );
                 continue;
             }
             // If the file has errors, the missing interval may be one of them.
             let samples = |plugin: &Plugin| !plugin.samples_messages() && !plugin.stores();
             let is_idle = |plugin: &Plugin| plugin.interval.is_none() && samples(plugin);
             if !report.has_errors() && table.get(&key).is_some_and(is_idle) {
-                let message = format!("plugin `{key}` has no interval: it is configured, but not started");
+                let message =
+                    format!("plugin `{key}` has no `interval`, so maestro configures the plugin but does not start it");
                 report.warning(used.position, message, "add `interval: 1s` to the plugin to sample every second");
             }
             if let Some(plugin) = table.get(&key) {

@@ -45,8 +45,8 @@ fn read_drained(fields: &Fields<'_>, names: &Names) -> Option<BTreeSet<Name>> {
     let of_entry: BTreeSet<&Name> = names.list.iter().collect();
     let (known, unknown): (Vec<Name>, Vec<Name>) = drained.list.into_iter().partition(|name| of_entry.contains(name));
     if !unknown.is_empty() {
-        let message = format!("`drained`: this entry has no daemon {}", abbreviated(&unknown));
-        let help = format!("write `true`, or which of `{}` are to collect nothing", names.written);
+        let message = format!("`drained` lists {}, which this daemon entry does not define", abbreviated(&unknown));
+        let help = format!("write `true` to drain all of `{}`, or list some of these daemons", names.written);
         fields.report.error(node.position, message, help);
     }
     Some(known.into_iter().collect())
@@ -70,8 +70,8 @@ pub(super) fn check(
             continue;
         }
         for (key, position) in &workload.keys {
-            let message = format!("`{key}` has no effect here: `{}` collects from nobody", workload.written);
-            report.warning(*position, message, "write it at the daemons of an aggregators entry");
+            let message = format!("`{key}` has no effect, because `{}` includes no aggregator", workload.written);
+            report.warning(*position, message, "remove the key, or move it to a daemon entry that defines aggregators");
         }
     }
     for (name, group) in groups {
@@ -81,8 +81,10 @@ pub(super) fn check(
             workload.keys.iter().find(|(key, _)| *key == "drained")
         });
         if let Some((_, position)) = place {
-            let message = format!("all aggregators of `{name}` are drained: they go on collecting, as no other can");
-            report.warning(*position, message, "leave one of them in service");
+            let message = format!(
+                "all aggregators of group `{name}` are drained, so they keep collecting because none can take over"
+            );
+            report.warning(*position, message, "leave at least one aggregator of the group undrained");
         }
     }
 }

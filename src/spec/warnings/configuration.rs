@@ -30,7 +30,7 @@ fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report
             report.warn_of(
                 &Part::Samplers(name.clone()),
                 message,
-                "add its endpoints to the `peers` of an aggregators entry",
+                "add the missing daemons or their endpoints to the `peers` of an aggregators entry",
             );
         }
     }
@@ -38,7 +38,8 @@ fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report
         let fetches = !group.updaters.is_empty() || !group.subscriptions.is_empty();
         // A bridge only provides the connection over which the other daemon collects.
         if !fetches && group.producers.values().any(|producer| producer.kind != ProducerKind::Bridge) {
-            let message = format!("`{name}` connects to its producers, but fetches nothing from them");
+            let message =
+                format!("group `{name}` has no updater, so it connects to its producers but collects nothing");
             report.warn_of(
                 &Part::Peers(name.clone()),
                 message,
@@ -54,8 +55,12 @@ fn warn_of_unconfigured(cluster: &Cluster, relations: &Relations, report: &Repor
     if cluster.daemons.values().all(|daemon| daemon.control_endpoint().is_none()) {
         // As in a file for ldmsd's own reader of YAML, which knows nothing of maestro.
         if let Some(first) = cluster.daemons.values().find(|daemon| has_work(&daemon.name)) {
-            let help = "add `maestro_comm: true` to an endpoint of each daemon that it is to configure";
-            report.warn_of(&Part::Endpoints(first.group.clone()), "maestro configures none of these daemons", help);
+            let help = "add `maestro_comm: true` to an endpoint of each daemon that maestro should configure";
+            report.warn_of(
+                &Part::Endpoints(first.group.clone()),
+                "no endpoint has `maestro_comm: true`, so maestro will not configure any daemon",
+                help,
+            );
         }
         return;
     }
@@ -66,11 +71,15 @@ fn warn_of_unconfigured(cluster: &Cluster, relations: &Relations, report: &Repor
         unconfigured.entry(&daemon.group).or_default().push(&daemon.name);
     }
     for (entry, daemons) in unconfigured {
-        let message = format!("maestro does not configure `{}`", hostlist::fold(&daemons));
+        let these = if daemons.len() == 1 { "this daemon" } else { "these daemons" };
+        let message = format!(
+            "no endpoint of `{}` has `maestro_comm: true`, so maestro will not configure {these}",
+            hostlist::fold(&daemons)
+        );
         report.warn_of(
             &Part::Endpoints(entry.clone()),
             message,
-            "write `maestro_comm: true` at the endpoint over which it can",
+            "add `maestro_comm: true` to the endpoint that maestro should connect to",
         );
     }
 }
@@ -86,12 +95,12 @@ fn warn_of_localhost(cluster: &Cluster, report: &Report) {
             at_localhost.filter(|daemon| is_here(&daemon.host)).map(|daemon| &daemon.name).collect();
         if !names.is_empty() {
             let message = format!(
-                "`{}` collects `{}` from its own host, {}, since that is what `localhost` is there",
+                "aggregator `{}` will look for `{}` on its own host, {}, because `hosts` gives a loopback address",
                 aggregator.name,
                 hostlist::fold(&names),
                 aggregator.host
             );
-            report.warn_of(&Part::Peers(name.clone()), message, "write the name of the host in `hosts`");
+            report.warn_of(&Part::Peers(name.clone()), message, "write the real host name of each producer in `hosts`");
         }
     }
 }
@@ -106,11 +115,11 @@ fn warn_of_two_ways(cluster: &Cluster, report: &Report) {
         ways.retain(|_, producers| producers.len() > 1);
         let Some(producers) = ways.values().next() else { continue };
         let message = format!(
-            "`{name}` collects `{}` twice: by {}",
+            "group `{name}` collects `{}` through more than one endpoint, such as {}",
             hostlist::fold(ways.keys()),
             producers.iter().map(|producer| format!("`{producer}`")).collect::<Vec<_>>().join(" and ")
         );
-        let help = "name one endpoint of each daemon: an aggregator takes a metric set once only";
+        let help = "list only one endpoint of each daemon; an aggregator cannot collect the same metric set twice";
         report.warn_of(&Part::Peers(name.clone()), message, help);
     }
 }
@@ -138,7 +147,7 @@ fn warn_of_narrow_advertisers(cluster: &Cluster, report: &Report) {
                 continue;
             }
             let message = format!(
-                "`{samplers}` advertise themselves to {} only: {} can neither share the work nor take over",
+                "advertisements from `{samplers}` reach only `{}`, so `{}` cannot share the load or take over",
                 hostlist::fold(&told),
                 hostlist::fold(&others)
             );

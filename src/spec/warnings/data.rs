@@ -68,7 +68,11 @@ impl Data {
     /// Advice for whoever has named a schema that no sampler makes.
     pub(super) fn schema_like(&self, schema: &str) -> String {
         let listed = self.schemas.iter().map(|schema| format!("`{schema}`")).collect::<Vec<_>>().join(", ");
-        suggestion(schema, self.schemas.iter().map(String::as_str), &format!("the schemas are {listed}"))
+        suggestion(
+            schema,
+            self.schemas.iter().map(String::as_str),
+            &format!("use a schema that the samplers produce: {listed}"),
+        )
     }
 }
 

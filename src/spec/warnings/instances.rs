@@ -36,8 +36,13 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
         }
         for (library, instances) in instances {
             let ([first, second, ..], true) = (instances.as_slice(), SINGLE.contains(&library)) else { continue };
-            let message = format!("a daemon has one `{library}` only: of `{first}` and `{second}`, one does not come");
-            report.warn_of(&Part::Samplers(name.clone()), message, "keep one of them, with the shorter interval");
+            let message =
+                format!("a daemon can load `{library}` only once, so either `{first}` or `{second}` will not run");
+            report.warn_of(
+                &Part::Samplers(name.clone()),
+                message,
+                "keep only the plugin instance with the shorter interval",
+            );
         }
     }
 }
@@ -56,8 +61,13 @@ fn of_two_entries(cluster: &Cluster, relations: &Relations, report: &Report) {
         for (other, daemons) in shared {
             for schema in schemas(entry).intersection(&schemas(other)) {
                 let daemons = hostlist::fold(&daemons);
-                let message = format!("`{daemons}` has `{schema}` from two entries: it is sampled and stored twice");
-                report.warn_of(&Part::Samplers(entry.clone()), message, "take it out of one of them");
+                let message =
+                    format!("two samplers entries sample `{schema}` on `{daemons}`, so the data is stored twice");
+                report.warn_of(
+                    &Part::Samplers(entry.clone()),
+                    message,
+                    "remove the plugin or the overlapping daemons from one entry",
+                );
             }
         }
     }

@@ -30,7 +30,11 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
         for policy in group.stores.values() {
             let Some(place) = report.place_of(&Part::Selection(name.clone(), policy.name.clone())) else { continue };
             if let Some(help) = from_nobody(cluster, relations, name, policy) {
-                report.warning(place, "no producer here is one of `producers`: this stores nothing", help);
+                report.warning(
+                    place,
+                    "no producer of the group matches `producers`, so this store will receive no data",
+                    help,
+                );
             }
             if policy.container.is_none()
                 && let Some(Plugin { plugin, .. }) = cluster.plugins.get(&policy.plugin)
@@ -40,10 +44,12 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
                 report.warning(place, message, "add `container: NAME` to the store");
             }
             if let Some(path) = common_path(cluster, group, policy) {
-                let message = format!("the aggregators of `{name}` write one file below `{path}`, and garble it");
+                let message = format!(
+                    "the aggregators of group `{name}` write to the same file under `{path}`, which corrupts the data"
+                );
                 let help = format!(
-                    "give each its own: `path: {path}/${{STORE}}`, and `environment: {{ STORE: \"store-[1-{}]\" }}` at \
-                     their `daemons`",
+                    "give each aggregator its own directory. Write `path: {path}/${{STORE}}`, and add \
+                     `environment: {{ STORE: \"store-[1-{}]\" }}` to the aggregators' daemon entry",
                     group.aggregators.len()
                 );
                 report.warning(place, message, help);
@@ -53,17 +59,23 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
             let lacks_decomposition = is_csv && policy.decomposition.is_none();
             if lacks_decomposition && data.with_lists.contains(schema) {
                 let message = format!(
-                    "the metric sets of `{schema}` have lists, and an empty one kills the ldmsd that stores it"
+                    "metric sets of schema `{schema}` contain lists, and an empty list crashes the storing aggregator"
                 );
-                report.warning(place, message, "add a `decomposition` of the type `as_is`");
+                report.warning(place, message, "add a `decomposition` of type `as_is` to the store");
             } else if lacks_decomposition && data.differs(schema) {
                 let message = format!(
-                    "the metric sets of `{schema}` have different metrics: only those like the first are stored"
+                    "metric sets of schema `{schema}` have different metrics, so only those that match \
+                     the first metric set are stored"
                 );
-                report.warning(place, message, "add a `decomposition`, or give each kind its own `schema`");
+                report.warning(
+                    place,
+                    message,
+                    "add a `decomposition`, or give each plugin configuration its own `schema`",
+                );
             }
             if data.is_complete && !data.schemas.is_empty() && !data.schemas.contains(schema) {
-                let message = format!("no plugin of the samplers makes the schema `{schema}`: this stores nothing");
+                let message =
+                    format!("no sampler plugin produces schema `{schema}`, so this store will receive no data");
                 report.warning(place, message, data.schema_like(schema));
                 continue;
             }
@@ -72,9 +84,15 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
                 .iter()
                 .find_map(|name| Some((*name, cluster.groups.get(*name)?.stores.values().find(stores_it)?)));
             if let Some((group, other)) = lower {
-                let message =
-                    format!("`{schema}` is stored twice: here, and by the store `{}` of `{group}`", other.name);
-                report.warning(place, message, "keep one of them: the top level alone gets everything");
+                let message = format!(
+                    "schema `{schema}` is stored twice, by this store and by store `{}` of upstream group `{group}`",
+                    other.name
+                );
+                report.warning(
+                    place,
+                    message,
+                    "remove one of the two stores; the downstream group receives the data of its upstream groups",
+                );
             }
         }
     }
@@ -107,8 +125,11 @@ fn from_nobody(cluster: &Cluster, relations: &Relations, name: &Name, policy: &S
     }
     let is_sampler = |text: &String| !relations.sampler_groups_of(&Name::from(text.as_str())).is_empty();
     Some(if policy.producers.iter().any(is_sampler) {
-        "its producers are aggregators, which bring the sets of all nodes. Store these on the level below".to_owned()
+        "to store only some samplers, move the store to the upstream group that collects directly from them".to_owned()
     } else {
-        format!("the producers here are `{}`", hostlist::fold(group.producers.keys()))
+        format!(
+            "match one of the group's producers (`{}`), or remove `producers`",
+            hostlist::fold(group.producers.keys())
+        )
     })
 }

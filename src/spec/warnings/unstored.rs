@@ -11,8 +11,8 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
     let is_sound = |policy: &StoragePolicy| policy.schema.as_ref().is_none_or(|name| data.schemas.contains(name));
     for (entry, samplers) in &cluster.samplers {
         for schema in samplers.unstored(cluster, relations, is_sound) {
-            let message = format!("nobody stores `{schema}` of `{}`", hostlist::fold(&samplers.daemons));
-            let help = format!("add a store with `schema: {schema}` to `stores`, if it is to be kept");
+            let message = format!("schema `{schema}` from `{}` is not stored", hostlist::fold(&samplers.daemons));
+            let help = format!("to keep this data, add a store with `schema: {schema}` to `stores`");
             report.warn_of(&Part::Samplers(entry.clone()), message, help);
         }
     }

@@ -32,10 +32,13 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
             }
             let help = match (by_schema.as_slice(), &instances) {
                 ([regex, ..], _) => data.schema_like(regex),
-                (_, Some((names, _))) => format!("they are called as `{}`", names.first().map_or("", String::as_str)),
+                (_, Some((names, _))) => format!(
+                    "match the names of the metric sets, such as `{}`",
+                    names.first().map_or("", String::as_str)
+                ),
                 _ => continue,
             };
-            let message = "no metric set matches `sets`: this updater fetches nothing";
+            let message = "`sets` matches no metric set, so this updater will collect nothing";
             report.warn_of(&Part::Sets(updater.name.clone()), message, help);
         }
     }
@@ -46,10 +49,11 @@ fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) 
     if names.is_empty() || updater.producers.iter().any(|regex| matches_any(regex, &names)) {
         return;
     }
-    let help = format!("the producers here are `{}`; leave `producers` out for all of them", hostlist::fold(&names));
+    let help =
+        format!("remove `producers` to collect from all producers, or match some of `{}`", hostlist::fold(&names));
     report.warn_of(
         &Part::Producers(updater.name.clone()),
-        "no producer matches `producers`: this updater fetches nothing",
+        "`producers` matches no producer of the group, so this updater will collect nothing",
         help,
     );
 }
