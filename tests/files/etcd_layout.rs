@@ -273,31 +273,27 @@ fn every_key_that_is_lost_is_missed_or_leaves_a_cluster() {
     assert!(errors > 40, "{errors} of {}", tree.len());
 }
 
-#[track_caller]
-fn assert_error(key: &str, value: &str, expected: &str) {
-    let mut tree = layout::write(&unusual());
-    tree.insert(key.into(), value.into());
-    assert_eq!(layout::read(&tree).map_err(|error| error.to_string()).err().as_deref(), Some(expected));
-}
-
 #[test]
 fn values_that_cannot_be_are_errors_with_their_key() {
-    assert_error("daemons/s-1/endpoints/s-1-ep/port", "x", "`daemons/s-1/endpoints/s-1-ep/port`: `x` is not a port");
-    assert_error("samplers/s-[1-2]/plugins/000000", "q", "`samplers/s-[1-2]/plugins/000000`: there is no plugin `q`");
-    assert_error(
-        "producers/a-[1,2]/s-2-ep/daemon",
-        "s-9",
-        "`producers/a-[1,2]/s-2-ep`: daemon `s-9` has no endpoint `s-2-ep`",
-    );
-    assert_error(
-        "updaters/a-[1,2]/updtr_0/mode",
-        "fly",
-        "`updaters/a-[1,2]/updtr_0/mode`: `fly` is no mode of an updater",
-    );
-    assert_error("aggregators/z", "stopped", "`aggregators/z`: a group of aggregators needs daemons");
-    assert_error("samplers/z[1-0]/plugins", "m", "`samplers/z[1-0]`: the range 1-0 counts downwards in `z[1-0]`");
-    assert_error("stores/z/s/name", "s", "`stores/z`: there is no group of aggregators `z`");
-    assert_error("daemons/s-1/addr/x", "y", "the key `daemons/s-1/addr/x` has a value and also keys below it");
+    let cases: [(&str, &str, &[&str]); 8] = [
+        ("daemons/s-1/endpoints/s-1-ep/port", "x", &["`daemons/s-1/endpoints/s-1-ep/port`", "`x`"]),
+        ("samplers/s-[1-2]/plugins/000000", "q", &["`samplers/s-[1-2]/plugins/000000`", "`q`"]),
+        ("producers/a-[1,2]/s-2-ep/daemon", "s-9", &["`producers/a-[1,2]/s-2-ep`", "`s-9`", "`s-2-ep`"]),
+        ("updaters/a-[1,2]/updtr_0/mode", "fly", &["`updaters/a-[1,2]/updtr_0/mode`", "`fly`"]),
+        ("aggregators/z", "stopped", &["`aggregators/z`"]),
+        ("samplers/z[1-0]/plugins", "m", &["`samplers/z[1-0]`", "`z[1-0]`"]),
+        ("stores/z/s/name", "s", &["`stores/z`", "`z`"]),
+        ("daemons/s-1/addr/x", "y", &["`daemons/s-1/addr/x`"]),
+    ];
+    let mut wording = String::new();
+    for (key, value, names) in cases {
+        let mut tree = layout::write(&unusual());
+        tree.insert(key.into(), value.into());
+        let error = layout::read(&tree).unwrap_err().to_string();
+        assert!(names.iter().all(|name| error.contains(name)), "expected {names:?} in: {error}");
+        wording.push_str(&format!("{error}\n"));
+    }
+    crate::compare::compare("files/etcd-layout.txt", &wording);
 }
 
 #[test]
@@ -313,6 +309,7 @@ fn wide_hostlists_in_etcd_are_refused_before_they_take_memory() {
     }
     let mut told = String::new();
     let bytes = allocation_counter::measure(|| told = layout::read(&tree).unwrap_err().to_string()).bytes_max;
-    assert!(told.contains("/000001/hosts`: with `xxx") && told.ends_with("check their ranges"), "{told}");
+    assert!(told.contains("/000001/hosts`") && told.contains("`xxx"), "{told}");
+    crate::compare::compare("files/etcd-layout-hostlists.txt", &format!("{told}\n"));
     assert!(bytes < 300 << 20, "{} MB", bytes >> 20);
 }

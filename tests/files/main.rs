@@ -9,6 +9,9 @@
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
 
+#[path = "../golden/compare.rs"]
+#[expect(unreachable_pub, reason = "it belongs to several test programs")]
+mod compare;
 mod etcd_layout;
 mod fuzzed;
 mod generated;

@@ -2,6 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "what fails in a test fails the test")]
 
+#[path = "../golden/compare.rs"]
+#[expect(unreachable_pub, reason = "it belongs to several test programs")]
+mod compare;
 mod completion;
 mod import;
 mod lint;

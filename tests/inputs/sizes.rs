@@ -7,8 +7,6 @@ use crate::{CLUSTER, Sandbox};
 /// Enough address space for one input of the maximum size, but not for an unbounded read.
 const MEGABYTES: usize = 1_500;
 
-const TOO_LARGE: &str = "larger than the limit of";
-
 fn sandbox_with_huge_file() -> Sandbox {
     let sandbox = Sandbox::new();
     File::create(sandbox.path("huge")).unwrap().set_len(50 << 30).unwrap();
@@ -32,7 +30,7 @@ fn endless_and_huge_configurations_are_refused() {
         "maestro_ctrl import sources.sh",
         "mkdir a.service.d && ln -s ../huge a.service.d/x.conf && maestro_ctrl import a.service",
     ] {
-        sandbox.run_bounded(MEGABYTES, command).assert(1, &[&format!("{TOO_LARGE} 256 MiB")]);
+        sandbox.run_bounded(MEGABYTES, command).assert(1, &["256 MiB"]);
     }
 }
 
@@ -45,7 +43,7 @@ fn endless_and_huge_settings_are_refused() {
         "maestro_ctrl --cluster etcd.yaml dump",
         "chmod 600 huge && maestro_ctrl import --auth ovis --conf $PWD/huge --live 127.0.0.1:1",
     ] {
-        sandbox.run_bounded(MEGABYTES, command).assert(1, &[&format!("{TOO_LARGE} 16 MiB")]);
+        sandbox.run_bounded(MEGABYTES, command).assert(1, &["16 MiB"]);
     }
 }
 
@@ -54,7 +52,7 @@ async fn a_reload_refuses_a_huge_file() {
     let sandbox = Sandbox::new();
     File::create(sandbox.path("c.yaml")).unwrap().set_len((256 << 20) + 1).unwrap();
     let event = maestro::store::read_file(&sandbox.path("c.yaml")).await;
-    assert!(matches!(event, maestro::store::FileEvent::Unreadable(reason) if reason.contains(TOO_LARGE)));
+    assert!(matches!(event, maestro::store::FileEvent::Unreadable(reason) if reason.contains("256 MiB")));
 }
 
 #[test]
@@ -63,7 +61,7 @@ fn a_dense_file_below_the_limit_is_refused_before_it_exhausts_memory() {
     sandbox.write("list.yaml", format!("[{}]", "a,".repeat(20_000_000)));
     sandbox
         .run_bounded(MEGABYTES, "maestro_ctrl --check --ldms_config list.yaml")
-        .assert(1, &["list.yaml:1:1: error: the file exceeds"]);
+        .assert(1, &["list.yaml:1:1: error: ", "8,000,000"]);
     sandbox.write("script.sh", format!("{}\n", "a;".repeat(1_000)).repeat(20_000));
     sandbox.run_bounded(MEGABYTES, "maestro_ctrl import script.sh").assert(1, &["script.sh:", "words and lines"]);
 }

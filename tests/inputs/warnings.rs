@@ -1,5 +1,6 @@
 //! `--check` on YAML that went through a word processor, or uses the notation of another tool.
 
+use crate::compare::compare;
 use crate::{CLUSTER, Outcome, Sandbox, assert_no_control_characters};
 
 #[track_caller]
@@ -8,60 +9,68 @@ fn check_with(old: &str, new: &str) -> Outcome {
     Sandbox::new().check(&CLUSTER.replacen(old, new, 1))
 }
 
-/// Each case replaces a text, and expects a warning at `LINE:COLUMN` with a fix. The file must still load.
+/// Each case replaces a text, and expects a diagnostic that starts with `c.yaml:{place}` and names a key or character.
+/// The wording is in `tests/golden/files/check/{golden}.txt`.
 #[track_caller]
-fn assert_warnings(cases: &[(&str, &str, &str, &str)]) {
-    for (old, new, position, fix) in cases {
-        check_with(old, new).assert(0, &[&format!("c.yaml:{position}: warning: "), fix]);
+fn assert_diagnostics(golden: &str, code: i32, cases: &[(&str, &str, &str, &str)]) {
+    let mut wording = Vec::new();
+    for (old, new, place, name) in cases {
+        let outcome = check_with(old, new);
+        outcome.assert(code, &[&format!("c.yaml:{place}"), name]);
+        wording.push(outcome.stderr + &outcome.stdout);
     }
+    compare(&format!("files/check/{golden}.txt"), &wording.join("\n"));
 }
 
 #[test]
+#[rustfmt::skip]
 fn typographic_characters_get_a_warning() {
-    assert_warnings(&[
-        ("/data", "“/data”", "14:45", "write \" instead"),
-        ("container: site", "container: ‘site’", "16:51", "write ' or \" instead"),
-        ("node-[1-4]", "„node-[1-4]“", "2:19", "write \" instead"),
-        ("RACK: r1", "“RACK”: r1", "6:7", "write \" instead"),
-        ("{ path: /data }", "'path=«/data»'", "14:43", "write \" instead"),
-        ("{ path: /data }", "'path=/data\u{a0}buffer=0'", "14:48", "write an ordinary space"),
-        ("/data", "/da\u{200b}ta", "14:48", "U+200B"),
-        ("node-[1-4]", "node–[1-4]", "2:23", "write `-` instead"),
+    assert_diagnostics("typography", 0, &[
+        ("/data", "“/data”", "14:45: warning: ", "`“`"),
+        ("container: site", "container: ‘site’", "16:51: warning: ", "`‘`"),
+        ("node-[1-4]", "„node-[1-4]“", "2:19: warning: ", "`„`"),
+        ("RACK: r1", "“RACK”: r1", "6:7: warning: ", "`“`"),
+        ("{ path: /data }", "'path=«/data»'", "14:43: warning: ", "`«`"),
+        ("{ path: /data }", "'path=/data\u{a0}buffer=0'", "14:48: warning: ", "U+00A0"),
+        ("/data", "/da\u{200b}ta", "14:48: warning: ", "U+200B"),
+        ("node-[1-4]", "node–[1-4]", "2:23: warning: ", "`–`"),
     ]);
 }
 
 #[test]
 fn a_warning_does_not_show_a_password() {
     let outcome = check_with("path: /data", "password: “hunter2”");
-    outcome.assert(0, &["typographic quote"]);
+    outcome.assert(0, &["c.yaml:14:49: warning: ", "`“`"]);
     assert!(!outcome.stderr.contains("hunter2"), "{}", outcome.stderr);
 }
 
 #[test]
+#[rustfmt::skip]
 fn ranges_of_other_tools_get_a_warning() {
-    assert_warnings(&[
-        ("node-[1-4]", "node-[1-4]!node-3", "2:29", "`node-[1-2,4]`"),
-        ("r1", "'[2-8/2]'", "6:14", "[2,4,6,8]"),
-        ("r1", "r{1..4}", "6:14", "[1-4]"),
-        ("r1", "r[4-1]", "6:14", "ascending"),
-        ("meminfo: { interval: 1s", "meminfo: { interval: 1s, config: { component_id: '[1:4]' }", "13:53", "[1-4]"),
+    assert_diagnostics("ranges", 0, &[
+        ("node-[1-4]", "node-[1-4]!node-3", "2:29: warning: ", "`node-[1-2,4]`"),
+        ("r1", "'[2-8/2]'", "6:14: warning: ", "[2,4,6,8]"),
+        ("r1", "r{1..4}", "6:14: warning: ", "[1-4]"),
+        ("r1", "r[4-1]", "6:14: warning: ", "`[4-1]`"),
+        ("meminfo: { interval: 1s", "meminfo: { interval: 1s, config: { component_id: '[1:4]' }", "13:53: warning: ", "[1-4]"),
     ]);
 }
 
 #[test]
+#[rustfmt::skip]
 fn names_that_no_host_has_get_a_warning() {
-    assert_warnings(&[
-        ("node-[1-4]", "n$(id)[1-4]", "2:20", "use only letters"),
-        ("node-[1-4]", "n[1-3],*", "2:26", "contains `*`"),
-        ("node-[1-4]", "n[1-3],-rf", "2:26", "starts with `-`"),
-        ("node-[1-4]", "<!channel>[1-4]", "2:19", "contains `<`"),
-        ("node-[1-4]", r#""n\e[1-4]""#, "2:12", r"contains `\u{1b}`"),
+    assert_diagnostics("names", 0, &[
+        ("node-[1-4]", "n$(id)[1-4]", "2:20: warning: ", "`$`"),
+        ("node-[1-4]", "n[1-3],*", "2:26: warning: ", "`*`"),
+        ("node-[1-4]", "n[1-3],-rf", "2:26: warning: ", "`-`"),
+        ("node-[1-4]", "<!channel>[1-4]", "2:19: warning: ", "`<`"),
+        ("node-[1-4]", r#""n\e[1-4]""#, "2:12: warning: ", r"`\u{1b}`"),
     ]);
 }
 
 #[test]
 fn a_store_without_a_required_container_gets_a_warning() {
-    assert_warnings(&[("container: site, ", "", "16:48", "add `container: NAME`")]);
+    assert_diagnostics("container", 0, &[("container: site, ", "", "16:48: warning: ", "`container`")]);
 }
 
 #[test]
@@ -88,16 +97,15 @@ fn many_warnings_do_not_hide_an_error() {
 }
 
 #[test]
+#[rustfmt::skip]
 fn syntax_errors_name_the_fix() {
-    for (old, new, error, fix) in [
-        ("[ meminfo ] }", "[ meminfo }", "11:33: error: this `[` is never closed", "write `]`"),
-        ("[ meminfo ] }", "&p [ meminfo }", "11:36: error: this `[` is never closed", "write `]`"),
-        ("411, maestro_comm: true }", "411, maestro_comm: true", "4:18: error: this `{` is never closed", "write `}`"),
-        ("ports: 411", "ports: [411-414]", "4:27: error: ", "put the range in quotes: \"[411-414]\""),
-        ("names: agg,", "names: “agg-[1-2]”,", "7:", "typographic quotes; write \" instead"),
-    ] {
-        check_with(old, new).assert(1, &[&format!("c.yaml:{error}"), fix]);
-    }
+    assert_diagnostics("syntax", 1, &[
+        ("[ meminfo ] }", "[ meminfo }", "11:33: error: ", "`]`"),
+        ("[ meminfo ] }", "&p [ meminfo }", "11:36: error: ", "`]`"),
+        ("411, maestro_comm: true }", "411, maestro_comm: true", "4:18: error: ", "`}`"),
+        ("ports: 411", "ports: [411-414]", "4:27: error: ", "\"[411-414]\""),
+        ("names: agg,", "names: “agg-[1-2]”,", "7:", "\""),
+    ]);
 }
 
 #[test]

@@ -3,7 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
-use super::said_of;
+use maestro::spec::{Diagnostic, Severity, report};
+
+use super::{assert_diagnostic, assert_wording, said_of};
 
 /// The time that this thread has worked, which no other work on the machine changes.
 fn worked() -> Duration {
@@ -13,14 +15,24 @@ fn worked() -> Duration {
 
 /// One error, and with little work even without optimisation.
 #[track_caller]
-fn assert_is_told_soon(text: &str, message: &str) {
+fn only_error(text: &str) -> Diagnostic {
     let begin = worked();
-    let printed = said_of(text);
+    let mut diagnostics = said_of(text);
     let elapsed = worked() - begin;
-    assert_eq!(printed.len(), 1, "{}", printed.iter().map(String::as_str).take(5).collect::<Vec<_>>().join("\n"));
-    assert!(printed[0].contains(message), "{}", printed[0]);
-    assert!(printed[0].len() < 2_000, "{} bytes", printed[0].len());
+    assert_eq!(diagnostics.len(), 1, "{:.2000}", report(&diagnostics));
+    let error = diagnostics.remove(0);
+    assert_eq!(error.severity, Severity::Error, "{error}");
+    assert!(error.to_string().len() < 2_000, "{} bytes", error.to_string().len());
     assert!(elapsed < Duration::from_secs(20), "{elapsed:?}");
+    error
+}
+
+/// Like [`only_error`], for an error whose message names a key or a limit.
+#[track_caller]
+fn error_naming(text: &str, name: &str) -> Diagnostic {
+    let error = only_error(text);
+    assert!(error.message.contains(name), "no {name} in:\n{error}");
+    error
 }
 
 const DAEMON: &str = "  - { names: a, hosts: b, endpoints: [ { names: c, ports: 1 } ] }\n";
@@ -32,28 +44,36 @@ fn alias_bombs() {
         let aliases = vec![format!("*a{}", level - 1); 10].join(", ");
         text.push_str(&format!("a{level}: &a{level} [{aliases}]\n"));
     }
-    assert_is_told_soon(&text, "values once its aliases are resolved");
+    let values = error_naming(&text, "8000000");
     // Few values, but much text.
     let big = "x".repeat(1 << 20);
     let aliases = vec!["*big"; 1_000].join(", ");
-    assert_is_told_soon(&format!("big: &big {big}\nall: [{aliases}]\n"), "MB of text");
+    let bytes = error_naming(&format!("big: &big {big}\nall: [{aliases}]\n"), "256 MiB");
+    assert_wording("bounds/aliases", &[values, bytes]);
 }
 
 #[test]
 fn wide_ranges() {
+    let mut errors = Vec::new();
     for range in ["[0-1000000000]", "[0-99999][0-99999]", "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]"] {
         let daemons = DAEMON.replace("names: a", &format!("names: \"a{range}\""));
-        assert_is_told_soon(&format!("daemons:\n{daemons}"), "too many names");
+        errors.push(error_naming(&format!("daemons:\n{daemons}"), "1000000)"));
     }
     // Every daemon would have a copy of a long text.
     let daemons = |name: &str, count: usize| {
         let names = format!("names: \"{name}[1-{count}]\", environment: {{ A: {} }}", "x".repeat(100_000));
         DAEMON.replace("names: a", &names)
     };
-    assert_is_told_soon(&format!("daemons:\n{}", daemons("a", 100_000)), "stand for too much text");
+    let too_much = only_error(&format!("daemons:\n{}", daemons("a", 100_000)));
     // Each is within bounds, but not both together.
     let printed = said_of(&format!("daemons:\n{}{}", daemons("a", 4_500), daemons("b", 4_500)));
-    assert!(printed.iter().any(|told| told.contains("stand for too much text")), "{}", printed.len());
+    assert!(
+        printed.iter().any(|error| error.position.line == 3 && error.message == too_much.message),
+        "{}",
+        printed.len()
+    );
+    errors.push(too_much);
+    assert_wording("bounds/ranges", &errors);
 }
 
 #[test]
@@ -67,35 +87,35 @@ fn many_wide_ranges_are_refused_before_they_take_memory() {
     assert!(text.len() < 5_000);
     let mut printed = Vec::new();
     let bytes = allocation_counter::measure(|| printed = said_of(&text)).bytes_max;
-    assert!(printed[0].starts_with("ldms.yaml:2:") && printed[0].contains("stand for too much text"), "{}", printed[0]);
-    assert!(printed[0].contains("the widest so far is at line 2"), "{}", printed[0]);
+    assert_wording("bounds/many-ranges", &printed);
+    assert_diagnostic(&printed[0], "2:14: error", &["line 2"]);
     assert_eq!(printed.len(), 1);
     assert!(bytes < 400 << 20, "{} MB", bytes >> 20);
 }
 
 #[test]
 fn deep_nesting() {
-    assert_is_told_soon(&format!("daemons: {}", "[".repeat(100_000)), "levels deep");
-    assert_is_told_soon(&format!("daemons: {}{}", "[".repeat(10_000), "]".repeat(10_000)), "levels deep");
-    assert_is_told_soon(&format!("daemons: {}", "{a: ".repeat(100_000)), "levels deep");
-    assert_is_told_soon(&"- ".repeat(100_000), "levels deep");
+    let texts = [
+        format!("daemons: {}", "[".repeat(100_000)),
+        format!("daemons: {}{}", "[".repeat(10_000), "]".repeat(10_000)),
+        format!("daemons: {}", "{a: ".repeat(100_000)),
+        "- ".repeat(100_000),
+    ];
+    assert_wording("bounds/nesting", &texts.map(|text| error_naming(&text, " 64 ")));
 }
 
 #[test]
 fn long_lines() {
     let long = "x".repeat(2 << 20);
     let option = DAEMON.replace("hosts: b", &format!("hosts: b, quota: [ {long} ]"));
-    assert_is_told_soon(&format!("daemons:\n{option}"), "`quota` must be a single value");
-    assert_is_told_soon(&format!("daemons:\n{DAEMON}{long}: 1\n"), ": error: ");
-    assert_is_told_soon(
-        &format!("daemons:\n{}", DAEMON.replace("names: a", &format!("names: \"[{long}\""))),
-        "never closed",
-    );
-    assert_is_told_soon(
-        &format!("daemons:\n{}", DAEMON.replace("ports: 1", &format!("ports: \"{long}\""))),
-        "is not a port",
-    );
-    assert_is_told_soon(&format!("{}\t\nb", "a: b".repeat(1 << 19)), "");
+    let errors = [
+        error_naming(&format!("daemons:\n{option}"), "`quota`"),
+        only_error(&format!("daemons:\n{DAEMON}{long}: 1\n")),
+        error_naming(&format!("daemons:\n{}", DAEMON.replace("names: a", &format!("names: \"[{long}\""))), "`[`"),
+        error_naming(&format!("daemons:\n{}", DAEMON.replace("ports: 1", &format!("ports: \"{long}\""))), "`xxx"),
+        only_error(&format!("{}\t\nb", "a: b".repeat(1 << 19))),
+    ];
+    assert_wording("bounds/long-lines", &errors);
 }
 
 #[test]
@@ -104,6 +124,7 @@ fn many_mistakes() {
     let begin = worked();
     let printed = said_of(&format!("daemons:\n{}", daemon.repeat(20_000)));
     assert_eq!(printed.len(), 1_001);
-    assert!(printed[1_000].contains("there are further mistakes"), "{}", printed[1_000]);
+    assert_wording("bounds/many-errors", &printed[999..]);
+    assert_diagnostic(&printed[1_000], "336:7: error", &["1000"]);
     assert!(worked() - begin < Duration::from_secs(20), "{:?}", worked() - begin);
 }

@@ -1,17 +1,24 @@
 //! Mistakes in an LDMS YAML, and what the operator is told: one message for one mistake, at its place, with a help that
 //! says what to write.
+//!
+//! The tests check the position, the severity, and the keys and values that a diagnostic names. The files in
+//! `tests/golden/files` check the wording; `GOLDEN=write cargo test --test files` updates them.
 
 mod bounds;
 mod doubts;
+mod etcd_file;
 mod files;
 mod names;
+mod notation;
 mod references;
 mod shape;
 mod site_files;
 mod syntax;
 mod values;
 
-use maestro::spec::{Severity, read_cluster_with};
+use maestro::spec::{Diagnostic, Position, Severity, read_cluster_with, report};
+
+use crate::compare::compare;
 
 const CLUSTER: &str = "\
 daemons:
@@ -46,58 +53,76 @@ stores:
 
 /// Reads the cluster with one text replaced, and gives what is said of it.
 #[track_caller]
-fn diagnostics(old: &str, new: &str) -> Vec<String> {
+fn diagnostics(old: &str, new: &str) -> Vec<Diagnostic> {
     assert!(CLUSTER.contains(old), "{old}");
     let text = CLUSTER.replacen(old, new, 1);
     said_of(&text)
 }
 
 /// The diagnostics of a whole text.
-fn said_of(text: &str) -> Vec<String> {
+fn said_of(text: &str) -> Vec<Diagnostic> {
     let (cluster, diagnostics) = read_cluster_with("ldms.yaml", text, &|_| true);
     let errors = diagnostics.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
     assert_eq!(cluster.is_none(), errors);
-    diagnostics.iter().map(ToString::to_string).collect()
+    diagnostics
 }
 
-/// A mistake: a text of the cluster, what stands in its place, the beginning of the one message that is expected behind
-/// the file's name, and a part of the help. Each has a line of its own.
-type Mistake = (&'static str, &'static str, &'static str, &'static str);
-
+/// Asserts the `LINE:COLUMN: SEVERITY` of a diagnostic, and that it has a help text. Each of the `names` must occur in
+/// the message or the help; the quoted source line does not count.
 #[track_caller]
-fn assert_each_is_told_once(mistakes: &[Mistake]) {
-    for (old, new, message, help) in mistakes {
-        let printed = diagnostics(old, new);
-        let [told] = printed.as_slice() else { panic!("{new}: {} messages\n{}", printed.len(), printed.join("\n")) };
-        assert!(told.starts_with(&format!("ldms.yaml:{message}")), "{new}: expected {message}\n{told}");
-        let told_help = told.split("\n help: ").nth(1).unwrap_or_default();
-        assert!(!help.is_empty() && told_help.contains(help), "{new}: expected the help {help}\n{told}");
+pub(crate) fn assert_diagnostic(diagnostic: &Diagnostic, place: &str, names: &[&str]) {
+    let Position { line, column } = diagnostic.position;
+    assert_eq!(format!("{line}:{column}: {}", diagnostic.severity), place, "{diagnostic}");
+    let Some(help) = &diagnostic.help else { panic!("no help in:\n{diagnostic}") };
+    for name in names {
+        assert!(diagnostic.message.contains(name) || help.contains(name), "no {name} in:\n{diagnostic}");
     }
 }
 
-/// One diagnostic is expected, with each of these texts.
+/// Compares diagnostics with `tests/golden/files/{golden}.txt`.
+pub(crate) fn assert_wording(golden: &str, diagnostics: &[Diagnostic]) {
+    let text: Vec<String> = diagnostics.iter().map(|diagnostic| format!("{diagnostic}\n")).collect();
+    compare(&format!("files/{golden}.txt"), &text.join("\n"));
+}
+
+/// The diagnostics of a file, then the place and the names that [`assert_diagnostic`] expects of the only one.
+type Case<'a> = (Vec<Diagnostic>, &'a str, &'a [&'a str]);
+
 #[track_caller]
-fn assert_says(old: &str, new: &str, texts: &[&str]) {
-    let printed = diagnostics(old, new);
-    assert_eq!(printed.len(), 1, "{}", printed.join("\n"));
-    for text in texts {
-        assert!(printed[0].contains(text), "no {text:?} in:\n{}", printed[0]);
+fn assert_cases(golden: &str, cases: &[Case<'_>]) {
+    let all: Vec<Diagnostic> = cases.iter().flat_map(|(diagnostics, ..)| diagnostics.clone()).collect();
+    assert_wording(golden, &all);
+    for (diagnostics, place, names) in cases {
+        assert_eq!(diagnostics.len(), 1, "expected {place} with {names:?}:\n{}", report(diagnostics));
+        assert_diagnostic(&diagnostics[0], place, names);
     }
+}
+
+/// A text of [`CLUSTER`] and its replacement, then the place and the names as in a [`Case`].
+type Mistake<'a> = (&'a str, &'a str, &'a str, &'a [&'a str]);
+
+#[track_caller]
+fn assert_each_is_told_once(golden: &str, mistakes: &[Mistake<'_>]) {
+    let cases: Vec<Case<'_>> =
+        mistakes.iter().map(|&(old, new, place, names)| (diagnostics(old, new), place, names)).collect();
+    assert_cases(golden, &cases);
 }
 
 #[test]
 fn the_cluster_itself_is_sound() {
-    assert_eq!(diagnostics("daemons", "daemons"), Vec::<String>::new());
+    assert_eq!(diagnostics("daemons", "daemons"), []);
 }
 
 #[test]
 fn a_message_shows_the_place_and_the_way_out() {
+    let [diagnostic] = &diagnostics("reconnect: 1s", "reconnect: 1x")[..] else { panic!("not one diagnostic") };
+    let message = &diagnostic.message;
+    let help = diagnostic.help.as_ref().unwrap();
     assert_eq!(
-        diagnostics("reconnect: 1s", "reconnect: 1x"),
-        ["ldms.yaml:18:20: error: `reconnect`: `x` is not a unit of time\n \
-          18 |         reconnect: 1x\n    |                    ^\n \
-          help: write a number with a unit (us, ms, s, m, h, d), such as `1.5s` or `100ms`; \
-          a bare number counts microseconds"]
+        diagnostic.to_string(),
+        format!(
+            "ldms.yaml:18:20: error: {message}\n 18 |         reconnect: 1x\n    |                    ^\n help: {help}"
+        )
     );
 }
 
@@ -105,19 +130,15 @@ fn a_message_shows_the_place_and_the_way_out() {
 fn an_authentication_domain_of_two_meanings_is_warned_of() {
     let auths = "maestro_comm: true\n        auth: { name: x, plugin: munge }\n      \
                  - { names: 'o-[1-4]', ports: 2, auth: { name: x, plugin: naive } }";
-    assert_says(
-        "maestro_comm: true",
-        auths,
-        &[
-            "9:18: warning: the authentication domain `x` is not what it is at line 5",
-            "give each domain a name of its own",
-        ],
-    );
+    assert_each_is_told_once("ambiguous-domain", &[("maestro_comm: true", auths, "9:18: warning", &["`x`", "line 5"])]);
 }
 
 #[test]
 fn a_plugin_without_an_interval_is_only_warned_of() {
-    assert_says("name: meminfo, interval: 1s", "name: meminfo", &["warning: plugin `meminfo1` has no interval"]);
+    assert_each_is_told_once(
+        "no-interval",
+        &[("name: meminfo, interval: 1s", "name: meminfo", "23:16: warning", &["`meminfo1`", "`interval`"])],
+    );
 }
 
 #[test]

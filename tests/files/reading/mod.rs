@@ -3,10 +3,11 @@
 
 mod keys;
 
-use maestro::cluster::{PluginConfig, ProducerKind};
+use maestro::cluster::{Collision, PluginConfig, ProducerKind};
 use maestro::notation::Name;
-use maestro::spec::read_cluster_with;
+use maestro::spec::{Diagnostic, read_cluster_with};
 
+use crate::mistakes::{assert_diagnostic, assert_wording};
 use crate::{text_of, users_example};
 
 fn names<'n>(names: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
@@ -15,12 +16,9 @@ fn names<'n>(names: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
 
 #[test]
 fn the_reference_configurations_are_warned_of_only_with_cause() {
-    let warned = |path: &str| -> Vec<String> {
-        let (_, diagnostics) = read_cluster_with(path, &text_of(&format!("tests/fixtures/{path}")), &|_| true);
-        diagnostics.into_iter().map(|diagnostic| diagnostic.message).collect()
-    };
+    let warned = |path: &str| read_cluster_with(path, &text_of(&format!("tests/fixtures/{path}")), &|_| true).1;
     // Each of its levels has the offset of the samplers.
-    let together = "this updater ticks at the same instant as the level below, and misses up to 29 % of the samples";
+    let is_collision = |warning: &Diagnostic| warning.message.contains(Collision::SIMULTANEOUS);
     for (case, levels) in [
         ("advertise-current", 0),
         ("auth-current", 2),
@@ -39,12 +37,14 @@ fn the_reference_configurations_are_warned_of_only_with_cause() {
     ] {
         let mut warned = warned(&format!("reference/{case}/input.yaml"));
         // Most of them sample two schemas, and store one.
-        warned.retain(|told| !told.starts_with("nobody stores `loadavg` of "));
-        assert_eq!(warned, vec![together; levels], "{case}");
+        warned.retain(|warning| !warning.help.as_ref().is_some_and(|help| help.contains("`schema: loadavg`")));
+        assert!(warned.len() == levels && warned.iter().all(is_collision), "{case}: {warned:#?}");
     }
+    let warned = warned("user-example/ldms.yaml");
+    assert_wording("user-example", &warned);
+    assert_eq!(warned.iter().map(is_collision).collect::<Vec<_>>(), [true, true, false]);
     // Its plugin procstat calls its schema vmstat.
-    let stores_nothing = "no plugin of the samplers makes the schema `procstat`: this stores nothing";
-    assert_eq!(warned("user-example/ldms.yaml"), [together, together, stores_nothing]);
+    assert_diagnostic(&warned[2], "142:17: warning", &["`procstat`"]);
 }
 
 #[test]
@@ -139,12 +139,12 @@ fn a_missing_secret_file_is_a_warning() {
     let path = "tests/fixtures/reference/auth-current/input.yaml";
     let (cluster, diagnostics) = read_cluster_with(path, &text_of(path), &|_| false);
     assert!(cluster.is_some());
-    let printed: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
-    let printed: Vec<&String> = printed.iter().filter(|printed| printed.contains("secret file")).collect();
-    assert_eq!(printed.len(), 2, "once for each place");
-    let printed = printed[0];
-    assert!(printed.starts_with(&format!("{path}:9:")), "{printed}");
-    assert!(printed.contains("warning: the secret file `/tmp/maestro-lab-secret/ovis.conf` is not here"), "{printed}");
+    let secret = "`/tmp/maestro-lab-secret/ovis.conf`";
+    let warnings: Vec<Diagnostic> =
+        diagnostics.into_iter().filter(|warning| warning.message.contains(secret)).collect();
+    assert_wording("missing-secret", &warnings);
+    assert_eq!(warnings.len(), 2, "once for each place");
+    assert_diagnostic(&warnings[0], "9:54: warning", &[secret]);
 }
 
 #[test]
