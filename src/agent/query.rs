@@ -227,7 +227,7 @@ fn startup_resources(threads: Threads, memory: Option<SetMemory>) -> AtStart {
 /// stays as it is.
 fn parse_json<T: DeserializeOwned + Default>(response: &Response) -> Option<T> {
     if !response.is_ok() {
-        tracing::debug!("a query was refused: {} {}", response.code, excerpt(&response.text()));
+        tracing::debug!("the daemon rejected a status query: {} {}", response.code, excerpt(&response.text()));
         return None;
     }
     if response.text().is_empty() {

@@ -51,13 +51,13 @@ impl Command {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
     /// There are no words.
-    #[error("a command begins with a verb, such as `prdcr_status`")]
+    #[error("expected an ldmsd command, such as `prdcr_status`")]
     Empty,
     /// The first word is no verb.
-    #[error("there is no verb `{0}`")]
+    #[error("unknown ldmsd command `{0}`")]
     Verb(String),
     /// A word names no attribute.
-    #[error("{verb}: there is no attribute `{word}`")]
+    #[error("unknown attribute `{word}` in `{verb}`")]
     Attribute { verb: Verb, word: String },
 }
 

@@ -51,10 +51,12 @@ const NO_SUCH_POLICY: i32 = 2;
 const NOT_IMPLEMENTED: i32 = 38;
 
 /// A command that is not sent because of what it would do to the daemon.
+///
+/// If the command is part of a configuration change, the message becomes part of a condition key and must not change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Hazard {
     /// `set_stats` to the 4.4 line.
-    #[error("set_stats is not sent: an LDMS 4.4 daemon dies of it unless it has the attribute summary")]
+    #[error("set_stats was not sent, because it crashes ldmsd 4.4 unless the `summary` attribute is given")]
     SetStats,
     /// A sampler that would run without a pause.
     #[error("start is not sent with an interval of {interval}: the daemon dies of it")]
@@ -78,7 +80,7 @@ pub enum Hazard {
     )]
     Unsubscribe,
     /// Statistics of transports.
-    #[error("xprt_stats is not sent: the daemon dies of it if it has ever failed to listen on an address")]
+    #[error("xprt_stats was not sent, because it crashes an ldmsd that has ever failed to listen on an address")]
     TransportStatistics,
     /// A storage policy that exists.
     #[error("strgp_add is not sent: {policy} exists, and would be deleted if it is stopped; send strgp_del first")]
@@ -88,17 +90,18 @@ pub enum Hazard {
     PolicyUnknown { policy: String },
     /// The sets of one producer.
     #[error(
-        "prdcr_set_status is not sent with a producer, which could never be deleted again: name a metric set (instance=)"
+        "prdcr_set_status was not sent, because ldmsd could never delete the named producer afterwards. Select a \
+         metric set with `instance=` instead"
     )]
     SetsOfProducer,
     /// Statistics of one storage policy.
-    #[error("store_time_stats is not sent with a name: the storage policy could never be deleted again")]
+    #[error("store_time_stats was not sent, because ldmsd could never delete the named storage policy afterwards")]
     StatisticsOfPolicy,
     /// Statistics of all storage policies, to a daemon that may be of the 4.5 line.
-    #[error("store_time_stats is not sent: an LDMS 4.5 daemon dies of it if a metric set is not ready")]
+    #[error("store_time_stats was not sent, because it crashes ldmsd 4.5 if a metric set is not ready")]
     StoreStatistics,
     /// A command without an answer.
-    #[error("{0} is not sent: ldmsd never answers it")]
+    #[error("{0} was not sent, because ldmsd never responds to this command")]
     NoAnswer(Verb),
     /// A regular expression that takes too much memory.
     #[error(

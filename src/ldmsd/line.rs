@@ -15,22 +15,22 @@ const UNLUCKY_LENGTH_BYTES: usize = 8192;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LineError {
     /// Blanks separate attributes.
-    #[error("`{0}` has a blank in it")]
+    #[error("`{0}` contains whitespace")]
     Blank(String),
     /// A newline ends the line; what ldmsd makes of other control characters is not defined.
-    #[error("{0:?} has a control character in it")]
+    #[error("{0:?} contains a control character")]
     ControlCharacter(String),
     /// Some versions of ldmsd remove quotes, others do not.
-    #[error("`{0}` begins with a quote, which not every version of ldmsd takes as a part of the value")]
+    #[error("the value in `{0}` begins with a quote, which some ldmsd versions remove")]
     Quote(String),
     /// A word that begins with `#` makes the rest of the line a comment.
-    #[error("`{0}` begins with a `#`, which makes a comment of the rest of the line")]
+    #[error("`{0}` begins with `#`, which ldmsd reads as the start of a comment")]
     Comment(String),
     /// A backslash at the end joins the next line to this one.
-    #[error("`{0}` ends the line with a backslash, which joins the next line to it")]
+    #[error("`{0}` ends with a backslash, which ldmsd reads as a line continuation")]
     Backslash(String),
     /// ldmsd takes every plugin option that begins with `name` for the name of the instance.
-    #[error("`{0}`: ldmsd does not tell options that begin with `name` from the name of the plugin instance")]
+    #[error("`{0}` begins with `name`, so ldmsd would mistake the option for the name of the plugin instance")]
     LikeName(String),
 }
 

@@ -71,17 +71,20 @@ pub enum SessionError {
     #[error("the daemon refused the connection: {reason} (authentication domain {domain}, plugin {plugin})")]
     Rejected { reason: String, domain: String, plugin: &'static str },
     /// The daemon's connect message is not acceptable.
-    #[error("the daemon introduced itself in a way that is not understood: {0}")]
+    #[error("the daemon sent an invalid handshake: {0}")]
     Connect(#[from] ConnectError),
     /// The authentication failed on this side.
     #[error("authentication domain {domain}: {source}")]
     Auth { domain: String, source: AuthError },
     /// The daemon closed the connection before it accepted it.
-    #[error("the daemon closed the connection before accepting it: is it an ldmsd with the transport sock?")]
+    #[error(
+        "the daemon closed the connection before completing the handshake. Check that the port belongs to an \
+         ldmsd with the `sock` transport"
+    )]
     ClosedBeforeAccepted,
     /// The daemon closed the connection during authentication: that is how it refuses a client.
     #[error(
-        "the daemon closed the connection during authentication: {} (authentication domain {domain}, plugin {plugin})",
+        "the daemon closed the connection during authentication{} (authentication domain {domain}, plugin {plugin})",
         suspicion(plugin)
     )]
     ClosedDuringAuthentication { domain: String, plugin: &'static str },
@@ -89,7 +92,7 @@ pub enum SessionError {
     #[error("the daemon closed the connection")]
     Closed,
     /// The daemon sent a message that is not allowed at this point.
-    #[error("the daemon sent a message out of turn")]
+    #[error("the daemon sent an unexpected message")]
     OutOfTurn,
     /// The daemon sent something else than the zap transport.
     #[error(transparent)]
@@ -101,16 +104,16 @@ pub enum SessionError {
     #[error(transparent)]
     Record(#[from] RecordError),
     /// The directory of the daemon is larger than anything reasonable.
-    #[error("the daemon's directory is larger than {MAX_UNFINISHED_BYTES} bytes")]
+    #[error("the daemon's list of metric sets is larger than {MAX_UNFINISHED_BYTES} bytes")]
     DirectoryTooLarge,
 }
 
 /// The probable reason why a daemon with this plugin has closed the connection. The daemon itself gives none.
 fn suspicion(plugin: &str) -> &'static str {
     match plugin {
-        "ovis" => "another secret?",
-        "munge" => "another munge key, or clocks that differ?",
-        _ => "it gives no reason",
+        "ovis" => ", probably because its secret differs from maestro's",
+        "munge" => ", probably because its munge key or its clock differs from maestro's",
+        _ => " without giving a reason",
     }
 }
 

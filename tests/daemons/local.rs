@@ -7,6 +7,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use keeper::{Machine, is_alive, kill_daemon};
+use maestro::desired::startup::{OptionError, StartupError};
 use maestro::simulation::site::{Etcd, Process};
 
 /// Makes the first daemon an aggregator of the second.
@@ -318,7 +319,9 @@ async fn a_configuration_that_no_file_can_hold_starts_nothing() {
     machine.replace("hosts: localhost", "hosts: localhost\n    no_such_option: 1");
     let mut keeper = machine.keep(&[]);
     assert_eq!(keeper.exit_code().await, Some(1));
-    assert!(keeper.log().contains("sampler-1: `no_such_option` is no option of ldmsd"), "{}", keeper.log());
+    let unknown = OptionError::Unknown { option: "no_such_option".into(), meant: None };
+    let error = StartupError::Option { daemon: "sampler-1".into(), error: unknown };
+    assert!(keeper.log().contains(&error.to_string()), "{}", keeper.log());
     assert!(!machine.path("files").exists());
     assert_eq!(machine.starts("agg"), []);
 }

@@ -5,9 +5,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
-use maestro::ldmsd::auth::{Auth, AuthMethod, Credentials, Role};
+use maestro::ldmsd::auth::{Auth, AuthError, AuthMethod, Credentials, MungeError, Role};
 use maestro::ldmsd::codec::LdmsMessage;
 use maestro::ldmsd::codec::transport::Rail;
+use maestro::ldmsd::session::SessionError;
 use maestro::ldmsd::{Client, ClientError, ConnectOptions};
 use maestro::simulation::site::Munged;
 use tokio::io::AsyncReadExt;
@@ -21,7 +22,7 @@ fn method(socket: &Path) -> AuthMethod {
 }
 
 /// A daemon that authenticates one client by munge, and tells who it is.
-async fn serve_one(listener: TcpListener, method: AuthMethod) -> Result<Credentials, String> {
+async fn serve_one(listener: TcpListener, method: AuthMethod) -> Result<Credentials, AuthError> {
     let mut peer = Peer::accept(&listener, "munge", Some(Rail::single(77, 1))).await;
     let mut handshake = method.handshake(Role::Server, 0);
     handshake.introduce_with(method.credential(peer.stream.local_addr().unwrap()).unwrap().unwrap());
@@ -29,7 +30,7 @@ async fn serve_one(listener: TcpListener, method: AuthMethod) -> Result<Credenti
     let LdmsMessage::Auth(message) = peer.message().await else { panic!("no credential") };
     handshake.receive(&message).unwrap();
     assert!(!handshake.is_content(), "content with a credential that nobody has checked");
-    let who = method.check(handshake.unchecked_credential().unwrap()).map_err(|error| error.to_string());
+    let who = method.check(handshake.unchecked_credential().unwrap());
     // Until the client has gone, so that it is not the end of the connection that it sees.
     let _ = peer.stream.read(&mut [0; 16]).await;
     handshake.checked(who?);
@@ -46,6 +47,19 @@ async fn listen() -> (TcpListener, u16) {
 fn options(port: u16, method: AuthMethod) -> ConnectOptions {
     let auth = Auth { domain: "cluster".into(), method };
     ConnectOptions { connect_timeout: Duration::from_secs(20), ..ConnectOptions::new("127.0.0.1", port, auth) }
+}
+
+/// The munge error that ended a handshake in the domain `cluster`.
+#[track_caller]
+fn munge_error(error: ClientError) -> MungeError {
+    match error {
+        ClientError::Handshake(SessionError::Auth { domain, source: AuthError::Munge(error) })
+            if domain == "cluster" =>
+        {
+            error
+        }
+        error => panic!("{error:?}"),
+    }
 }
 
 #[tokio::test]
@@ -68,10 +82,8 @@ async fn a_daemon_with_another_key_is_found_out() {
     let (listener, port) = listen().await;
     let served = tokio::spawn(serve_one(listener, method(&theirs.socket())));
     let error = Client::connect(options(port, method(&ours.socket()))).await.unwrap_err();
-    let text = error.to_string();
-    assert!(matches!(error, ClientError::Handshake(_)), "{text}");
-    assert!(text.starts_with("authentication domain cluster: munged does not accept the credential: "), "{text}");
-    assert_eq!(served.await.unwrap().unwrap_err().split(':').next(), Some("munged does not accept the credential"));
+    assert!(matches!(munge_error(error), MungeError::Credential(_)));
+    assert!(matches!(served.await.unwrap(), Err(AuthError::Munge(MungeError::Credential(_)))));
 }
 
 #[tokio::test]
@@ -79,9 +91,8 @@ async fn without_munged_the_daemon_is_not_even_asked() {
     let munged = Munged::start().await;
     let nowhere = munged.socket().with_file_name("nobody-listens-here");
     let (listener, port) = listen().await;
-    let text = Client::connect(options(port, method(&nowhere))).await.unwrap_err().to_string();
-    assert!(text.starts_with("authentication domain cluster: munged does not help: "), "{text}");
-    assert!(text.contains("nobody-listens-here") && text.ends_with("Is it running on this host?"), "{text}");
+    let error = munge_error(Client::connect(options(port, method(&nowhere))).await.unwrap_err());
+    assert!(matches!(&error, MungeError::Service(text) if text.contains("nobody-listens-here")), "{error:?}");
     let (mut stream, _) = listener.accept().await.unwrap();
     assert_eq!(stream.read(&mut [0; 16]).await.unwrap(), 0, "the daemon was spoken to");
 }

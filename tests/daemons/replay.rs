@@ -278,9 +278,8 @@ fn the_end_of_the_stream_is_explained_by_where_it_came() {
     assert_eq!(session.end_of_stream(), SessionError::ClosedBeforeAccepted);
     let mut server = recording.of(From::Server);
     session.receive(&server.next().unwrap().bytes, SystemTime::UNIX_EPOCH).unwrap();
-    assert!(
-        session.end_of_stream().to_string().contains("another secret? (authentication domain recorded, plugin ovis)")
-    );
+    let during_authentication = SessionError::ClosedDuringAuthentication { domain: "recorded".into(), plugin: "ovis" };
+    assert_eq!(session.end_of_stream(), during_authentication);
     for entry in server {
         session.receive(&entry.bytes, SystemTime::UNIX_EPOCH).unwrap();
     }

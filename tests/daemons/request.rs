@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
+use maestro::ldmsd::Hazard;
 use maestro::simulation::site::example;
 use serde_json::{Value, json};
 
@@ -72,7 +73,10 @@ async fn what_harms_the_daemon_takes_force() {
     let daemon = start("main").await;
     let (status, _, complaint) = daemon.request("xprt_stats");
     assert_eq!(status, 254);
-    assert!(complaint.contains("xprt_stats is not sent") && complaint.contains("--force"), "{complaint}");
+    assert!(
+        complaint.contains(&Hazard::TransportStatistics.to_string()) && complaint.contains("--force"),
+        "{complaint}"
+    );
     assert_eq!(daemon.request("--force xprt_stats").0, 0);
 
     // A policy is added when there is none of its name, which is asked first.
@@ -122,8 +126,8 @@ async fn the_environment_names_the_secret_file_as_for_ldmsd() {
 #[test]
 fn a_wrong_command_line_is_told_without_asking_anybody() {
     for (arguments, told) in [
-        ("prdcr_ad name=p", "there is no verb `prdcr_ad`"),
-        ("prdcr_add nmae=p", "prdcr_add: there is no attribute `nmae`"),
+        ("prdcr_ad name=p", "`prdcr_ad`"),
+        ("prdcr_add nmae=p", "`nmae`"),
         ("--prot 1 daemon_status", "--prot"),
         ("", "VERB"),
     ] {

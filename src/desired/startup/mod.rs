@@ -48,7 +48,7 @@ pub enum StartupError {
     #[error("the cluster has no daemon `{0}`")]
     Unknown(Name),
     /// A command does not fit into a line.
-    #[error("{of}: a configuration file cannot hold this `{verb}`: {error}")]
+    #[error("cannot write the `{verb}` command of {of} to a configuration file: {error}")]
     Line {
         /// The daemon whose file it is, or a plugin that several daemons may have.
         of: Name,
@@ -128,10 +128,11 @@ impl StartupFiles {
         let (environment, services): (Vec<Command>, Vec<Command>) = services.partition(|c| c.verb == Verb::Env);
         let (options, late_logs) = options::in_a_file(&daemon.options)
             .map_err(|error| StartupError::Option { daemon: name.clone(), error })?;
-        file.section("The daemon itself", environment.into_iter().chain(options).chain(services))?;
+        file.section("Daemon settings", environment.into_iter().chain(options).chain(services))?;
         for log in late_logs {
-            file.text
-                .push_str(&format!("# The level of `{log}` is left out: ldmsd has this log once a plugin is loaded\n"));
+            file.text.push_str(&format!(
+                "# The level of log `{log}` is not set here, because that log exists only after its plugin is loaded\n"
+            ));
         }
         let plugins = commands(|all| plugins::changes(&config, &nothing, &nothing_sent, NUMBERING, all));
         file.section("Plugins", plugins)?;
@@ -142,8 +143,8 @@ impl StartupFiles {
             starts.map(|producer| Command::new(Verb::PrdcrStart).with(Attribute::Name, producer)).collect();
         file.section("The producers that this daemon collects from", added)?;
         let subscriptions = others.into_iter().filter(|command| command.verb == Verb::PrdcrSubscribe);
-        file.section("Subscriptions to their data", subscriptions)?;
-        file.section("Their start", starts)?;
+        file.section("Stream and message subscriptions", subscriptions)?;
+        file.section("Start the producers", starts)?;
         let advertising = commands(|all| advertising::changes(&config, &nothing, &nothing_sent, all));
         file.section("Advertising", advertising)?;
         let policies = commands(|all| policies::changes(&config, &nothing, &nothing_sent, NUMBERING, all));

@@ -55,14 +55,17 @@ pub fn enough_memory(daemon: &Daemon) -> Option<(&'static str, &'static str)> {
 /// An option with which the daemon would not start.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OptionError {
-    #[error("`{option}` is no option of ldmsd{}", .meant.map(|word| format!("; did you mean `{word}`?")).unwrap_or_default())]
+    #[error(
+        "unknown ldmsd option `{option}`{}",
+        .meant.map(|word| format!("; did you mean `{word}`?")).unwrap_or_default()
+    )]
     Unknown {
         option: String,
         /// The option that was probably meant.
         meant: Option<&'static str>,
     },
     /// More than one word, where the option takes one.
-    #[error("the option `{option}` takes one word, and `{value}` is none")]
+    #[error("option `{option}` must be a single word, not `{value}`")]
     NotAWord { option: String, value: String },
     /// Something else than a size, a number, a level or a time.
     #[error("`{option}`: `{value}` is not {expected}")]
@@ -216,14 +219,15 @@ mod tests {
 
     #[test]
     fn options_with_which_no_daemon_starts_are_refused() {
-        let unknown = line("worker_thread", "4").unwrap_err();
-        assert_eq!(unknown.to_string(), "`worker_thread` is no option of ldmsd; did you mean `worker_threads`?");
-        assert_eq!(line("rack", "A 3").unwrap_err().to_string(), "`rack` is no option of ldmsd");
-        assert!(matches!(line("rack", "row=3"), Err(OptionError::Unknown { .. })));
+        let unknown = |option: &str, meant| Err(OptionError::Unknown { option: option.to_owned(), meant });
+        assert_eq!(line("worker_thread", "4"), unknown("worker_thread", Some("worker_threads")));
+        assert_eq!(line("rack", "A 3"), unknown("rack", None));
+        assert_eq!(line("rack", "row=3"), unknown("rack", None));
         assert!(matches!(line("log_file", "/tmp/a b"), Err(OptionError::NotAWord { .. })));
-        let told = |option, value| line(option, value).unwrap_err().to_string();
-        assert_eq!(told("set_memory", "lots"), "`set_memory`: `lots` is not a size, such as `64k` or `1.5M`");
-        assert_eq!(told("log_rotation", "1s"), "`log_rotation`: `1s` is not a time of at least a minute, such as `1d`");
-        assert_eq!(told("worker_threads", "0"), "`worker_threads`: `0` is not a number of threads");
+        for (option, value) in [("set_memory", "lots"), ("log_rotation", "1s"), ("worker_threads", "0")] {
+            let expected = expected(option, value).unwrap();
+            let error = OptionError::NotA { option: option.to_owned(), value: value.to_owned(), expected };
+            assert_eq!(line(option, value), Err(error));
+        }
     }
 }

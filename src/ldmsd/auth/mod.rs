@@ -47,7 +47,7 @@ pub enum AuthConfigError {
     #[error("authentication plugin `{0}` is not supported: use none, naive, ovis or munge")]
     Plugin(String),
     /// A user or group id that is not a number.
-    #[error("option {option} of the authentication plugin naive is `{value}`, not a number")]
+    #[error("option `{option}` of the `naive` authentication plugin must be a number, not `{value}`")]
     Id {
         /// `uid` or `gid`.
         option: &'static str,
@@ -159,7 +159,7 @@ pub enum AuthError {
     #[error("the daemon did not prove that it knows the secret")]
     WrongSecret,
     /// A message that the plugin does not know.
-    #[error("the daemon sent a message that is not one of the authentication plugin {plugin}")]
+    #[error("the daemon sent an invalid message for authentication plugin {plugin}")]
     Malformed { plugin: &'static str },
     /// MUNGE does not vouch for the peer, or not for this side.
     #[error(transparent)]
@@ -305,7 +305,7 @@ mod tests {
         let method = AuthMethod::from_options("naive", &options("0")).unwrap();
         assert!(matches!(method, AuthMethod::Naive(Credentials { uid: 0, gid: Credentials::NOBODY })));
         let error = AuthMethod::from_options("naive", &options("root")).unwrap_err();
-        assert_eq!(error.to_string(), "option uid of the authentication plugin naive is `root`, not a number");
+        assert!(matches!(&error, AuthConfigError::Id { option: "uid", value, .. } if value == "root"), "{error:?}");
     }
 
     #[test]

@@ -26,13 +26,13 @@ impl fmt::Debug for Secret {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SecretError {
     /// No line begins with `secretword=`.
-    #[error("it has no line `secretword=…`")]
+    #[error("no line begins with `secretword=`")]
     Missing,
     /// Nothing follows `secretword=`.
     #[error("the word after `secretword=` is missing")]
     Empty,
     /// The word is too short or too long.
-    #[error("the secret word has {0} bytes; LDMS wants between {LEAST_BYTES} and {MOST_BYTES}")]
+    #[error("the secret word has {0} bytes; LDMS requires between {LEAST_BYTES} and {MOST_BYTES}")]
     Length(usize),
 }
 
@@ -42,17 +42,21 @@ pub enum SecretFileError {
     #[error("cannot read the secret file {}: {source}", path.display())]
     Read { path: PathBuf, source: io::Error },
     /// The path is not absolute. LDMS refuses such a path.
-    #[error("the path of the secret file, {}, is not absolute", path.display())]
+    #[error("the secret file {} must be given as an absolute path", path.display())]
     Relative { path: PathBuf },
     /// Others may read the file. LDMS refuses such a file.
-    #[error("the secret file {} has mode {mode:03o}, which lets others at it: chmod 600 {}", path.display(), shell_quoted(path.display()))]
+    #[error(
+        "the secret file {} is accessible to other users (mode {mode:03o}). Run: chmod 600 {}",
+        path.display(),
+        shell_quoted(path.display())
+    )]
     Mode { path: PathBuf, mode: u32 },
     /// The file holds no usable secret.
-    #[error("the secret file {} is of no use: {source}", path.display())]
+    #[error("the secret file {} is invalid: {source}", path.display())]
     Content { path: PathBuf, source: SecretError },
     /// No file was named, and there is none where LDMS looks.
     #[error(
-        "no secret file: the authentication domain has no option `conf`, and there is none of {}",
+        "no secret file was found at the default locations ({}). Set `conf` in the authentication domain",
         list(.0)
     )]
     NoneFound(Vec<PathBuf>),
@@ -167,15 +171,14 @@ mod tests {
         fs::write(&path, "secretword=correct-horse\n").unwrap();
         let read_with_mode = |mode| {
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
-            Secret::read(&path).map_err(|error| error.to_string())
+            Secret::read(&path)
         };
         let open = read_with_mode(0o640);
         let closed = read_with_mode(0o600);
         fs::remove_file(&path).unwrap();
-        assert!(open.unwrap_err().contains("has mode 640"));
+        assert!(matches!(open, Err(SecretFileError::Mode { mode: 0o640, .. })), "{open:?}");
         assert_eq!(closed.unwrap(), Secret::parse(b"secretword=correct-horse").unwrap());
-        assert!(Secret::read(&path).unwrap_err().to_string().starts_with("cannot read the secret file"));
-        let relative = Secret::read("secret.conf".as_ref()).unwrap_err().to_string();
-        assert_eq!(relative, "the path of the secret file, secret.conf, is not absolute");
+        assert!(matches!(Secret::read(&path), Err(SecretFileError::Read { .. })));
+        assert!(matches!(Secret::read("secret.conf".as_ref()), Err(SecretFileError::Relative { .. })));
     }
 }

@@ -30,5 +30,5 @@ pub(super) async fn check(
 
 /// The error of a call that did not finish because the program is ending.
 fn cut_short() -> AuthError {
-    AuthError::Munge(MungeError::Service("the call was cut short".to_owned()))
+    AuthError::Munge(MungeError::Service("the request was interrupted".to_owned()))
 }

@@ -67,7 +67,7 @@ impl Message {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// Too short for a record header.
-    #[error("a record of {0} bytes has no room for its header")]
+    #[error("a record of {0} bytes is too short for its header")]
     Truncated(usize),
     /// The record does not begin with the marker.
     #[error("Config request is missing record marker")]
@@ -76,7 +76,7 @@ pub enum RecordError {
     #[error("record of message {msg_no} declares {declared_bytes} bytes, more than {max_record_bytes}")]
     TooLong { msg_no: u32, declared_bytes: usize, max_record_bytes: usize },
     /// The declared length disagrees with that of the enclosing message.
-    #[error("record of message {msg_no} declares {declared_bytes} bytes and has {actual_bytes}")]
+    #[error("record of message {msg_no} declares {declared_bytes} bytes but has {actual_bytes}")]
     Length { msg_no: u32, declared_bytes: usize, actual_bytes: usize },
     /// A later record of a message that never began.
     #[error("The message no {msg_no} was not found.")]
@@ -88,7 +88,7 @@ pub enum RecordError {
     #[error("LDMSD received a bad request.")]
     Attributes { msg_no: u32 },
     /// The unfinished messages of this connection take too much memory.
-    #[error("unfinished messages take more than {limit_bytes} bytes")]
+    #[error("incomplete messages exceed the limit of {limit_bytes} bytes")]
     TooMuch { limit_bytes: usize },
 }
 

@@ -35,6 +35,7 @@ pub struct Request {
     pub attributes: Vec<WireAttribute>,
 }
 
+/// A command that cannot be encoded. The messages become part of condition keys and must not change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
     /// The daemon has no such command.

@@ -218,10 +218,10 @@ pub struct Directory {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
     /// The payload ends within a field.
-    #[error("an LDMS message of {0} bytes ends too early")]
+    #[error("an LDMS message of {0} bytes is truncated")]
     Truncated(usize),
     /// A length field disagrees with the length of the payload.
-    #[error("an LDMS message of {actual_bytes} bytes declares {declared_bytes}")]
+    #[error("an LDMS message of {actual_bytes} bytes declares a length of {declared_bytes} bytes")]
     Length { declared_bytes: usize, actual_bytes: usize },
 }
 

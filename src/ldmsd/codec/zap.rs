@@ -70,10 +70,10 @@ pub enum ZapError {
     #[error("unknown message type {0}")]
     UnknownType(u16),
     /// A CONNECT of another version of the protocol.
-    #[error("the peer speaks version {}.{} of the transport", .0[0], .0[1])]
+    #[error("the peer uses unsupported version {}.{} of the sock transport", .0[0], .0[1])]
     Version([u8; 4]),
     /// A CONNECT for another transport.
-    #[error("the peer does not speak the sock transport")]
+    #[error("the peer does not use the sock transport")]
     Signature,
 }
 

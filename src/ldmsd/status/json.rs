@@ -10,7 +10,7 @@ use crate::ldmsd::codec::Response;
 use crate::notation;
 
 #[derive(Debug, thiserror::Error)]
-#[error("a status reply is not understood ({}): {excerpt}", notation::excerpt(&source.to_string()))]
+#[error("cannot parse the daemon's status response ({}): {excerpt}", notation::excerpt(&source.to_string()))]
 pub struct StatusError {
     source: serde_json::Error,
     /// The place of the error with a few characters around it.

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::client::ConnectPhase;
-use maestro::ldmsd::codec::LdmsMessage;
 use maestro::ldmsd::codec::transport::{Directory, Rail};
+use maestro::ldmsd::codec::{EncodeError, LdmsMessage};
 use maestro::ldmsd::session::SessionError;
 use maestro::ldmsd::{Attribute, Client, ClientError, CloseReason, Command, ConnectOptions, Hazard, Numbering, Verb};
 use tokio::net::TcpListener;
@@ -131,8 +131,10 @@ async fn a_silent_daemon_fails_the_request_in_time_and_the_connection_with_it() 
     let began = Instant::now();
     let within = Duration::from_millis(200);
     let error = client.request_all(vec![greeting("x")], within).await.unwrap_err();
-    assert!(matches!(&error, ClientError::Timeout { .. }), "{error}");
-    assert_eq!(error.to_string(), "no answer to greeting within 200ms");
+    assert!(
+        matches!(&error, ClientError::Timeout { what, within: limit } if what == "greeting" && *limit == within),
+        "{error}"
+    );
     assert!((within..SOON).contains(&began.elapsed()));
 
     let error = client.request(greeting("y")).await.unwrap_err();
@@ -176,7 +178,7 @@ async fn what_was_answered_before_the_end_still_counts() {
 async fn nothing_is_sent_of_commands_of_which_one_does_not_exist() {
     let (mut client, mut daemon) = connected_to(None).await;
     let error = client.request_all(vec![greeting("x"), Command::new(Verb::MsgEnable)], SOON).await.unwrap_err();
-    assert_eq!(error.to_string(), "a daemon of the LDMS 4.4 line has no command msg_enable");
+    assert!(matches!(error, ClientError::Encode(EncodeError::Verb(Verb::MsgEnable))), "{error}");
     drop(client);
     assert_eq!(daemon.frame().await, None);
 }
@@ -190,10 +192,8 @@ async fn what_would_harm_the_daemon_is_not_sent() {
     let (mut client, mut daemon) = connected().await;
     let batch = vec![greeting("x"), command("start name=m interval=0"), greeting("y")];
     let (place, error) = client.objection(&batch).unwrap();
-    assert_eq!(
-        (place, error.to_string()),
-        (1, "start is not sent with an interval of 0: the daemon dies of it".into())
-    );
+    assert_eq!(place, 1);
+    assert!(matches!(&error, ClientError::Hazard(Hazard::NoInterval { interval }) if interval == "0"), "{error}");
     let error = client.request_all(batch, SOON).await.unwrap_err();
     assert!(matches!(error, ClientError::Hazard(Hazard::NoInterval { .. })), "{error}");
     // The connection is as good as before.
@@ -246,5 +246,6 @@ async fn a_port_where_nobody_listens_is_told_with_the_address() {
     let address = listener.local_addr().unwrap();
     drop(listener);
     let error = Client::connect(options).await.unwrap_err();
-    assert!(error.to_string().starts_with(&format!("cannot connect to {address}: ")), "{error}");
+    assert!(matches!(error, ClientError::Connect { address: tried, .. } if tried == address), "{error}");
+    assert!(error.to_string().contains(&address.to_string()), "{error}");
 }

@@ -184,7 +184,7 @@ mod tests {
     fn a_missing_library_is_told_with_advice() {
         let error = Library::load("libmunge-that-nobody-has.so.2").err().unwrap().to_string();
         assert!(error.contains("libmunge-that-nobody-has.so.2"), "{error}");
-        assert!(error.contains("install libmunge"), "{error}");
+        assert!(error.contains("libmunge2") && error.contains("munge-libs"), "{error}");
     }
 
     #[test]

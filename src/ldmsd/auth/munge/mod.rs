@@ -48,21 +48,21 @@ impl fmt::Debug for Credential {
 pub enum MungeError {
     /// libmunge is not installed.
     #[error(
-        "the authentication plugin munge needs libmunge on this host, which cannot be loaded ({0}): \
-         install libmunge2 (Debian) or munge-libs (Red Hat)"
+        "munge authentication requires libmunge, which cannot be loaded on this host ({0}). Install libmunge2 \
+         (Debian) or munge-libs (Red Hat)"
     )]
     Library(String),
     /// munged cannot be reached.
-    #[error("munged does not help: {0}. Is it running on this host?")]
+    #[error("cannot use munged ({0}). Check that munged is running on this host")]
     Service(String),
     /// munged does not accept the credential: it was made with another key, too long ago, or has been used before.
-    #[error("munged does not accept the credential: {0}")]
+    #[error("munged rejected the credential: {0}")]
     Credential(String),
     /// The text cannot be a credential.
-    #[error("this is not a munge credential")]
+    #[error("the munge credential is malformed")]
     Malformed,
     /// The path of the socket contains a NUL.
-    #[error("the option `socket` of the authentication plugin munge is no path")]
+    #[error("option `socket` of the `munge` authentication plugin is not a valid path")]
     Socket,
 }
 
