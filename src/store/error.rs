@@ -7,71 +7,89 @@ use super::etcd::Cause;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
-    #[error("no etcd member is given: name at least one host and port")]
+    #[error("no etcd member is configured. Specify at least one host and port")]
     NoMember,
 
     #[error("cannot use {}: {cause}", path.display())]
     TlsFile { path: PathBuf, cause: Cause },
 
-    #[error("etcd at {members} does not answer: {cause}")]
+    #[error("etcd at {members} is unreachable: {cause}")]
     Unreachable {
         /// All members, separated by commas.
         members: String,
         cause: Cause,
     },
 
-    #[error("etcd at {member} refuses access: {cause}")]
+    #[error("etcd at {member} denied access: {cause}")]
     Denied { member: String, cause: Cause },
 
     /// etcd cannot do what it was asked, and the other members could not either.
-    #[error("etcd at {member} reports an error: {cause}")]
+    #[error("etcd at {member} returned an error: {cause}")]
     Failed { member: String, cause: Cause },
 
-    #[error("etcd at {member} has no space left: compact and defragment it, then `etcdctl alarm disarm`")]
+    #[error(
+        "etcd at {member} is out of space: all writes are rejected. Compact and defragment etcd, then run `etcdctl \
+         alarm disarm`"
+    )]
     NoSpace { member: String },
 
-    #[error("etcd at {member} refuses all writes, because its data are corrupt: `etcdctl alarm list` names the member")]
+    #[error(
+        "etcd at {member} has corrupt data: all writes are rejected. Run `etcdctl alarm list` to find the corrupt \
+         member"
+    )]
     Corrupt { member: String },
 
-    #[error("{prefix:?} cannot be the name of a cluster in etcd: {reason}")]
+    #[error("{prefix:?} is not a valid etcd prefix: {reason}")]
     InvalidPrefix { prefix: String, reason: &'static str },
 
-    #[error("{key:?} cannot be a key of a configuration")]
+    #[error("{key:?} is not a valid configuration key")]
     InvalidKey { key: String },
 
-    #[error("the key {key} in etcd or its value is not UTF-8 text")]
+    #[error("etcd key {key} or its value is not valid UTF-8")]
     NotText {
         /// The key, with what is not text replaced.
         key: String,
     },
 
-    #[error("the configuration of {prefix} in etcd is only half saved: save it again with maestro_ctrl")]
+    #[error(
+        "the configuration of {prefix} in etcd is incomplete, because a load did not finish. Load the configuration \
+         again with maestro_ctrl"
+    )]
     HalfSaved { prefix: String },
 
-    #[error("another maestro_ctrl is saving {prefix} ({owner}): wait until it has finished, then save again")]
+    #[error(
+        "another maestro_ctrl ({owner}) is writing the configuration of {prefix}. Wait for that command to finish, \
+         then try again"
+    )]
     AnotherSave {
         prefix: String,
         /// The other program, as it describes itself.
         owner: String,
     },
 
-    #[error("etcd was too slow: the lock on {prefix} expired before the save was complete; save again")]
+    #[error(
+        "the etcd lock on {prefix} expired before the configuration was completely written. Check that etcd is \
+         responding quickly, then try again"
+    )]
     LockLost { prefix: String },
 
-    #[error("{prefix}: nothing was written: {reason}")]
+    #[error("the configuration of {prefix} was not changed: {reason}")]
     Objected { prefix: String, reason: String },
 
-    #[error("interrupted: for its readers, nothing has changed in {prefix}; load again to go on")]
+    #[error(
+        "the load of {prefix} was interrupted. A running maestro keeps its current configuration. Run the command \
+         again to finish the load"
+    )]
     Interrupted { prefix: String },
 
     /// A program that does not know of the save lock completed a save in the middle of this one.
     #[error(
-        "{prefix} was saved by another program at the same time; nothing is complete: make sure that only one of them \
-         runs, then save again"
+        "another program wrote the configuration of {prefix} at the same time, so etcd may hold a mix of both \
+         versions. Make sure that the other program has exited, then try again"
     )]
     Overtaken { prefix: String },
 
-    #[error("nothing was written to etcd for {prefix}: another maestro has taken over")]
+    #[error("the state of {prefix} was not saved to etcd, because another maestro instance has taken over")]
     Superseded { prefix: String },
 }
 
@@ -79,7 +97,7 @@ impl StoreError {
     /// The error in the words of a maestro that runs: it reads etcd.yaml again when it is told to.
     pub(super) fn while_running(&self) -> String {
         match self {
-            StoreError::Denied { .. } => format!("{self}; after a change of etcd.yaml, `systemctl reload maestro`"),
+            StoreError::Denied { .. } => format!("{self} (if you edit etcd.yaml, run `systemctl reload maestro`)"),
             _ => self.to_string(),
         }
     }

@@ -54,7 +54,7 @@ async fn a_member_that_wants_a_certificate_gets_none() {
 
 #[tokio::test]
 async fn a_tls_file_that_cannot_be_used_is_named() {
-    for (name, complaint) in [("missing.pem", "No such file"), ("README.md", "not in PEM format")] {
+    for (name, complaint) in [("missing.pem", "No such file"), ("README.md", "PEM")] {
         let tls = Some(TlsFiles { ca: tls_file(name), identity: None });
         let error = EtcdStore::new(&EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls, login: None });
         let error = error.unwrap_err().to_string();

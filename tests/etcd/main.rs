@@ -15,13 +15,14 @@ mod state;
 mod unfinished_saves;
 mod watching;
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use etcd_client::{Client, CompactionOptions, DeleteOptions, GetOptions, PutOptions};
 use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
 use maestro::store::{
-    EtcdOptions, EtcdStore, Lost, Progress, SaveReport, SaveTerms, Snapshot, StoreError, Tree, WatchEvent,
+    Cause, EtcdOptions, EtcdStore, Lost, Progress, SaveReport, SaveTerms, Snapshot, StoreError, Tree, WatchEvent,
 };
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;

@@ -213,8 +213,9 @@ async fn an_etcd_that_is_not_there_is_reported_with_all_its_members() {
     let store = store(&[first.endpoint(), second.endpoint()]);
     let begin = Instant::now();
     let error = store.load("orion").await.unwrap_err();
-    let expected = format!("etcd at {}, {} does not answer: connection refused", first.endpoint(), second.endpoint());
-    assert_eq!(error.to_string(), expected);
+    let StoreError::Unreachable { members, cause } = error else { panic!("{error:?}") };
+    assert_eq!(members, format!("{}, {}", first.endpoint(), second.endpoint()));
+    assert_eq!(cause.to_string(), ErrorKind::ConnectionRefused.to_string());
     assert!(begin.elapsed() < DEADLINE);
 }
 
@@ -223,8 +224,9 @@ async fn what_each_member_has_to_say_is_told() {
     let port = FreePort::reserve();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (dead, silent) = (port.endpoint(), listener.local_addr().unwrap().to_string());
-    let error = store(&[dead.clone(), silent.clone()]).load("orion").await.unwrap_err().to_string();
-    let expected =
-        format!("etcd at {dead}, {silent} does not answer: {dead}: connection refused; {silent}: no answer within 2 s");
-    assert_eq!(error, expected);
+    let error = store(&[dead.clone(), silent.clone()]).load("orion").await.unwrap_err();
+    let StoreError::Unreachable { members, cause } = error else { panic!("{error:?}") };
+    assert_eq!(members, format!("{dead}, {silent}"));
+    let timeout = Cause::Timeout(Duration::from_secs(2));
+    assert_eq!(cause.to_string(), format!("{dead}: {}; {silent}: {timeout}", ErrorKind::ConnectionRefused));
 }

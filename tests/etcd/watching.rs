@@ -108,7 +108,8 @@ async fn a_watch_survives_a_restart_of_etcd() {
 
     etcd.stop();
     let WatchEvent::Unavailable(reason) = next(&mut events).await else { panic!("an outage") };
-    assert_eq!(reason, format!("etcd at {} does not answer: connection refused", etcd.endpoint()));
+    let cause = Cause::Io(ErrorKind::ConnectionRefused.into());
+    assert_eq!(reason, StoreError::Unreachable { members: etcd.endpoint(), cause }.to_string());
     etcd.restart().await;
     let saved = save(&store, "orion", &samplers("node-3")).await;
     assert_eq!(next(&mut events).await, WatchEvent::Available);

@@ -14,6 +14,7 @@ use x509_cert::der::Decode;
 use super::TlsFiles;
 use super::errors::Cause;
 use crate::notation::input::{self, SizeLimit};
+use crate::notation::words::many;
 use crate::store::StoreError;
 
 /// The shortest time between two warnings that a certificate ends.
@@ -97,7 +98,7 @@ impl Certificates {
         let end = ends(&state.good.identity.as_ref()?.0).min()?;
         (end < SystemTime::now()).then(|| {
             let date = humantime::format_rfc3339_seconds(end);
-            format!("the certificate in {} has ended at {date}: renew it", path.display())
+            format!("the client certificate in {} expired at {date}. Renew the certificate", path.display())
         })
     }
 
@@ -158,12 +159,12 @@ fn read_pem(path: &Path, wanted: &str) -> Result<Vec<u8>, StoreError> {
     let text = String::from_utf8_lossy(&pem);
     let mut headers = text.lines().filter(|line| line.starts_with("-----BEGIN ")).peekable();
     if headers.peek().is_none() {
-        return Err(unusable(path, Cause::Message("it is not in PEM format".to_owned())));
+        return Err(unusable(path, Cause::Message("the file is not in PEM format".to_owned())));
     }
     // Keys have different headers: `PRIVATE KEY`, `EC PRIVATE KEY`, …
     let label = format!("{}-----", wanted.to_uppercase());
     if !headers.any(|header| header.trim_end().ends_with(&label)) {
-        return Err(unusable(path, Cause::Message(format!("it holds no {wanted}"))));
+        return Err(unusable(path, Cause::Message(format!("the file contains no {wanted}"))));
     }
     Ok(pem)
 }
@@ -190,14 +191,17 @@ pub(super) fn warnings(ca: (&Path, &[u8]), own: Option<(&Path, &[u8])>, now: Sys
 fn warning(path: &Path, end: SystemTime, now: SystemTime) -> Option<String> {
     let path = path.display();
     let date = humantime::format_rfc3339_seconds(end);
-    let advice = "renew it; the file is read anew for each connection to etcd";
+    let advice = "Renew the certificate. maestro rereads the file for each etcd connection, so no restart is needed";
     match end.duration_since(now) {
         Ok(left) if left > NOTICE => None,
         Ok(left) => {
-            let days = left.as_secs() / DAY_S;
-            Some(format!("the certificate in {path} ends in {days} days, at {date}: {advice}"))
+            let remaining = match left.as_secs() / DAY_S {
+                0 => "less than a day".to_owned(),
+                days => many(days, "day"),
+            };
+            Some(format!("the certificate in {path} expires in {remaining}, at {date}. {advice}"))
         }
-        Err(_) => Some(format!("the certificate in {path} has ended at {date}: {advice}")),
+        Err(_) => Some(format!("the certificate in {path} expired at {date}. {advice}")),
     }
 }
 
@@ -229,9 +233,9 @@ mod tests {
         assert_eq!(said(end - days(15)), Vec::<String>::new());
         let soon = said(end - days(13)).join("\n");
         let date = humantime::format_rfc3339_seconds(end).to_string();
-        assert!(soon.contains("client.pem ends in 13 days, at ") && soon.contains(&date), "{soon}");
+        assert!(soon.contains("client.pem") && soon.contains("13 days") && soon.contains(&date), "{soon}");
         let late = said(end + days(1)).join("\n");
-        assert!(late.contains("client.pem has ended at "), "{late}");
+        assert!(late.contains("client.pem") && late.contains(&date) && !late.contains("day"), "{late}");
     }
 
     #[test]

@@ -29,7 +29,7 @@ impl Changes {
             match stream.message().await? {
                 Some(answer) if !answer.canceled() => Ok(stream),
                 Some(answer) => Err(Error::WatchError(answer.cancel_reason().to_owned())),
-                None => Err(Error::WatchError("the watch has ended".to_owned())),
+                None => Err(Error::WatchError("etcd closed the watch".to_owned())),
             }
         };
         let (stream, members, member) = session.call_any(watch).await?;
@@ -53,7 +53,7 @@ impl Changes {
                 Err(error) => Cause::Etcd(Box::new(error)),
             },
             _ = preferred.wait_for(|member| *member != self.member) => {
-                Cause::Message("another member answers sooner".to_owned())
+                Cause::Message("the watch is moving to another etcd member that responded faster".to_owned())
             }
         };
         Err(StoreError::Failed { member: self.members.endpoints[self.member].clone(), cause })

@@ -131,7 +131,7 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
 fn drafted(draft: &Draft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
     let summary = match before {
         Some(before) => changes(before, draft.cluster),
-        None => "takes the place of a configuration that cannot be read".to_owned(),
+        None => "replaced an unreadable configuration".to_owned(),
     };
     Edition {
         origin: draft.origin.clone(),

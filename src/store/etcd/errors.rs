@@ -39,7 +39,7 @@ impl fmt::Display for Cause {
                 error => write!(f, "{error}"),
             },
             Cause::Diagnosed { diagnosis: text, .. } | Cause::Message(text) => f.write_str(text),
-            Cause::Timeout(timeout) => write!(f, "no answer within {} s", timeout.as_secs_f32()),
+            Cause::Timeout(timeout) => write!(f, "no response within {} s", timeout.as_secs_f32()),
             Cause::Io(error) => write!(f, "{error}"),
             Cause::PerMember(failures) => f.write_str(&summarize(failures)),
         }
@@ -190,7 +190,7 @@ pub(super) fn ended(reason: &str) -> Option<String> {
     let (_, end) = reason.split_once("not valid after ")?;
     let seconds = end.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()?;
     let date = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds));
-    Some(format!("its certificate has ended at {date}: renew it"))
+    Some(format!("the etcd server certificate expired at {date}. Renew the certificate"))
 }
 
 /// Advice on a failure whose reason is in the words of the TLS or HTTP library; `None` if the reason says enough, as
@@ -201,21 +201,26 @@ pub(super) fn advice_on(tls: Tls, reason: &str) -> Option<&'static str> {
     // chance.
     let hung_up = contains(&["broken pipe", "connection closed", "connection reset", "frame with invalid size"]);
     match tls {
-        Tls::Off if hung_up => Some("if it wants TLS, say `ca` in etcd.yaml"),
+        Tls::Off if hung_up => Some("if etcd requires TLS, set `ca` in etcd.yaml"),
         Tls::Off => None,
-        _ if contains(&["UnknownIssuer", "BadSignature"]) => Some("no authority in the file `ca` vouches for it"),
-        _ if contains(&["NotValidForName"]) => Some("say its `host` as its certificate does"),
+        _ if contains(&["UnknownIssuer", "BadSignature"]) => {
+            Some("the server certificate is not signed by any authority in the `ca` file of etcd.yaml")
+        }
+        _ if contains(&["NotValidForName"]) => {
+            Some("set `host` in etcd.yaml to a name that the server certificate lists")
+        }
         _ if contains(&["handshake eof", "InvalidContentType"]) => {
-            Some("if it does not talk TLS, say no `ca` in etcd.yaml")
+            Some("if etcd does not use TLS, remove `ca` from etcd.yaml")
         }
         Tls::Anonymous if contains(&["fatal alert"]) => {
-            Some("if it wants a certificate of yours, say `cert` and `key` in etcd.yaml")
+            Some("if etcd requires a client certificate, set `cert` and `key` in etcd.yaml")
         }
         Tls::Anonymous if hung_up => Some(
-            "if it wants a certificate of yours, say `cert` and `key` in etcd.yaml; if it does not talk TLS, say no `ca`",
+            "if etcd requires a client certificate, set `cert` and `key` in etcd.yaml; if etcd does not use TLS, \
+             remove `ca`",
         ),
         Tls::WithIdentity if contains(&["fatal alert"]) || hung_up => {
-            Some("it may not accept the certificate of the file `cert`")
+            Some("etcd may have rejected the client certificate; check `cert` in etcd.yaml")
         }
         Tls::Anonymous | Tls::WithIdentity => None,
     }
@@ -268,24 +273,25 @@ mod tests {
     fn the_certificate_of_a_member_that_has_ended_is_called_so() {
         let reason = "invalid peer certificate: certificate expired: verification time 1798056076 (UNIX), but certificate is \
                       not valid after 1798052325 (3751 seconds ago)";
-        assert_eq!(ended(reason).as_deref(), Some("its certificate has ended at 2026-12-23T18:58:45Z: renew it"));
+        assert!(ended(reason).unwrap().contains("2026-12-23T18:58:45Z"));
         assert_eq!(ended("connection refused"), None);
     }
 
     #[test]
     fn causes_of_several_members_are_listed_only_if_they_differ() {
         let timeout = |endpoint: &str, seconds| (endpoint.to_owned(), Cause::Timeout(Duration::from_secs(seconds)));
-        assert_eq!(Cause::PerMember(vec![timeout("a:1", 2), timeout("b:1", 2)]).to_string(), "no answer within 2 s");
+        let [short, long] = [2, 5].map(|seconds| Cause::Timeout(Duration::from_secs(seconds)).to_string());
+        assert_eq!(Cause::PerMember(vec![timeout("a:1", 2), timeout("b:1", 2)]).to_string(), short);
         assert_eq!(
             Cause::PerMember(vec![timeout("a:1", 2), timeout("b:1", 5)]).to_string(),
-            "a:1: no answer within 2 s; b:1: no answer within 5 s"
+            format!("a:1: {short}; b:1: {long}")
         );
     }
 
     #[test]
     fn a_reason_that_tells_enough_gets_no_advice() {
         for tls in [Tls::Off, Tls::Anonymous, Tls::WithIdentity] {
-            for reason in ["connection refused", "no answer within 2 s", "no leader"] {
+            for reason in ["connection refused", "no response within 2 s", "no leader"] {
                 assert_eq!(advice_on(tls, reason), None, "{reason}");
             }
         }

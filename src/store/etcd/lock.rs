@@ -135,8 +135,13 @@ impl SaveLock {
         let revoked = session.call(|mut client: Client| async move { client.lease_revoke(lease).await });
         match timeout(RELEASE_DEADLINE, revoked).await {
             Ok(Ok(_)) => {}
-            Ok(Err(error)) => tracing::debug!(key = self.key, %error, "the save lock is left to expire"),
-            Err(_) => tracing::debug!(key = self.key, "the save lock is left to expire: etcd does not answer"),
+            Ok(Err(error)) => {
+                tracing::debug!(key = self.key, %error, "cannot release the save lock, which will expire instead");
+            }
+            Err(_) => tracing::debug!(
+                key = self.key,
+                "etcd is not responding, so the save lock will be released when it expires"
+            ),
         }
     }
 }

@@ -76,7 +76,8 @@ pub(super) async fn read_all(session: &Session, root: &str) -> Result<(Vec<KeyVa
             }
         }
     }
-    let cause = Cause::Message(format!("it compacts faster than {root} can be read"));
+    let cause =
+        Cause::Message(format!("etcd repeatedly compacted its history before maestro had finished reading {root}"));
     Err(StoreError::Failed { member: session.endpoints(), cause })
 }
 

@@ -91,7 +91,7 @@ impl StateStore {
                 changed = self.send_and_wait(kind, &states) => changed,
             };
             if let Err(error) = changed {
-                tracing::debug!(cluster = self.keys.prefix(), %error, failures, "cannot follow {}", kind.word());
+                tracing::debug!(cluster = self.keys.prefix(), %error, failures, "cannot watch {} keys", kind.word());
                 failures += 1;
                 sleep(pause(failures)).await;
             } else {

@@ -121,7 +121,7 @@ impl Watch {
                     return;
                 }
             }
-            tracing::debug!(cluster = self.keys.prefix(), %error, failures, "the watch of the configuration broke off");
+            tracing::debug!(cluster = self.keys.prefix(), %error, failures, "the configuration watch failed");
             failures += 1;
             tokio::select! {
                 () = receiver.closed() => return,

@@ -1,6 +1,6 @@
 //! Members are alive, and one of them leads: also where etcd answers late, and beside a maestro that works alone.
 
-use maestro::store::{FencingToken, LiveKey, StateKey, StateKind, StoreError};
+use maestro::store::{Cause, FencingToken, LiveKey, StateKey, StateKind, StoreError};
 
 use super::*;
 
@@ -64,12 +64,10 @@ async fn the_place_of_a_member_is_taken_once() {
     let another = join(&[etcd.endpoint()], 0);
     let process = std::process::id().to_string();
     eventually("the other one waits", DEADLINE, async || match &*another.live.presence().borrow() {
-        Presence::Absent(absence) => {
-            let reason = absence.to_string();
-            let waits =
-                reason.starts_with("another maestro is instance node-1:4411 (process ") && reason.contains(&process);
-            waits.then_some(())
+        Presence::Absent(Absence::Occupied(other)) => {
+            (other.contains("node-1:4411") && other.contains(&process) && !other.contains("orion")).then_some(())
         }
+        Presence::Absent(_) => None,
         presence => panic!("{presence:?}"),
     })
     .await;
@@ -108,8 +106,11 @@ async fn without_etcd_a_place_is_given_up_before_etcd_gives_it_to_another() {
         (leaders == 1 && roles[0].is_none()).then_some(())
     })
     .await;
+    let unreachable = StoreError::Unreachable { members: proxy.endpoint(), cause: Cause::Message(String::new()) };
     match &*first.live.presence().borrow() {
-        Presence::Present { trouble: Some(trouble), .. } => assert!(trouble.contains("does not answer"), "{trouble}"),
+        Presence::Present { trouble: Some(trouble), .. } => {
+            assert!(trouble.starts_with(&unreachable.to_string()), "{trouble}")
+        }
         presence => panic!("{presence:?}"),
     }
     proxy.restore().await;
@@ -227,6 +228,11 @@ async fn until_kept_out(presence: tokio::sync::watch::Receiver<Presence>) -> Str
     .await
 }
 
+/// The names that identify which kind of instance keeps another instance out.
+fn names_in(reason: &str) -> Vec<&'static str> {
+    ["orion", "process", "`maestro_members`", "node-1:4411"].into_iter().filter(|name| reason.contains(name)).collect()
+}
+
 async fn until_alive(claim: &LiveKey) {
     let presence = claim.presence();
     eventually("it is alive", DEADLINE, async || presence.borrow().is_valid().then_some(())).await;
@@ -240,10 +246,10 @@ async fn a_maestro_that_works_alone_and_members_exclude_each_other() {
     until_alive(&alone).await;
     let member = join(&endpoints, 0);
     let reason = until_kept_out(member.live.presence()).await;
-    assert!(reason.starts_with("a maestro without `maestro_members` manages orion (process "), "{reason}");
+    assert_eq!(names_in(&reason), ["orion", "process", "`maestro_members`"], "{reason}");
     let other = store(&endpoints).claim("orion", LEASE).unwrap();
     let reason = until_kept_out(other.presence()).await;
-    assert!(reason.starts_with("another maestro manages orion (process "), "{reason}");
+    assert_eq!(names_in(&reason), ["orion", "process"], "{reason}");
     drop(other);
 
     alone.release().await;
@@ -252,7 +258,7 @@ async fn a_maestro_that_works_alone_and_members_exclude_each_other() {
     life_of(&second).await;
     let alone = store(&endpoints).claim("orion", LEASE).unwrap();
     let reason = until_kept_out(alone.presence()).await;
-    assert!(reason.starts_with("instance node-1:4411 manages orion (process "), "{reason}");
+    assert_eq!(names_in(&reason), ["orion", "process", "node-1:4411"], "{reason}");
     resign(member).await;
     resign(second).await;
     until_alive(&alone).await;

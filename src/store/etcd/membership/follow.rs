@@ -44,7 +44,7 @@ impl Follower {
         loop {
             let mut was_complete = false;
             let Err(Stop::Failed(error)) = self.follow(&mut was_complete).await else { return };
-            tracing::debug!(%error, "cannot follow the other instances");
+            tracing::debug!(%error, "cannot watch the other maestro instances in etcd");
             failures = if was_complete { 1 } else { failures + 1 };
             sleep(pause(failures)).await;
         }

@@ -174,11 +174,11 @@ impl Keeper {
                 // A lease that has ended never comes back, whatever answers are still on their way.
                 Ok(Seen::Dead) => {
                     self.granted = None;
-                    let given_up = || format!("etcd has given up member {}", self.own.me);
+                    let given_up = || format!("the etcd lease of instance {} has expired", self.own.me);
                     return Absence::Unknown(trouble.unwrap_or_else(given_up));
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "the lease of this maestro was not renewed");
+                    tracing::debug!(%error, "cannot renew the etcd lease of this instance");
                     let reason = error.while_running();
                     self.presence.send_if_modified(|presence| match presence {
                         Presence::Present { trouble, .. } => trouble.replace(reason.clone()).as_ref() != Some(&reason),
@@ -193,7 +193,7 @@ impl Keeper {
     async fn revoke(&self, lease: i64) {
         let revoke = move |mut client: Client| async move { client.lease_revoke(lease).await };
         if let Err(error) = self.etcd.call(revoke).await {
-            tracing::debug!(%error, "a lease that nobody needs any more is left to expire");
+            tracing::debug!(%error, "cannot revoke an unused etcd lease, which will expire instead");
         }
     }
 }
@@ -279,7 +279,7 @@ impl LiveKey {
     pub async fn release(&mut self) {
         self.release.notify_one();
         if timeout(RELEASE_DEADLINE, self.keeper.join_next()).await.is_err() {
-            tracing::debug!("our place among the maestro instances is left to expire: etcd does not answer");
+            tracing::debug!("etcd is not responding, so this instance stays registered until its lease expires");
         }
     }
 }

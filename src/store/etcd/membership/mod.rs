@@ -83,7 +83,7 @@ impl fmt::Display for Absence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Absence::Starting => Ok(()),
-            Absence::Occupied(other) => write!(f, "{other}: waiting for its end"),
+            Absence::Occupied(other) => write!(f, "{other}; waiting for that instance to exit"),
             Absence::Refused(reason) | Absence::Unknown(reason) => f.write_str(reason),
         }
     }

@@ -52,10 +52,14 @@ impl Own {
     /// A sentence for the operator about the maestro that lives under a name and keeps us from living.
     pub(super) fn tell_of(&self, live: &Name, holder: &str) -> String {
         match &**live {
-            ALONE if *live == self.me => format!("another maestro manages {} ({holder})", self.keys.prefix()),
-            ALONE => format!("a maestro without `maestro_members` manages {} ({holder})", self.keys.prefix()),
-            member if *live == self.me => format!("another maestro is instance {member} ({holder})"),
-            member => format!("instance {member} manages {} ({holder})", self.keys.prefix()),
+            ALONE if *live == self.me => {
+                format!("another maestro instance ({holder}) is managing {}", self.keys.prefix())
+            }
+            ALONE => {
+                format!("a maestro instance without `maestro_members` ({holder}) is managing {}", self.keys.prefix())
+            }
+            member if *live == self.me => format!("another maestro ({holder}) is already running as instance {member}"),
+            member => format!("maestro instance {member} ({holder}) is managing {}", self.keys.prefix()),
         }
     }
 
