@@ -55,8 +55,8 @@ pub struct ImportArguments {
 }
 
 /// How to learn what scripts and units do not tell.
-const ASK_HOSTS: &str = "What runs is surer than any script: with the configuration files in this folder, \
-                         pdsh -w HOSTS 'ps -ww -C ldmsd -o args=' | maestro_ctrl import -";
+const ASK_HOSTS: &str = "To import the command lines of the running daemons instead, copy their configuration files \
+                         to this directory and run: pdsh -w HOSTS 'ps -ww -C ldmsd -o args=' | maestro_ctrl import -";
 
 /// Prints or writes the cluster of the files as YAML. Standard error lists what of them has no place there.
 ///
@@ -85,37 +85,38 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     }
     if cluster.daemons.is_empty() {
         remarks.iter().for_each(|remark| errln!("{remark}"));
-        bail!("no ldmsd is found. {ASK_HOSTS}");
+        bail!("found no ldmsd to import. {ASK_HOSTS}");
     }
     let yaml = spec::write(&cluster);
     match &arguments.output {
         None => _ = print(&yaml)?,
         Some(path) if path.exists() && !arguments.force => {
-            bail!("{} is there already: add --force to replace it, or name another file", path.display())
+            bail!("{} already exists. Add --force to overwrite the file, or choose another name", path.display())
         }
         Some(path) => _ = replace_private(path, &yaml).with_context(|| format!("cannot write {}", path.display()))?,
     }
     remarks.iter().for_each(|remark| errln!("{remark}"));
     if !arguments.live.is_empty() {
         errln!(
-            "no running ldmsd tells its environment, options, subscriptions and permissions, nor how its plugins were \
-             configured: complete what is missing, such as the paths of stores"
+            "a running ldmsd does not report its environment, options, subscriptions, permissions or plugin options. \
+             Add these settings, such as the paths of stores, to the YAML file manually"
         );
     }
     warn_of_secrets(&yaml);
     let name = arguments.output.as_deref().unwrap_or(Path::new("the YAML"));
     let (read, diagnostics) = spec::read_cluster(&name.display().to_string(), &yaml);
     if read.is_none() {
-        bail!("{}\nthe YAML has to be corrected by hand", spec::report(&diagnostics));
+        bail!("{}\nthe generated YAML file is invalid. Correct the errors above manually", spec::report(&diagnostics));
     }
     diagnostics.iter().for_each(|warning| errln!("{warning}"));
-    errln!("{}: {}", words::many(files.len() + running.len(), "file"), words::many(cluster.daemons.len(), "daemon"));
+    let inputs = words::many(files.len() + running.len(), if running.is_empty() { "file" } else { "source" });
+    errln!("imported {} from {inputs}", words::many(cluster.daemons.len(), "daemon"));
     if unanswered == 0 && !remarks.iter().any(Remark::is_missing) {
         return Ok(());
     }
     let is_unclear = remarks.iter().any(|remark| remark.kind == RemarkKind::NotFollowed);
     bail!(
-        "incomplete: what is missing is named above{}",
+        "the import is incomplete; the messages above list what is missing{}",
         if is_unclear { format!(". {ASK_HOSTS}") } else { String::new() }
     )
 }
@@ -138,12 +139,13 @@ async fn ask(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFi
     let expanded = |address: &String| hostlist::expand(address).unwrap_or_else(|_| vec![address.clone()]);
     for address in arguments.live.iter().flat_map(expanded) {
         let (host, port) = host_and_port(&address)
-            .with_context(|| format!("`{address}` is no HOST:PORT: name files before --live"))?;
+            .with_context(|| format!("--live expects HOST:PORT, not `{address}`. Put any file names before --live"))?;
         let options = ConnectOptions::new(host, port, Auth { domain: auth.name.to_string(), method: method.clone() });
         let (host, auth) = (host.to_owned(), auth.clone());
         asked.push(tokio::spawn(async move {
             let observation = observe(options).await;
-            let observation = observation.map_err(|error| anyhow!("{host}:{port} is left out: {error}"))?;
+            let observation =
+                observation.map_err(|error| anyhow!("{host}:{port}: {}{error}", RemarkKind::Omitted.prefix()))?;
             anyhow::Ok(shown_daemon((&host, port), &auth, &observation))
         }));
     }
@@ -158,7 +160,7 @@ async fn ask(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFi
         }
     }
     if running.is_empty() && arguments.files.is_empty() {
-        bail!("no daemon answers");
+        bail!("none of the daemons given with --live could be queried");
     }
     Ok((running, unanswered))
 }
@@ -195,9 +197,9 @@ fn read_all(paths: &[PathBuf]) -> anyhow::Result<Vec<ConfigurationFile>> {
         }
         let file = read(path)?;
         bytes += file.text.len();
-        SizeLimit::CONFIGURATION
-            .check(bytes)
-            .with_context(|| format!("{} with the other files of its pattern", cannot_read(&file.path)))?;
+        SizeLimit::CONFIGURATION.check(bytes).with_context(|| {
+            format!("{} together with the other files that match the pattern", cannot_read(&file.path))
+        })?;
         files.push(file);
     }
     Ok(files)
@@ -246,7 +248,7 @@ fn resolve(
                 if directory.join(pattern).exists() {
                     format!("{pattern} is not a regular file within the limit of {}", SizeLimit::CONFIGURATION)
                 } else {
-                    format!("there is no file {pattern}")
+                    format!("{pattern} was not found")
                 }
             })?;
             for path in &paths {
@@ -257,7 +259,8 @@ fn resolve(
                 let other = copies.entry(path.clone()).or_insert_with(|| original.clone());
                 if *other != original {
                     return Err(format!(
-                        "{} is {other} or {original}: keep both, in folders named alike",
+                        "{} could be a copy of either {other} or {original}. Copy both files into directories named \
+                         like the original ones",
                         path.display()
                     ));
                 }

@@ -51,7 +51,8 @@ impl Addresses {
                 let name = &producer.producer.name;
                 let first = *collected.entry(found.name.clone()).or_insert(name);
                 if first != name {
-                    remarks.omit(&producer.place, format!("the producer `{name}` has the same address as `{first}`"));
+                    remarks
+                        .omit(&producer.place, format!("producer `{name}` has the same address as producer `{first}`"));
                     continue;
                 }
                 node.stands_by.extend((!producer.is_started).then(|| found.name.clone()));
@@ -90,7 +91,8 @@ fn complete(
     let endpoint = &endpoint.or_else(|| endpoints.iter().find(|endpoint| endpoint.port == *port))?.name;
     if *endpoint != producer.name {
         let text = format!(
-            "`{}` is called `{endpoint}` in the YAML, as its endpoint is: maestro makes this producer anew",
+            "producer `{}` is renamed to `{endpoint}`, the name of its endpoint. maestro will re-create the producer \
+             under the new name",
             producer.name
         );
         remarks.add(place, text);
@@ -127,8 +129,8 @@ impl Names {
         match stated {
             Some(stated) => self.complete_endpoints(&mut node, stated, producers.is_empty(), remarks),
             None => producers.iter().for_each(|producer| {
-                let text = "no file describes the daemon of this producer: maestro collects from it, but does not \
-                            configure it";
+                let text = "no imported file describes this producer's daemon. The daemon will be collected, but \
+                            maestro will not configure it";
                 remarks.add(&producer.place, text);
             }),
         }
@@ -183,18 +185,18 @@ impl Names {
     /// Gives a daemon with a file an endpoint for maestro, and says what of it was guessed.
     fn complete_endpoints(&mut self, node: &mut Node, stated: &Stated, is_unseen: bool, remarks: &mut Remarks) {
         if is_unseen && stated.own_host().is_none() {
-            let text = "nothing says on which host this daemon runs: correct `hosts`, which is its name";
+            let text = "the host of this daemon is unknown, so the YAML file uses the daemon's name. Check `hosts`";
             remarks.add(&stated.place, text);
         }
         if node.endpoints.is_empty() {
-            let text = format!("nothing says where this daemon listens: correct its port, {USUAL_PORT}");
+            let text = format!("the port of this daemon is unknown, so the YAML file uses {USUAL_PORT}. Check `ports`");
             remarks.add(&stated.place, text);
             self.add_endpoint(node, (USUAL_PORT, "sock"), &stated.default_auth, &[]);
         }
         match node.endpoints.iter_mut().find(|endpoint| endpoint.xprt == "sock") {
             Some(endpoint) => endpoint.maestro_comm = true,
             None => {
-                remarks.add(&stated.place, "this daemon does not listen on `sock`, so maestro cannot configure it");
+                remarks.add(&stated.place, "this daemon has no `sock` endpoint, so maestro cannot configure it");
             }
         }
     }
@@ -220,7 +222,7 @@ fn remark_on_files_of_many(stated: &[Stated], nodes: &BTreeMap<Owner, Node>, rem
     for (index, mut names) in of_files {
         names.sort();
         if let Some(stated) = stated.get(index) {
-            let text = format!("taken for the file of {}, since it does not say whose it is", hostlist::fold(&names));
+            let text = format!("this file names no host, so it is assumed to configure {}", hostlist::fold(&names));
             remarks.add(&stated.place, text);
         }
     }

@@ -61,19 +61,19 @@ impl Kind {
     fn difference(&self, other: &Kind) -> Option<String> {
         let nameless = |updater: &Updater| Updater { name: Name::from(""), ..updater.clone() };
         if !self.updaters.iter().map(nameless).eq(other.updaters.iter().map(nameless)) {
-            return Some("another interval, offset or selection of its updaters".to_owned());
+            return Some("their updaters differ in interval, offset or selection".to_owned());
         }
         if self.listeners != other.listeners {
-            return Some("another `prdcr_listen_add`".to_owned());
+            return Some("their `prdcr_listen_add` commands differ".to_owned());
         }
         if self.subscriptions != other.subscriptions {
-            return Some("another `prdcr_subscribe`".to_owned());
+            return Some("their `prdcr_subscribe` commands differ".to_owned());
         }
         if self.stores == other.stores {
             return None;
         }
         let own = store_options(&self.stores).difference(&store_options(&other.stores)).next().cloned();
-        Some(own.unwrap_or_else(|| "another storage policy".to_owned()))
+        Some(own.unwrap_or_else(|| "their storage policies differ".to_owned()))
     }
 
     fn fits(&self, other: &Kind) -> bool {
@@ -81,7 +81,7 @@ impl Kind {
     }
 }
 
-/// The options of the stores, in words.
+/// Each option of the stores, worded as the reason why two aggregators differ.
 fn store_options(stores: &[(StoragePolicy, Plugin)]) -> BTreeSet<String> {
     let mut options = BTreeSet::new();
     for (plugin, config) in
@@ -89,7 +89,7 @@ fn store_options(stores: &[(StoragePolicy, Plugin)]) -> BTreeSet<String> {
     {
         if let PluginConfig::Attributes(attributes) = config {
             let in_words = |(option, values): (&String, &Vec<String>)| {
-                format!("`{option}={}` of its store `{}`", values.join(","), plugin.instance)
+                format!("only this aggregator has `{option}={}` for store `{}`", values.join(","), plugin.instance)
             };
             options.extend(attributes.iter().map(in_words));
         }
@@ -136,8 +136,8 @@ pub(super) fn groups(
         }
         if let Some(other) = shared.first_mut().and_then(|members| members.nodes.first()) {
             let text = format!(
-                "it collects what `{}` collects, too, and so is a group of its own: name both in one `daemons` if each \
-                 producer is to be collected once",
+                "this aggregator forms a separate group, because `{}` collects some of the same producers. To \
+                 collect each producer only once, list both aggregators in the same `daemons` under `aggregators`",
                 other.name
             );
             remarks.add(&stated.place, text);
@@ -157,7 +157,7 @@ fn remark_on_idle(groups: &[Members<'_>], remarks: &mut Remarks) {
         for node in &members.nodes {
             let Some(stated) = &node.stated else { continue };
             for producer in node.stands_by.difference(&members.started) {
-                let text = format!("the producer `{producer}` is never started here; maestro starts it");
+                let text = format!("no aggregator of this group starts producer `{producer}`. maestro will start it");
                 remarks.add(&stated.place, text);
             }
         }
@@ -172,8 +172,8 @@ fn remark_on_lonely(groups: &[Members<'_>], remarks: &mut Remarks) {
         let different = near.filter_map(|other| Some((other.nodes.first()?, members.kind.difference(&other.kind)?)));
         if let Some((other, difference)) = different.into_iter().next() {
             let text = format!(
-                "a group of its own, apart from `{}`, because of {difference}: if they were alike, each would take over \
-                 from the other",
+                "this aggregator and `{}` are in separate groups, because {difference}. For failover between the \
+                 two, give them the same configuration",
                 other.name
             );
             remarks.add(&stated.place, text);
@@ -238,7 +238,14 @@ fn selection(expressions: &[String], producers: &[Producer]) -> Vec<String> {
 fn store(stated: &Stated, policy: &StoragePolicy, remarks: &mut Remarks) -> Plugin {
     let plugin = stated.plugins.iter().find(|plugin| plugin.instance == policy.plugin);
     if plugin.is_none() {
-        remarks.add(&stated.place, format!("the store `{}` is not loaded here: complete its `config`", policy.plugin));
+        remarks.add(
+            &stated.place,
+            format!(
+                "store plugin `{}` is used but never loaded, so its options are unknown. Add its `config` to the \
+                 YAML file",
+                policy.plugin
+            ),
+        );
     }
     let configs = plugin.iter().flat_map(|plugin| &plugin.configs);
     let config = configs.map(|options| {

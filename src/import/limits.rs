@@ -42,7 +42,7 @@ pub enum Limit {
     Tokens,
     #[error("this line exceeds the limit of {} MiB", MAX_LINE_BYTES >> 20)]
     LineLength,
-    #[error("this exceeds the limit of {MAX_DAEMONS} daemons; check the host range")]
+    #[error("the number of daemons exceeds the limit of {MAX_DAEMONS}; check the host range")]
     Daemons,
     #[error("the arguments and environments of these daemons exceed the limit of {} MiB", MAX_STARTED_BYTES >> 20)]
     CommandLines,
@@ -56,7 +56,10 @@ pub enum Limit {
         MAX_TOTAL_SUBSTITUTION_BYTES >> 20
     )]
     ScriptVariables,
-    #[error("variables expand beyond the limit of {} MiB; check whether they repeat each other", MAX_EXPANSION_BYTES >> 20)]
+    #[error(
+        "variables expand beyond the limit of {} MiB; check for variables that refer to each other repeatedly",
+        MAX_EXPANSION_BYTES >> 20
+    )]
     Variables,
     #[error("repeated includes exceed the limit of {} MiB; check whether a file includes itself", MAX_REPEATED_BYTES >> 20)]
     RepeatedIncludes,

@@ -64,10 +64,16 @@ impl LineReader<'_> {
                 }
                 Ok(files) if files.iter().all(|file| self.budget.has_seen(file)) => {
                     files.iter().try_for_each(|file| self.budget.add_file(file, &line.place))?;
-                    self.remarks.add(&line.place, "this file includes itself, or too many others in turn");
+                    self.remarks.add(
+                        &line.place,
+                        "this `include` is recursive or nested too deeply, so the file is not read again",
+                    );
                 }
-                Ok(_) => self.remarks.omit(&line.place, format!("includes are nested more than {MOST_INCLUDES} deep")),
-                Err(error) => self.remarks.miss(&line.place, format!("this `include` is left out: {error}")),
+                Ok(_) => {
+                    self.remarks
+                        .omit(&line.place, format!("includes are nested more than {MOST_INCLUDES} levels deep"));
+                }
+                Err(error) => self.remarks.omit(&line.place, format!("cannot import the included file ({error})")),
             }
         }
         Ok(())
@@ -104,8 +110,9 @@ pub(super) fn lines_of(file: &ConfigurationFile) -> (Vec<Line>, Option<Place>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::import::{Remark, RemarkKind};
 
-    fn read_text(text: &str) -> (Vec<(usize, String)>, Vec<String>) {
+    fn read_text(text: &str) -> (Vec<(usize, String)>, Vec<Remark>) {
         let file = |path: &str, text: &str| ConfigurationFile { path: path.into(), text: text.into() };
         let included = |path: &str, from: &str| match path {
             "more" => Ok(vec![file("more", "load name=a"), file("more-2", "load name=b # c")]),
@@ -117,7 +124,7 @@ mod tests {
         let mut reader = LineReader { lines: Vec::new(), included: &included, budget, remarks: &mut remarks };
         reader.read(&file("f", text), &Place::default()).unwrap();
         let lines = reader.lines.into_iter().map(|line| (line.place.line, line.words.join("|"))).collect();
-        (lines, remarks.into_list().iter().map(ToString::to_string).collect())
+        (lines, remarks.into_list())
     }
 
     #[test]
@@ -133,12 +140,10 @@ mod tests {
         let (lines, remarks) = read_text("load name=0\ninclude path=more\nload name=1\ninclude self\ninclude none\n");
         let lines: Vec<&str> = lines.iter().map(|(_, line)| line.as_str()).collect();
         assert_eq!(lines, ["load|name=0", "load|name=a", "load|name=b", "load|name=1"]);
-        assert_eq!(
-            remarks,
-            [
-                "f:5: this `include` is left out: no none beside f",
-                "self:1: this file includes itself, or too many others in turn",
-            ]
-        );
+        let [missing, recursive] = remarks.as_slice() else { panic!("{remarks:?}") };
+        let place = |file: &str, line| [Place { file: file.into(), line }].into();
+        assert_eq!((missing.kind, &missing.places), (RemarkKind::Omitted, &place("f", 5)));
+        assert!(missing.text.contains("no none beside f"), "{missing}");
+        assert_eq!((recursive.kind, &recursive.places), (RemarkKind::Note, &place("self", 1)));
     }
 }

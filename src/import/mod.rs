@@ -98,7 +98,8 @@ pub fn import(
         }
     }
     for place in stated.iter().filter_map(|stated| stated.bare.as_ref()) {
-        let text = "an ldmsd without configuration: if it gets one by hand, ask it with --live HOST:PORT";
+        let text = "this ldmsd starts without a configuration. If you configure the daemon manually, import it with \
+                    --live HOST:PORT";
         remarks.add(place, text);
     }
     passive::fill_ports(&mut stated, &mut remarks);
@@ -161,7 +162,10 @@ fn leave_out_options_of_one(cluster: &mut Cluster, addresses: &Addresses, remark
         daemon.options.retain(|option, _| {
             let is_own = own.contains(&(group.clone(), option.clone()));
             if is_own {
-                let text = format!("`{option}` is another for each daemon, for which the YAML has no place");
+                let text = format!(
+                    "`{option}` is ignored, because its value differs for each daemon of the group and the YAML file \
+                     cannot express that"
+                );
                 remarks.add(&stated.place, text);
             }
             !is_own

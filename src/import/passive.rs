@@ -41,7 +41,7 @@ pub(super) fn fill_ports(daemons: &mut [Stated], remarks: &mut Remarks) {
                 Some((_, found)) => *port = *found,
                 None => {
                     let text =
-                        format!("no file gives the port of this passive producer; the YAML assumes {USUAL_PORT}");
+                        format!("the port of this passive producer is unknown, so the YAML file uses {USUAL_PORT}");
                     remarks.add(place, text);
                 }
             }

@@ -11,7 +11,7 @@ pub(super) fn read(text: &str) -> Option<Script> {
         let words = words.trim_start().trim_start_matches(|c: char| c.is_ascii_digit());
         let mut words = words.split_whitespace().map(str::to_owned);
         if words.next().is_none_or(|program| program.rsplit('/').next() != Some("ldmsd")) {
-            list.not_followed.push((index + 1, "this shows no ldmsd".to_owned()));
+            list.not_followed.push((index + 1, "this line is not an ldmsd command line".to_owned()));
             continue;
         }
         let started = Started { line: index + 1, arguments: words.collect(), ..Started::default() };

@@ -33,6 +33,17 @@ pub enum RemarkKind {
     NotFollowed,
 }
 
+impl RemarkKind {
+    /// The label that precedes the text of a remark. The manual explains the labels.
+    pub fn prefix(self) -> &'static str {
+        match self {
+            RemarkKind::Note => "",
+            RemarkKind::Omitted => "omitted: ",
+            RemarkKind::NotFollowed => "not interpreted: ",
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remark {
     /// Where; never empty.
@@ -54,7 +65,8 @@ impl fmt::Display for Remark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (places, text) = (&self.places, excerpt(&self.text));
         if self.is_missing() {
-            return write!(f, "{}: {text}", hostlist::fold(places.iter().map(Place::to_string)));
+            let places = hostlist::fold(places.iter().map(Place::to_string));
+            return write!(f, "{places}: {}{text}", self.kind.prefix());
         }
         if let Some(first) = places.first() {
             write!(f, "{first}: ")?;
@@ -62,7 +74,7 @@ impl fmt::Display for Remark {
         f.write_str(&text)?;
         match places.len() {
             0 | 1 => Ok(()),
-            2 => f.write_str(" (and in one more place)"),
+            2 => f.write_str(" (and in 1 more place)"),
             many => write!(f, " (and in {} more places)", many - 1),
         }
     }
@@ -76,18 +88,13 @@ impl Remarks {
         self.insert(place, RemarkKind::Note, text.into());
     }
 
-    /// Tells what the cluster lacks.
-    pub(super) fn miss(&mut self, place: &Place, text: impl Into<String>) {
-        self.insert(place, RemarkKind::Omitted, text.into());
-    }
-
     /// Reports a command, or a part of one, that is not in the YAML.
     pub(super) fn omit(&mut self, place: &Place, reason: impl fmt::Display) {
-        self.miss(place, format!("left out: {reason}"));
+        self.insert(place, RemarkKind::Omitted, reason.to_string());
     }
 
     pub(super) fn not_followed(&mut self, place: &Place, reason: impl fmt::Display) {
-        self.insert(place, RemarkKind::NotFollowed, format!("not followed: {reason}"));
+        self.insert(place, RemarkKind::NotFollowed, reason.to_string());
     }
 
     fn insert(&mut self, place: &Place, kind: RemarkKind, text: String) {

@@ -250,7 +250,7 @@ impl Shell<'_> {
 
     /// Names a command that is not followed, if an ldmsd may be in it.
     fn leave(&mut self, line: usize, text: &str) {
-        let may = NEAR.is_match(text).then(|| (line, "this may start or configure an ldmsd".to_owned()));
+        let may = NEAR.is_match(text).then(|| (line, "this command may start or configure an ldmsd".to_owned()));
         self.script.not_followed.extend(may);
     }
 
@@ -501,9 +501,9 @@ impl Shell<'_> {
         if self.script.started.len() > started {
             // Where it logs is no matter.
             let doubts = raw.iter().flat_map(|word| self.variables.doubts(word));
-            let doubts = doubts
-                .filter(|(name, _)| !name.contains("LOG"))
-                .map(|(name, others)| (line, format!("an ldmsd with `{others}` as `{name}`, depending on the host")));
+            let doubts = doubts.filter(|(name, _)| !name.contains("LOG")).map(|(name, others)| {
+                (line, format!("on some hosts, this ldmsd may start with `{name}` set to `{others}`"))
+            });
             self.script.not_followed.extend(doubts);
         }
     }
@@ -587,7 +587,8 @@ impl Shell<'_> {
         };
         let hosts = self.host.as_ref().filter(|hosts| !hosts.contains(['$', '`', '{', '@']));
         let unknown = self.host.as_ref().filter(|_| hosts.is_none());
-        let unknown = unknown.map(|hosts| (line, format!("an ldmsd on `{hosts}`, which is not known here")));
+        let unknown = unknown
+            .map(|hosts| (line, format!("this ldmsd starts on `{hosts}`, which cannot be expanded to host names")));
         self.script.not_followed.extend(unknown);
         self.script.start(started, hosts.map(String::as_str));
     }

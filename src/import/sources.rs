@@ -98,11 +98,15 @@ fn sources_of(
     }
     if script.started.is_empty() && script.not_followed.is_empty() {
         let is_yaml = file.text.lines().any(|line| line.starts_with("daemons:"));
-        let hint = if is_yaml { ": this is a YAML already, which `maestro_ctrl --cluster` loads" } else { "" };
-        remarks.miss(&at(0), format!("no ldmsd is configured or started here{hint}"));
+        let hint = if is_yaml {
+            ". A cluster configuration in YAML needs no import; pass the file to --ldms_config"
+        } else {
+            ""
+        };
+        remarks.omit(&at(0), format!("this file does not configure or start an ldmsd{hint}"));
     }
     for (line, path) in &script.missing {
-        remarks.add(&at(*line), format!("there is no file {path}: the variables that it sets are not known here"));
+        remarks.add(&at(*line), format!("{path} was not found, so the variables that it sets are unknown"));
     }
     for (line, why) in &script.not_followed {
         remarks.not_followed(&at(*line), why);
@@ -139,7 +143,7 @@ fn started(
             return Ok(vec![ConfigurationFile { path: path.to_owned(), text: text.clone() }]);
         }
         if path.contains('$') {
-            return Err(format!("nothing here says what `{path}` is"));
+            return Err(format!("`{path}` contains an undefined variable"));
         }
         let path = &*ldmsd.folder.join(path).display().to_string();
         // As `rpdcp` names what it copies from several hosts.
@@ -156,7 +160,9 @@ fn started(
     for files in files {
         match files {
             Ok(files) => files.iter().try_for_each(|file| reader.read(file, &place))?,
-            Err(error) => reader.remarks.miss(&place, format!("the configuration of this ldmsd is left out: {error}")),
+            Err(error) => {
+                reader.remarks.omit(&place, format!("cannot import the configuration of this ldmsd ({error})"));
+            }
         }
     }
     for (first_line, text) in &ldmsd.told {
@@ -174,12 +180,14 @@ fn started(
 
 /// The configuration file that a YAML stands for, for one of its daemons.
 fn of_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<ConfigurationFile, String> {
-    let name = Name::from(name.ok_or("`-n NAME` says for which daemon, and is missing")?);
+    let name = Name::from(name.ok_or("`-y` requires `-n NAME` to select a daemon")?);
     let (cluster, diagnostics) = spec::read_cluster_with(&yaml.path, &yaml.text, &|_| true);
     let Some(cluster) = cluster.map(Arc::new) else {
         let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == Severity::Error);
-        let first = error.map_or_else(String::new, |error| format!("line {}: {}", error.position.line, error.message));
-        return Err(format!("{} has errors, which `maestro_ctrl --check` lists ({first})", yaml.path));
+        let first = error.map_or_else(String::new, |error| {
+            format!("; the first is on line {}: {}", error.position.line, error.message)
+        });
+        return Err(format!("{} has errors, which `maestro_ctrl --check` lists{first}", yaml.path));
     };
     let text = StartupFiles::of(&cluster).and_then(|files| files.file(&name)).map_err(|error| error.to_string())?;
     Ok(ConfigurationFile { path: yaml.path.clone(), text })

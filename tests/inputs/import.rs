@@ -1,5 +1,8 @@
 //! `maestro_ctrl import`: encodings, the exit status when something is omitted, and limits on expansion.
 
+use maestro::import::{Limit, RemarkKind};
+use maestro::spec;
+
 use crate::{Outcome, Sandbox, assert_no_control_characters};
 
 const AGGREGATOR: &str = "\
@@ -62,6 +65,13 @@ fn a_bridge_needs_no_updater() {
     assert!(outcome.stdout.contains("type: bridge") && !outcome.stderr.contains("warning"), "{}", outcome.stderr);
 }
 
+/// Asserts that the command at `place` is reported as omitted, and that the rest becomes a valid YAML file.
+#[track_caller]
+fn assert_omits(outcome: &Outcome, place: &str) {
+    outcome.assert(1, &[&format!("{place}: {}", RemarkKind::Omitted.prefix())]);
+    assert!(spec::read_cluster("imported.yaml", &outcome.stdout).0.is_some(), "{}", outcome.stderr);
+}
+
 #[test]
 fn an_omission_is_named_and_makes_the_exit_status_1() {
     let policy = "strgp_add name=p plugin=store_csv container=c schema";
@@ -76,7 +86,7 @@ fn an_omission_is_named_and_makes_the_exit_status_1() {
         &format!("{policy}=vmstat"),
         "prdcr_subscribe regex=.*",
     ] {
-        import(format!("{AGGREGATOR}{policy}=meminfo\n{added}\n")).assert(1, &["f:8: left out: ", "incomplete"]);
+        assert_omits(&import(format!("{AGGREGATOR}{policy}=meminfo\n{added}\n")), "f:8");
     }
 }
 
@@ -87,7 +97,7 @@ fn includes_that_are_nested_too_deeply_make_the_exit_status_1() {
         sandbox.write(&level.to_string(), format!("listen xprt=sock port=41{level}\ninclude {}\n", level + 1));
     }
     sandbox.write("10", AGGREGATOR);
-    sandbox.run("maestro_ctrl import 0").assert(1, &["8:2: left out: includes are nested"]);
+    assert_omits(&sandbox.run("maestro_ctrl import 0"), "8:2");
 }
 
 #[test]
@@ -97,12 +107,12 @@ fn remarks_escape_control_characters() {
     assert_no_control_characters(&outcome.stderr);
 }
 
-/// Each input must be refused at one of its lines, without a YAML.
+/// Each input must exceed its limit at a place that begins as given, and produce no YAML.
 #[track_caller]
-fn assert_refused(cases: &[(String, &str)]) {
-    for (content, reason) in cases {
+fn assert_refused(cases: &[(String, &str, Limit)]) {
+    for (content, place, limit) in cases {
         let outcome = import(content);
-        outcome.assert(1, &["f:", "the limit of", reason]);
+        outcome.assert(1, &[place, &limit.to_string()]);
         assert_eq!(outcome.stdout, "");
     }
 }
@@ -110,7 +120,10 @@ fn assert_refused(cases: &[(String, &str)]) {
 #[test]
 fn includes_are_bounded() {
     let spellings: String = (0..10).map(|count| format!("include {}f\n", "./".repeat(count))).collect();
-    assert_refused(&[("include f\n".repeat(10), "repeated includes"), (spellings, "repeated includes")]);
+    assert_refused(&[
+        ("include f\n".repeat(10), "f:", Limit::RepeatedIncludes),
+        (spellings, "f:", Limit::RepeatedIncludes),
+    ]);
 }
 
 #[test]
@@ -118,27 +131,31 @@ fn variables_are_bounded() {
     let script = |line: &str| format!("A=xxxxxxxx\n{}ldmsd -x sock:411 -l $A\n", line.repeat(50));
     let env: String = (1..9).map(|n| format!("env V{n}={}\n", format!("${{V{}}}", n - 1).repeat(30))).collect();
     assert_refused(&[
-        (script("A=$A$A\n"), "variables expand"),
-        (script("A+=$A\n"), "variables expand"),
-        (script("A=\"$A\"\"$A\"\n"), "variables expand"),
-        (format!("env V0=x\n{env}load name=${{V8}}\n"), "f:10: variables expand"),
+        (script("A=$A$A\n"), "f:", Limit::ScriptVariables),
+        (script("A+=$A\n"), "f:", Limit::ScriptVariables),
+        (script("A=\"$A\"\"$A\"\n"), "f:", Limit::ScriptVariables),
+        (format!("env V0=x\n{env}load name=${{V8}}\n"), "f:10: ", Limit::Variables),
     ]);
 }
 
 #[test]
 fn loops_and_ranges_are_bounded() {
     assert_refused(&[
-        ("\nfor p in {1..9999999999}; do ldmsd -x sock:$p; done".into(), "f:2: this loop"),
-        ("for p in $(seq 1 99999999999999999999999); do ldmsd -x sock:$p; done".into(), "f:1: this loop"),
-        (format!("for p in {{1..9000}}; do\n{}done\nldmsd -x sock:411", "x=1\n".repeat(5_000)), "words"),
-        ("pdsh -w n[1-999999] ldmsd -x sock:411".into(), "f:1: this exceeds"),
-        ("for i in {1..9000}; do pdsh -w n[1-1000] ldmsd -x sock:411; done".into(), "f:1: this exceeds"),
-        ("n[1-9999999999]: ldmsd -x sock:411".into(), "f:1: this exceeds"),
+        ("\nfor p in {1..9999999999}; do ldmsd -x sock:$p; done".into(), "f:2: ", Limit::Iterations),
+        ("for p in $(seq 1 99999999999999999999999); do ldmsd -x sock:$p; done".into(), "f:1: ", Limit::Iterations),
+        (
+            format!("for p in {{1..9000}}; do\n{}done\nldmsd -x sock:411", "x=1\n".repeat(5_000)),
+            "f:",
+            Limit::ScriptWords,
+        ),
+        ("pdsh -w n[1-999999] ldmsd -x sock:411".into(), "f:1: ", Limit::Daemons),
+        ("for i in {1..9000}; do pdsh -w n[1-1000] ldmsd -x sock:411; done".into(), "f:1: ", Limit::Daemons),
+        ("n[1-9999999999]: ldmsd -x sock:411".into(), "f:1: ", Limit::Daemons),
     ]);
     let sandbox = Sandbox::new();
     sandbox.write("large.conf", "load name=meminfo\n".repeat(10_000));
     sandbox.write("f", "pdsh -w n[1-20000] ldmsd -c large.conf");
-    sandbox.run_bounded(2_000, "maestro_ctrl import f").assert(1, &["f:1: the configuration of these daemons"]);
+    sandbox.run_bounded(2_000, "maestro_ctrl import f").assert(1, &[&format!("f:1: {}", Limit::Configuration)]);
 }
 
 #[test]

@@ -51,9 +51,9 @@ impl Reader<'_> {
             match value.or_else(|| if is_known { words.next() } else { None }) {
                 Some(value) if is_known => options.push((option, value)),
                 _ if word.contains('$') => {
-                    self.remarks.not_followed(&self.place, format!("nothing here says what `{word}` is"));
+                    self.remarks.not_followed(&self.place, format!("argument `{word}` contains an undefined variable"));
                 }
-                _ => self.tell(format!("the option `{word}` has no place in the YAML")),
+                _ => self.tell(format!("option `{word}` has no YAML equivalent and is ignored")),
             }
         }
         // The addresses have the default authentication, wherever it stands.
@@ -64,7 +64,7 @@ impl Reader<'_> {
     fn read_option(&mut self, option: &str, value: &str) {
         match option {
             "default_auth" if value.contains('$') => {
-                self.omit(format!("it is not known here how `{value}` authenticates"));
+                self.omit(format!("authentication plugin `{value}` contains an undefined variable"));
             }
             "default_auth" => {
                 let mut options = std::mem::take(&mut self.stated.default_auth.options);

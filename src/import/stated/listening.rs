@@ -36,7 +36,7 @@ impl Reader<'_> {
     /// Adds an address: a transport, a port and perhaps a host.
     pub(super) fn add_listen(&mut self, (xprt, port, host): (&str, &str, Option<String>), endpoint: Endpoint) {
         let Ok(port) = port.parse::<u16>() else {
-            self.omit(format!("the port `{port}` is not known here"));
+            self.omit(format!("cannot determine a port number from `{port}`"));
             return;
         };
         let host = host.filter(|host| !["0.0.0.0", "*", ""].contains(&host.as_str()) && !host.contains("${"));

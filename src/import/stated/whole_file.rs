@@ -21,7 +21,8 @@ impl Reader<'_> {
     fn remark_on_missing_offsets(&mut self) {
         let lacks_offset = |updater: &Updater| updater.offset.is_none() && updater.mode == UpdaterMode::Pull;
         if self.stated.updaters.iter().any(lacks_offset) {
-            let text = "an updater has no `offset`: maestro has it fetch some 150 ms after the level below";
+            let text = "an updater has no `offset`. maestro will schedule the updater about 150 ms after its \
+                        producers are updated";
             self.remarks.add(&self.stated.place, text);
         }
     }
@@ -48,7 +49,8 @@ impl Reader<'_> {
         }
         let mut look_at = |verb, kind: &str, name: &str| {
             if !is_started(verb, name) {
-                remarks.add(&stated.place, format!("the {kind} `{name}` is never started here; maestro starts it"));
+                remarks
+                    .add(&stated.place, format!("{kind} `{name}` is added but never started. maestro will start it"));
             }
         };
         stated.updaters.iter().for_each(|updater| look_at(Verb::UpdtrAdd, "updater", &updater.name));
@@ -60,7 +62,7 @@ impl Reader<'_> {
         let Reader { stated, remarks, .. } = self;
         let is_used = |plugin: &StatedPlugin| stated.policies.iter().any(|policy| policy.plugin == plugin.instance);
         for plugin in stated.plugins.iter().filter(|plugin| plugin.is_store() && !is_used(plugin)) {
-            remarks.omit(&stated.place, format!("no storage policy uses the store `{}`", plugin.instance));
+            remarks.omit(&stated.place, format!("no storage policy uses store plugin `{}`", plugin.instance));
         }
     }
 
@@ -69,7 +71,7 @@ impl Reader<'_> {
         let Reader { stated, remarks, updaters, .. } = self;
         if stated.producers.is_empty() && stated.listeners.is_empty() {
             for (updater, place) in stated.updaters.drain(..).zip(updaters) {
-                remarks.omit(place, format!("no producer is here for the updater `{}`", updater.name));
+                remarks.omit(place, format!("updater `{}` has no producers", updater.name));
             }
         }
     }
@@ -82,8 +84,8 @@ impl Reader<'_> {
             for name in value.iter().flat_map(|value| variables::names_in(value)) {
                 if !KNOWN_VARIABLES.contains(&name) && !stated.environment.contains_key(name) {
                     let text = format!(
-                        "`${{{name}}}` comes from where this ldmsd is started: keep it there, or define it \
-                                        in `environment`"
+                        "`${{{name}}}` is not defined in this daemon's configuration. Keep the variable in the \
+                         environment that starts this ldmsd, or define it under `environment`"
                     );
                     remarks.add(&stated.place, text);
                 }

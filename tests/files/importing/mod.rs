@@ -1,5 +1,6 @@
 //! Configuration files of ldmsds become the cluster that they are of.
 
+mod golden;
 mod scripts;
 
 use std::collections::BTreeMap;
@@ -7,7 +8,8 @@ use std::sync::Arc;
 
 use maestro::cluster::Cluster;
 use maestro::desired::startup::StartupFiles;
-use maestro::import::{ConfigurationFile, import};
+use maestro::import::RemarkKind::{self, Note, Omitted};
+use maestro::import::{ConfigurationFile, Remark, import};
 use maestro::spec;
 
 use crate::{read, references, text_of};
@@ -23,12 +25,12 @@ fn startup_files(cluster: &Cluster) -> BTreeMap<String, String> {
 }
 
 /// The YAML of files, with the remarks.
-fn imported(files: &[(&str, &str)]) -> (String, Vec<String>) {
+fn imported(files: &[(&str, &str)]) -> (String, Vec<Remark>) {
     imported_from(files, &files.iter().map(|(path, _)| *path).collect::<Vec<_>>())
 }
 
 /// The YAML of the files at `given`, which may name others of `files`.
-fn imported_from(files: &[(&str, &str)], given: &[&str]) -> (String, Vec<String>) {
+fn imported_from(files: &[(&str, &str)], given: &[&str]) -> (String, Vec<Remark>) {
     let file = |(path, text): &(&str, &str)| ConfigurationFile { path: (*path).into(), text: (*text).into() };
     let find = |path: &str, _: &str| {
         let path = path.trim_start_matches("./");
@@ -38,11 +40,33 @@ fn imported_from(files: &[(&str, &str)], given: &[&str]) -> (String, Vec<String>
             false => other == path,
         };
         let found: Vec<ConfigurationFile> = files.iter().filter(|(other, _)| is_meant(other)).map(file).collect();
-        if found.is_empty() { Err(format!("there is no file {path}")) } else { Ok(found) }
+        if found.is_empty() { Err(format!("{path} was not found")) } else { Ok(found) }
     };
     let given: Vec<ConfigurationFile> = files.iter().filter(|(path, _)| given.contains(path)).map(file).collect();
     let (cluster, remarks) = import(&given, &[], &find).unwrap();
-    (spec::write(&cluster), remarks.iter().map(ToString::to_string).collect())
+    (spec::write(&cluster), remarks)
+}
+
+/// Whether a remark has these places (separated by spaces) and this kind, and mentions all the names.
+fn is_remark(remark: &Remark, places: &str, kind: RemarkKind, names: &[&str]) -> bool {
+    remark.places.iter().map(ToString::to_string).eq(places.split(' '))
+        && remark.kind == kind
+        && names.iter().all(|name| remark.text.contains(name))
+}
+
+/// Asserts the complete list of remarks, each by the arguments of [`is_remark`].
+#[track_caller]
+fn assert_remarks(remarks: &[Remark], expected: &[(&str, RemarkKind, &[&str])]) {
+    assert_eq!(remarks.len(), expected.len(), "{remarks:#?}");
+    for (remark, (places, kind, names)) in remarks.iter().zip(expected) {
+        assert!(is_remark(remark, places, *kind, names), "expected {places} {kind:?} {names:?}, found {remark:?}");
+    }
+}
+
+#[track_caller]
+fn assert_has_remark(remarks: &[Remark], places: &str, kind: RemarkKind, names: &[&str]) {
+    let is_found = remarks.iter().any(|remark| is_remark(remark, places, kind, names));
+    assert!(is_found, "expected {places} {kind:?} {names:?} in {remarks:#?}");
 }
 
 /// The file without the offsets of updaters that had none before: maestro gives them one.
@@ -61,8 +85,8 @@ fn generated_files_are_those_of_the_imported_cluster_again() {
         let files = startup_files(&read(&name, &text_of(&name)));
         let texts: Vec<(&str, &str)> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
         let (yaml, remarks) = imported(&texts);
-        let others = remarks.iter().filter(|remark| !remark.contains("an updater has no `offset`"));
-        assert_eq!(others.collect::<Vec<_>>(), [""; 0], "{name}");
+        let others = remarks.iter().filter(|remark| remark.is_missing() || !remark.text.contains("`offset`"));
+        assert_eq!(others.count(), 0, "{name}: {remarks:#?}");
         let again = startup_files(&read(&name, &yaml));
         for (file, text) in &files {
             let again = again.get(file).map(|again| without_new_offsets(again, text));
@@ -116,14 +140,12 @@ fn forty_files_written_by_hand_become_a_short_yaml() {
     assert!(yaml.starts_with(expected), "{yaml}");
     assert!(yaml.contains("- daemons: *agg\n"), "{yaml}");
     assert!(yaml.lines().count() < 70, "{yaml}");
-    assert_eq!(
-        remarks,
-        [
-            "etc/agg1.conf: nothing says on which host this daemon runs: correct `hosts`, which is its name (and in 3 more \
-         places)",
-            "etc/agg4.conf:14: no file describes the daemon of this producer: maestro collects from it, but does not \
-         configure it (and in 3 more places)",
-        ]
+    assert_remarks(
+        &remarks,
+        &[
+            ("etc/agg1.conf etc/agg2.conf etc/agg3.conf etc/agg4.conf", Note, &["`hosts`"]),
+            ("etc/agg4.conf:14 etc/agg4.conf:16 etc/agg4.conf:18 etc/agg4.conf:20", Note, &[]),
+        ],
     );
     read("imported.yaml", &yaml);
 }
@@ -133,17 +155,14 @@ fn one_file_of_all_samplers_is_that_of_every_producer_without_a_file() {
     let sampler = "default_auth plugin=munge\nlisten xprt=sock port=10444\nload name=meminfo\nconfig name=meminfo \
                    producer=${HOSTNAME} instance=${HOSTNAME}/meminfo component_id=${MYCOMPID}\nstart name=meminfo interval=1s\n";
     let (path, text) = aggregator(1);
-    let (yaml, remarks) = imported(&[("samplerd.conf", sampler), (&path, &text)]);
+    let (yaml, mut remarks) = imported(&[("samplerd.conf", sampler), (&path, &text)]);
     assert!(yaml.contains("- names: &host host[1-10]\n"), "{yaml}");
     assert!(yaml.contains("samplers:\n- daemons: *host\n  plugins:\n  - meminfo\n"), "{yaml}");
     assert!(yaml.contains("    auth: munge\n"), "{yaml}");
-    let of_samplers: Vec<&String> = remarks.iter().filter(|remark| remark.starts_with("samplerd.conf")).collect();
-    assert_eq!(
-        of_samplers,
-        [
-            "samplerd.conf: `${MYCOMPID}` comes from where this ldmsd is started: keep it there, or define it in `environment`",
-            "samplerd.conf: taken for the file of host[1-10], since it does not say whose it is",
-        ]
+    remarks.retain(|remark| remark.places.iter().any(|place| &*place.file == "samplerd.conf"));
+    assert_remarks(
+        &remarks,
+        &[("samplerd.conf", Note, &["`${MYCOMPID}`", "`environment`"]), ("samplerd.conf", Note, &["host[1-10]"])],
     );
 }
 
@@ -179,17 +198,16 @@ option -F -v ERROR
 include /etc/more.conf
 ",
     )]);
-    assert_eq!(
-        remarks,
-        [
-            "a.conf: the producer `n1` is never started here; maestro starts it",
-            "a.conf:4: no file describes the daemon of this producer: maestro collects from it, but does not configure it \
-         (and in one more place)",
-            "a.conf:10: `failover_config` has no place in the YAML",
-            "a.conf:11: left out: there is no verb `prdcr_star`",
-            "a.conf:13: the option `-F` has no place in the YAML",
-            "a.conf:14: this `include` is left out: there is no file /etc/more.conf",
-        ]
+    assert_remarks(
+        &remarks,
+        &[
+            ("a.conf", Note, &["`n1`"]),
+            ("a.conf:4 a.conf:5", Note, &[]),
+            ("a.conf:10", Note, &["`failover_config`"]),
+            ("a.conf:11", Omitted, &["`prdcr_star`"]),
+            ("a.conf:13", Note, &["`-F`"]),
+            ("a.conf:14", Omitted, &["/etc/more.conf"]),
+        ],
     );
 }
 
@@ -216,8 +234,8 @@ fn a_file_that_a_given_script_starts_counts_once() {
     let of_unit = imported_from(&files, &["agg.conf", "ldmsd.env", "ldmsd.service"]).0;
     assert_eq!(of_unit.replace("  environment:\n    PORT: 412\n", ""), alone.0);
     let (yaml, remarks) = imported_from(&files, &["README", "ldmsd.env", "start.sh"]);
-    let missing = "README,ldmsd.env: no ldmsd is configured or started here";
-    assert!(yaml == alone.0 && remarks.iter().any(|remark| remark == missing), "{remarks:?}\n{yaml}");
+    assert_eq!(yaml, alone.0);
+    assert_has_remark(&remarks, "README ldmsd.env", Omitted, &[]);
 }
 
 #[test]
@@ -232,9 +250,8 @@ aggregators:
     let (written, remarks) = imported_from(&files, &["start.sh"]);
     assert!(written.contains("interval: 7s\n") && written.contains("reconnect: 5s\n"), "{remarks:?}\n{written}");
     let (_, remarks) = imported_from(&files, &["nameless.sh"]);
-    let missing = "`-n NAME` says for which daemon, and is missing";
-    assert!(remarks.iter().any(|remark| remark.contains(missing)), "{remarks:?}");
-    assert!(imported_from(&files, &["c.yaml"]).1[0].contains("`maestro_ctrl --cluster` loads"));
+    assert_has_remark(&remarks, "nameless.sh:1", Omitted, &["`-n NAME`"]);
+    assert_remarks(&imported_from(&files, &["c.yaml"]).1, &[("c.yaml", Omitted, &["--ldms_config"])]);
 }
 
 /// An aggregator with a store, with a file of its own.
@@ -255,16 +272,17 @@ fn aggregators_are_a_group_though_some_names_are_those_of_their_hosts() {
         };
         let (yaml, remarks) = imported(&[("agg-1.conf", &of("agg-1")), ("agg-2.conf", &of("agg-2"))]);
         let aggregators = yaml.split_once("\naggregators:\n").unwrap().1.split("\n\n").next().unwrap().to_owned();
-        let remarks: Vec<String> = remarks.into_iter().filter(|remark| !remark.contains("no file describes")).collect();
+        // Remarks on single lines are about the producers, whose daemons have no files here.
+        let is_of_whole_file =
+            |remark: &Remark| remark.is_missing() || remark.places.iter().any(|place| place.line == 0);
+        let remarks: Vec<Remark> = remarks.into_iter().filter(is_of_whole_file).collect();
         (aggregators.matches("- daemons: ").count(), remarks)
     };
     assert_eq!(groups("all_@", "/data", "mem"), (1, Vec::new()));
     assert_eq!(groups("all", "/data", "mem_@"), (1, Vec::new()));
-    let apart = "because of `path=/data/agg-1` of its store `store_csv`: if they were alike, each would take over from the \
-                 other";
     let (count, remarks) = groups("all", "/data/@", "mem");
     assert_eq!(count, 2);
-    assert_eq!(remarks[0], format!("agg-1.conf: a group of its own, apart from `agg-2`, {apart}"));
+    assert_has_remark(&remarks, "agg-1.conf", Note, &["`agg-2`", "`path=/data/agg-1`", "`store_csv`"]);
 }
 
 #[test]
@@ -279,7 +297,7 @@ fn aggregators_that_know_the_same_producers_are_a_group_if_none_is_started_twice
         let (yaml, remarks) = imported(&[("agg-1.conf", &aggregator(one)), ("agg-2.conf", &aggregator(other))]);
         let groups = yaml.split_once("\naggregators:\n").unwrap().1.matches("- daemons: ").count();
         assert_eq!(groups, count, "{one} {other}: {yaml}");
-        let is_idle = remarks.iter().any(|remark| remark.contains("never started"));
+        let is_idle = remarks.iter().any(|remark| remark.text.contains("`node-"));
         assert_eq!(is_idle, count > 1, "{one} {other}: {remarks:?}");
     }
 }
@@ -336,14 +354,9 @@ start name=meminfo interval=60s
 ";
     let (yaml, remarks) = imported(&[("node.conf", text)]);
     assert!(yaml.contains("hosts: node\n") && !yaml.contains("hostname") && !yaml.contains("cut"), "{yaml}");
-    let unknown =
-        |command: &str| format!("left out: import cannot know what `{command}` prints. Write the value itself");
-    assert_eq!(
-        remarks[1..],
-        [
-            format!("node.conf:1: {}", unknown("$(hostname -s)")),
-            format!("node.conf:4: {}", unknown("`cat /etc/nid | cut -c 2-`")),
-        ]
+    assert_remarks(
+        &remarks[1..],
+        &[("node.conf:1", Omitted, &["$(hostname -s)"]), ("node.conf:4", Omitted, &["`cat /etc/nid | cut -c 2-`"])],
     );
 }
 
@@ -352,13 +365,13 @@ fn nothing_is_left_out_without_a_word() {
     let text =
         "listen xprt=sock port=412 host=agg-1\nupdtr_add name=all interval=1s offset=100ms\nupdtr_start name=all\n";
     let (_, remarks) = imported(&[("agg.conf", text)]);
-    assert_eq!(remarks, ["agg.conf:2: left out: no producer is here for the updater `all`"]);
+    assert_remarks(&remarks, &[("agg.conf:2", Omitted, &["`all`"])]);
 
     let text = "listen xprt=sock port=412 host=agg-1\nload name=store_jsondump\n\
                 config name=store_jsondump path=/data stream=jobs\n";
     let (yaml, remarks) = imported(&[("agg.conf", text)]);
     assert!(yaml.contains("path=/data stream=jobs\n"), "{yaml}");
-    assert_eq!(remarks, [""; 0]);
+    assert_remarks(&remarks, &[]);
 }
 
 #[test]
@@ -366,8 +379,7 @@ fn what_a_start_says_has_no_effect_in_a_file() {
     let text = AGGREGATOR.replace("updtr_start name=all", "updtr_start name=all interval=4s");
     let (yaml, remarks) = imported(&[("agg.conf", &text)]);
     assert!(yaml.contains("interval: 10s\n"), "{yaml}");
-    let told = "agg.conf:5: `interval` of `updtr_start` has no effect in a file: that of `updtr_add` holds";
-    assert!(remarks.iter().any(|remark| remark == told), "{remarks:?}");
+    assert_has_remark(&remarks, "agg.conf:5", Note, &["`interval`", "`updtr_start`", "`updtr_add`"]);
 }
 
 #[test]
@@ -378,10 +390,7 @@ fn options_that_differ_between_groups_are_kept_at_each() {
     let (yaml, remarks) = imported(&[("node-1.conf", sampler), ("node-2.conf", &other), ("agg-1.conf", &aggregator)]);
     assert!(yaml.contains("set_memory: 1M\n") && yaml.contains("set_memory: 2G\n"), "{yaml}");
     assert!(yaml.contains("worker_threads: 8\n") && !yaml.contains("log_file"), "{yaml}");
-    assert_eq!(
-        remarks,
-        ["node-1.conf: `log_file` is another for each daemon, for which the YAML has no place (and in one more place)"]
-    );
+    assert_remarks(&remarks, &[("node-1.conf node-2.conf", Note, &["`log_file`"])]);
 }
 
 #[test]
@@ -399,14 +408,13 @@ fn what_a_unit_leaves_open_is_told() {
                 ExecStart=/sbin/ldmsd -x ${XPRT}:${PORT} -a ${AUTH} -c ${FILE}\n";
     let (yaml, remarks) = imported(&[("ldmsd.sampler.service", unit)]);
     assert!(!yaml.contains('$') && yaml.contains("hosts: ldmsd.sampler\n"), "{yaml}");
-    let missing = "there is no file /etc/ldms/site.env: the variables that it sets are not known here";
-    assert!(remarks.iter().any(|remark| *remark == format!("ldmsd.sampler.service:2: {missing}")), "{remarks:#?}");
-    assert!(remarks.iter().any(|remark| remark.contains("how `${AUTH}` authenticates")), "{remarks:#?}");
+    assert_has_remark(&remarks, "ldmsd.sampler.service:2", Note, &["/etc/ldms/site.env"]);
+    assert_has_remark(&remarks, "ldmsd.sampler.service:4", Omitted, &["`${AUTH}`"]);
 }
 
 #[test]
 fn a_script_that_only_writes_files_is_none_of_a_daemon() {
     let script = "#!/bin/sh\ncat > samp.conf <<EOF\nload name=meminfo\nEOF\nmake test\n";
     let (_, remarks) = imported_from(&[("write.sh", script)], &["write.sh"]);
-    assert_eq!(remarks, ["write.sh: no ldmsd is configured or started here"]);
+    assert_remarks(&remarks, &[("write.sh", Omitted, &[])]);
 }

@@ -1,7 +1,10 @@
 //! Scripts, units, files of containers and lists of processes that start ldmsds are followed, or named.
 
 use maestro::cluster::Cluster;
-use maestro::import::{ConfigurationFile, import};
+use maestro::import::RemarkKind::{self, NotFollowed, Omitted};
+use maestro::import::{ConfigurationFile, Remark, import};
+
+use super::assert_remarks;
 
 /// A file that an ldmsd may be started with: a sampler of this schema.
 fn sampler(schema: &str) -> String {
@@ -9,20 +12,20 @@ fn sampler(schema: &str) -> String {
 }
 
 /// Imports a script beside `a.conf`, `b.conf` and `site.env`: the cluster, and what is missing of it.
-fn started(script: &str) -> (Cluster, Vec<String>) {
+fn started(script: &str) -> (Cluster, Vec<Remark>) {
     let find = |path: &str, _: &str| {
         let text = match path {
             "a.conf" | "/tmp/a.conf" => sampler("a"),
             "b.conf" | "/etc/ldms/b.conf" => sampler("b"),
             "./called.sh" => "ldmsd -x sock:${PORT:-1} -c a.conf\nldmsd -V\n".to_owned(),
             "site.env" => "# of the site\nPORT=411\nFILE=\"a.conf\"\n".to_owned(),
-            _ => return Err(format!("there is no file {path}")),
+            _ => return Err(format!("{path} was not found")),
         };
         Ok(vec![ConfigurationFile { path: path.to_owned(), text }])
     };
     let file = ConfigurationFile { path: "start".into(), text: script.into() };
     let (cluster, remarks) = import(&[file], &[], &find).unwrap();
-    let missing = remarks.iter().filter(|remark| remark.is_missing()).map(ToString::to_string);
+    let missing = remarks.into_iter().filter(Remark::is_missing);
     (cluster, missing.collect())
 }
 
@@ -44,9 +47,10 @@ fn assert_starts(script: &str, expected: &[(u16, &str)]) {
     assert_eq!((ports.as_slice(), missing), (expected, Vec::new()), "{script}");
 }
 
+/// Asserts the only remark on something that is missing from the cluster.
 #[track_caller]
-fn assert_named(script: &str, expected: &[&str]) {
-    assert_eq!(started(script).1, expected, "{script}");
+fn assert_named(script: &str, places: &str, kind: RemarkKind, names: &[&str]) {
+    assert_remarks(&started(script).1, &[(places, kind, names)]);
 }
 
 #[test]
@@ -129,23 +133,22 @@ fn what_a_controller_is_fed_is_the_configuration_of_the_ldmsd_at_that_port() {
 #[test]
 fn what_is_not_followed_is_named() {
     let file = "F=a.conf\n[ -d /lustre ] && F=b.conf\nldmsd -x sock:411 -c $F";
-    assert_named(file, &["start:3: not followed: an ldmsd with `b.conf` as `F`, depending on the host"]);
+    assert_named(file, "start:3", NotFollowed, &["`b.conf`", "`F`"]);
     let by_host = "case $HOSTNAME in\n  n*) F=a.conf ;;\n  *) F=b.conf ;;\nesac\nC=$F\nldmsd -x sock:411 -c $C";
-    assert_named(by_host, &["start:6: not followed: an ldmsd with `b.conf` as `C`, depending on the host"]);
-    assert_named("ldmsd -x sock:411 $MORE", &["start:1: not followed: nothing here says what `${MORE}` is"]);
-    let missing = "start:1: the configuration of this ldmsd is left out: there is no file c.conf";
-    assert_named("ldmsd -x sock:411 -c c.conf", &[missing]);
+    assert_named(by_host, "start:6", NotFollowed, &["`b.conf`", "`C`"]);
+    assert_named("ldmsd -x sock:411 $MORE", "start:1", NotFollowed, &["`${MORE}`"]);
+    assert_named("ldmsd -x sock:411 -c c.conf", "start:1", Omitted, &["c.conf"]);
     let others = "ldmsd -x sock:411 -c a.conf\nldmsd-4.sh -x sock:412\nsystemctl start ldmsd.sampler\nsystemctl stop ldmsd\n\
                   docker run ovishpc/ldms-agg -x sock:413";
-    assert_named(others, &["start:[2-3],start:5: not followed: this may start or configure an ldmsd"]);
+    assert_named(others, "start:2 start:3 start:5", NotFollowed, &[]);
     let fed = "ldmsd -x sock:411 -c a.conf\necho 'load name=vmstat' | ldmsctl -p 412\nsed s/A/B/ x | ldmsctl -p 411";
-    assert_named(fed, &["start:[2-3]: not followed: this may start or configure an ldmsd"]);
+    assert_named(fed, "start:2 start:3", NotFollowed, &[]);
     let sum = "P=411\n((P++))\nldmsd -x sock:$P -c a.conf\nread P < file; ldmsd -x sock:$P -c b.conf";
-    assert_named(sum, &["start:[3-4]: left out: the port `$(P)` is not known here"]);
+    assert_named(sum, "start:3 start:4", Omitted, &["`$(P)`"]);
     let container = "FROM debian\nRUN apt install ldms\nCMD [\"ldmsd\", \"-x\", \"sock:412\"]";
-    assert_named(container, &["start:3: not followed: this may start or configure an ldmsd"]);
+    assert_named(container, "start:3", NotFollowed, &[]);
     let services = "services:\n  a:\n    <<: *all\n    image: x/ldms-samp\n    command:\n    - ldmsd\n    - -F\n";
-    assert_named(services, &["start:4,start:6: not followed: this may start or configure an ldmsd"]);
+    assert_named(services, "start:4 start:6", NotFollowed, &[]);
 }
 
 #[test]
@@ -177,5 +180,5 @@ fn a_list_of_processes_has_a_daemon_for_each() {
     };
     let daemons: Vec<String> = cluster.daemons.iter().map(daemon).collect();
     assert_eq!(daemons, ["agg agg:411", "node-1 node-1:411", "node-2 node-2:411", "top agg:412"]);
-    assert_eq!(missing, ["start:5: not followed: this shows no ldmsd"]);
+    assert_remarks(&missing, &[("start:5", NotFollowed, &[])]);
 }
