@@ -5,6 +5,7 @@
 //! configuration. Then the command waits until the running maestro has moved what has to move.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -21,9 +22,10 @@ use super::terms::{Terms, combine};
 use crate::cli::output::{errln, outln};
 use crate::cluster::{Cluster, Exemption, Exemptions};
 use crate::facts::utc;
+use crate::notation::words::{are, many};
 use crate::notation::{Name, NameSet, counted, hostlist};
 use crate::placement::Situation;
-use crate::status::{Aggregator, DaemonState, Drained, Group, Status};
+use crate::status::{Aggregator, DaemonState, Group, Status};
 use crate::store::StateKind;
 
 /// The arguments of `maestro_ctrl drain`.
@@ -36,7 +38,8 @@ pub struct DrainArguments {
     #[command(flatten)]
     terms: Terms,
 
-    /// End the drain of each sampler when its ldmsd has restarted. Not for aggregators
+    /// End the drain of each sampler when its ldmsd has restarted, but after 24 hours at the latest unless you give
+    /// --for. Not for aggregators
     #[arg(long)]
     until_up: bool,
 
@@ -78,6 +81,9 @@ struct Done {
     /// The daemons that were so already.
     #[serde(with = "counted")]
     unchanged: NameSet,
+    /// When the drains of `changed` end at the latest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until_ms: Option<u64>,
 }
 
 impl Done {
@@ -85,7 +91,7 @@ impl Done {
         let (unchanged, changed): (Vec<&Name>, Vec<&Name>) =
             names.iter().partition(|name| drained.contains_key(*name) == is_drained);
         let all = |names: Vec<&Name>| names.into_iter().cloned().collect();
-        Done { changed: all(changed), unchanged: all(unchanged) }
+        Done { changed: all(changed), unchanged: all(unchanged), until_ms: None }
     }
 }
 
@@ -99,15 +105,15 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     let names = target.daemons(&arguments.daemons).await?;
     let aggregators = aggregators_of(&target.cluster, &names);
     if arguments.until_up && !aggregators.is_empty() {
-        bail!("--until-up is for samplers, and {} collects: say --for TIME", hostlist::fold(&aggregators));
+        bail!("--until-up applies only to samplers. To drain {}, use --for TIME instead", hostlist::fold(&aggregators));
     }
     if let Some(silent) = names.iter().find(|name| arguments.until_up && !target.cluster.is_managed(name)) {
-        bail!("maestro does not talk to {silent}, and would not see that it is up: say --for TIME");
+        bail!("{silent} is not managed by maestro, so --until-up cannot detect its restart. Use --for TIME instead");
     }
     if arguments.wait && !aggregators.is_empty() {
         let pauses = Exemptions { paused: target.entries(StateKind::Paused).await?, ..Exemptions::default() };
         if let Some(paused) = aggregators.iter().find(|name| pauses.pause_of(name).is_some()) {
-            bail!("{paused} is paused, and would not hand over anything: `maestro_ctrl resume` ends that");
+            bail!("{paused} is paused and cannot hand over its producers. Run `maestro_ctrl resume` first");
         }
     }
     let is_guarded = !arguments.force && !aggregators.is_empty();
@@ -123,32 +129,45 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
         Ok(combine(&names, drained, &requested).into_iter().map(|(name, drain)| (name, Some(drain))).collect())
     });
     let changed = changed.await?;
-    let done = Done::of(&names, true, &changed.before);
+    let mut done = Done::of(&names, true, &changed.before);
+    // All new drains have the same terms.
+    done.until_ms = done.changed.first().and_then(|name| changed.changes.get(name)?.as_ref()?.until_ms);
     if arguments.json {
         print(&json(&done)?)?;
         changed.replacements().iter().for_each(|line| errln!("{line}"));
     } else {
         if !done.unchanged.is_empty() {
-            outln!("drained already: {}", hostlist::fold(&done.unchanged));
+            outln!("already drained: {}", hostlist::fold(&done.unchanged));
         }
         if !done.changed.is_empty() {
             let (names, pasted) = (hostlist::fold(&done.changed), pasted(&done.changed));
-            outln!("drained: {names}; `maestro_ctrl undrain {pasted}` ends it");
-            if let Some(until_ms) = requested.until_ms {
-                outln!("the drain ends at {}", utc(until_ms));
+            outln!("drained: {names}. To end the drain, run `maestro_ctrl undrain {pasted}`");
+            match done.until_ms.map(utc) {
+                Some(end) if arguments.until_up => {
+                    outln!("the drain ends when ldmsd has restarted, or at {end} at the latest");
+                }
+                Some(end) => outln!("the drain ends at {end}"),
+                None => {}
             }
         }
         for line in changed.replacements().into_iter().chain(changed.remaining_ends(&done.unchanged)) {
             outln!("{line}");
         }
+        let endless = changed.still_endless(&done.unchanged);
+        if !endless.is_empty() && (requested.until_up || requested.until_ms.is_some()) {
+            outln!(
+                "the existing drain of {} has no end, and lasts until you run `maestro_ctrl undrain`",
+                endless.folded()
+            );
+        }
     }
     if arguments.wait && !aggregators.is_empty() {
-        errln!("waiting until nothing is left there; the drain stays in force if you end this command");
+        errln!("waiting for the handover. If you interrupt this command, the drain stays active");
         let mut noticed = BTreeSet::new();
         until_nothing(async || Ok(left_on(&target.maestro.ask("/status").await?, &aggregators, &mut noticed))).await?;
         if !arguments.json {
             let have = if aggregators.len() == 1 { "has" } else { "have" };
-            outln!("{} {have} {}", hostlist::fold(&aggregators), Drained::DONE);
+            outln!("{} {have} no producers left and can be stopped", hostlist::fold(&aggregators));
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -169,16 +188,16 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         print(&json(&done)?)?;
     } else {
         if !done.unchanged.is_empty() {
-            outln!("not drained by command: {}", hostlist::fold(&done.unchanged));
+            outln!("not drained with maestro_ctrl: {}", hostlist::fold(&done.unchanged));
         }
         if !done.changed.is_empty() {
-            outln!("no longer drained by command: {}", hostlist::fold(&done.changed));
+            outln!("undrained: {}", hostlist::fold(&done.changed));
         }
     }
     let configured: BTreeSet<&Name> = names.iter().filter(|name| target.cluster.is_drained(name)).collect();
     if !configured.is_empty() {
         bail!(
-            "the configuration drains {}: remove `drained` from the daemons entry, and load the file again",
+            "the YAML file still drains {}. Remove `drained` from the `daemons` entry, and apply the file again",
             hostlist::fold(configured)
         );
     }
@@ -209,28 +228,70 @@ pub(super) fn down(status: &Status) -> BTreeSet<Name> {
     down.map(|aggregator| aggregator.name.clone()).collect()
 }
 
+/// A drain would leave a group without an aggregator that can take over.
+#[derive(Debug, PartialEq, Eq)]
+struct NoTakeover {
+    group: Name,
+    /// The members that would not be drained. All of them are down.
+    down: NameSet,
+}
+
+impl fmt::Display for NoTakeover {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let NoTakeover { group, down } = self;
+        write!(f, "group {group} would have no aggregator left to take over")?;
+        if !down.is_empty() {
+            write!(f, ", because {} {} down", down.folded(), are(down.len()))?;
+        }
+        f.write_str(
+            ". Nothing was drained. To drain anyway, add --force. A drained aggregator then keeps collecting until \
+             another aggregator can take over",
+        )
+    }
+}
+
 /// Why aggregators should not be drained: no other of their group could take over.
-pub(super) fn objection(
+fn objection(
     names: &BTreeSet<Name>,
     cluster: &Cluster,
     drained: &BTreeMap<Name, Exemption>,
     down: &BTreeSet<Name>,
-) -> Option<String> {
+) -> Option<NoTakeover> {
     let is_drained = |name: &Name| names.contains(name) || drained.contains_key(name) || cluster.is_drained(name);
     let (group, others) = cluster.groups.iter().find_map(|(name, group)| {
         let is_concerned = group.aggregators.iter().any(|aggregator| names.contains(aggregator));
         let others: Vec<&Name> = group.aggregators.iter().filter(|name| !is_drained(name)).collect();
         (is_concerned && others.iter().all(|other| down.contains(*other))).then_some((name, others))
     })?;
-    let reason = match others.as_slice() {
-        [] => format!("this would drain all aggregators of {group}"),
-        [other] => format!("of {group}, only {other} would be left, and it is down"),
-        others => format!("of {group}, only {} would be left, and they are down", hostlist::fold(others)),
-    };
-    Some(format!(
-        "{reason}: nobody could take over. With --force they are drained all the same, and go on collecting until \
-         another can take over, or until you stop them"
-    ))
+    Some(NoTakeover { group: group.clone(), down: others.into_iter().cloned().collect() })
+}
+
+/// What `--wait` is waiting for.
+#[derive(Debug, PartialEq, Eq)]
+enum Awaited {
+    /// maestro does not show the change for these aggregators yet.
+    Change(NameSet),
+    /// A description of the producers that each drained aggregator still has.
+    Handover(Vec<String>),
+    /// An undrained aggregator is down, or has only just come back.
+    Aggregator(Name),
+    Producers {
+        aggregator: Name,
+        count: usize,
+    },
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Awaited::Change(names) => write!(f, "waiting for maestro to apply the change to {}", names.folded()),
+            Awaited::Handover(left) => f.write_str(&left.join("; ")),
+            Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
+            Awaited::Producers { aggregator, count } => {
+                write!(f, "waiting for {} to return to {aggregator}", many(*count, "producer"))
+            }
+        }
+    }
 }
 
 /// The pause between two questions.
@@ -240,9 +301,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// No maestro answers.
-pub(super) async fn until_nothing(
-    mut awaited: impl AsyncFnMut() -> anyhow::Result<Option<String>>,
-) -> anyhow::Result<()> {
+async fn until_nothing(mut awaited: impl AsyncFnMut() -> anyhow::Result<Option<Awaited>>) -> anyhow::Result<()> {
     let mut told = None;
     loop {
         // maestro first has to take notice of what the command has just written.
@@ -256,9 +315,9 @@ pub(super) async fn until_nothing(
     }
 }
 
-/// The text for the operator about producers that drained aggregators have yet to hand over. `None` if none are left.
+/// The producers that drained aggregators have yet to hand over. `None` if none are left.
 /// `noticed` are the aggregators that maestro has shown as drained before.
-pub(super) fn left_on(status: &Status, names: &BTreeSet<Name>, noticed: &mut BTreeSet<Name>) -> Option<String> {
+fn left_on(status: &Status, names: &BTreeSet<Name>, noticed: &mut BTreeSet<Name>) -> Option<Awaited> {
     let mut left = Vec::new();
     for name in names {
         let found = find(status, name);
@@ -272,33 +331,34 @@ pub(super) fn left_on(status: &Status, names: &BTreeSet<Name>, noticed: &mut BTr
         };
         noticed.insert(name.clone());
         let can_take_over = |other: &Aggregator| other.drained.is_none() && !is_away(other);
+        let still = format!("{name} still has {}", many(drained.left, "producer"));
         match drained.left {
             0 => {}
-            count if group.aggregators.iter().any(can_take_over) => left.push(format!("{name} {count}")),
-            count => left.push(format!("{name} {count} (no other of {} can take over now)", group.name)),
+            _ if group.aggregators.iter().any(can_take_over) => left.push(still),
+            _ => left.push(format!("{still}, and no other aggregator of group {} can take over", group.name)),
         }
     }
-    (!left.is_empty()).then(|| format!("producers left: {}", left.join(", ")))
+    (!left.is_empty()).then_some(Awaited::Handover(left))
 }
 
-/// The text for the operator about the producers that aggregators have yet to get back after their drain. `None` if all
+/// The producers that aggregators have yet to get back after their drain. `None` if all
 /// are back. Many producers come in several hand-overs with pauses between them, so it counts where the producers
 /// belong by `placement`.
 ///
 /// # Errors
 /// All are back but for some that stay elsewhere, because their aggregator cannot collect them.
-pub(super) fn missing_on(
+fn missing_on(
     status: &Status,
     placement: &BTreeMap<Name, Situation>,
     names: &BTreeSet<Name>,
-) -> anyhow::Result<Option<String>> {
+) -> anyhow::Result<Option<Awaited>> {
     let mut pinned = Vec::new();
     for name in names {
         let Some((group, aggregator)) = find(status, name) else { continue };
         let situation = placement.get(&group.name).filter(|_| aggregator.drained.is_none() && !group.awaits_plan());
         let Some(situation) = situation else { return Ok(Some(not_noticed(names))) };
         if is_away(aggregator) {
-            return Ok(Some(format!("{name} is not up: it gets its producers when it is")));
+            return Ok(Some(Awaited::Aggregator(name.clone())));
         }
         let placed = situation.producers.iter().zip(&situation.units);
         let belonging =
@@ -309,20 +369,23 @@ pub(super) fn missing_on(
         let coming = group.moving.iter().filter(|moving| moving.to == *name).map(|moving| moving.producers.len());
         let missing = awaited.len() + coming.sum::<usize>();
         if missing > 0 {
-            return Ok(Some(format!("producers on their way to {name}: {missing}")));
+            return Ok(Some(Awaited::Producers { aggregator: name.clone(), count: missing }));
         }
         if !staying.is_empty() {
             pinned.push(format!("{name} cannot collect {}", hostlist::fold(staying)));
         }
     }
     if !pinned.is_empty() {
-        bail!("{}: the others go on with that, and maestro tries again every few minutes", pinned.join(", "));
+        bail!(
+            "{}. The rest of the group keeps these producers, and maestro retries every few minutes",
+            pinned.join(", ")
+        );
     }
     Ok(None)
 }
 
-fn not_noticed(names: &BTreeSet<Name>) -> String {
-    format!("waiting for maestro to take notice of {}", hostlist::fold(names))
+fn not_noticed(names: &BTreeSet<Name>) -> Awaited {
+    Awaited::Change(names.iter().cloned().collect())
 }
 
 fn find<'s>(status: &'s Status, name: &Name) -> Option<(&'s Group, &'s Aggregator)> {
@@ -356,7 +419,7 @@ aggregators:
         spec::sound(yaml)
     }
 
-    fn objection_to(names: &[&str], drained: &[&str], down: &[&str]) -> Option<String> {
+    fn objection_to(names: &[&str], drained: &[&str], down: &[&str]) -> Option<NoTakeover> {
         let names = names.iter().map(|name| Name::from(*name)).collect();
         let drained = drained.iter().map(|name| (Name::from(*name), Exemption::default())).collect();
         objection(&names, &cluster(), &drained, &down.iter().map(|name| Name::from(*name)).collect())
@@ -366,14 +429,15 @@ aggregators:
     fn a_group_keeps_an_aggregator_that_is_up_and_not_drained() {
         assert_eq!(objection_to(&["a-1"], &[], &[]), None);
         assert_eq!(objection_to(&["a-3"], &[], &["top"]), None, "another group does not matter");
-        for (names, drained, down, reason) in [
-            (&["a-1", "a-2"][..], &[][..], &[][..], "this would drain all aggregators of a-[1-3]: "),
-            (&["a-1"], &["a-2"], &[], "this would drain all aggregators of a-[1-3]: "),
-            (&["a-1"], &[], &["a-2"], "of a-[1-3], only a-2 would be left, and it is down: "),
-            (&["top"], &[], &[], "this would drain all aggregators of top: "),
+        for (names, drained, down, group) in [
+            (&["a-1", "a-2"][..], &[][..], &[][..], "a-[1-3]"),
+            (&["a-1"], &["a-2"], &[], "a-[1-3]"),
+            (&["a-1"], &[], &["a-2"], "a-[1-3]"),
+            (&["top"], &[], &[], "top"),
         ] {
-            let objection = objection_to(names, drained, down).unwrap_or_default();
-            assert!(objection.starts_with(reason) && objection.contains("--force"), "{objection}");
+            let expected = NoTakeover { group: group.into(), down: down.iter().copied().map(Name::from).collect() };
+            assert!(expected.to_string().contains("--force"), "{expected}");
+            assert_eq!(objection_to(names, drained, down), Some(expected));
         }
     }
 
@@ -395,14 +459,14 @@ aggregators:
             let group = Group { moving: vec![moving], pinned, ..placed(vec![aggregator]) };
             missing_on(&status(group), &placement, &["a".into()].into()).map_err(|error| error.to_string())
         };
-        let on_their_way = |count| Ok(Some(format!("producers on their way to a: {count}")));
+        let on_their_way = |count| Ok(Some(Awaited::Producers { aggregator: "a".into(), count }));
         assert_eq!(missing(&producers[..2], &producers[..1], &[]), on_their_way(2));
         assert_eq!(missing(&producers[..2], &[], &[]), on_their_way(1), "the next hand-over has not begun");
         assert_eq!(missing(&producers, &producers[2..], &[]), on_their_way(1));
         assert_eq!(missing(&producers, &[], &[]), Ok(None));
         assert_eq!(missing(&producers[..1], &[], &producers[2..]), on_their_way(1));
         let told = missing(&producers[..1], &[], &producers[1..]).unwrap_err();
-        assert!(told.starts_with("a cannot collect node-[2-3]: "), "{told}");
+        assert!(told.starts_with("a ") && told.contains("node-[2-3]"), "{told}");
     }
 
     #[test]
@@ -410,7 +474,7 @@ aggregators:
         let drained = || vec![Aggregator { drained: Some(Drained::default()), ..up("a") }];
         let (mut noticed, names) = (BTreeSet::new(), ["a".into()].into());
         let mut left = |status: &Status| left_on(status, &names, &mut noticed);
-        let waits = Some("waiting for maestro to take notice of a".to_owned());
+        let waits = Some(Awaited::Change(NameSet::from_iter(["a".into()])));
         let (just_started, removed) = (status(Group { is_placed: false, ..placed(drained()) }), status(placed(vec![])));
         assert_eq!(left(&just_started), waits);
         assert_eq!(left(&removed), waits, "maestro may have yet to take the configuration that has it");

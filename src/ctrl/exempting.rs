@@ -140,7 +140,7 @@ impl ExemptionTarget {
                     bail!("the active maestro may not see this change: {error}");
                 }
                 Err(error) => {
-                    errln!("warning: {error:#}\nmaestro will follow this when it runs");
+                    errln!("warning: {error:#}\nthe change is stored, and takes effect when maestro is running");
                     return Ok(());
                 }
             };
@@ -156,7 +156,8 @@ impl ExemptionTarget {
             if is_last_attempt {
                 bail!(
                     "the change for {} is stored, but the running maestro has not applied it within {} s. maestro may \
-                     be cut off from etcd, use another state directory, or be an earlier release. Check `maestro_ctrl \
+                     have lost its connection to etcd, use another state directory, or be an earlier release. Check \
+                     `maestro_ctrl \
                      status`",
                     missing.excerpt(),
                     CONFIRMATION_TIMEOUT.as_secs()
@@ -204,6 +205,15 @@ impl Changed {
         let now_ms = now_ms();
         let line = |(entry, names): (_, NameSet)| format!("unchanged for {}: {}", names.folded(), terms(entry, now_ms));
         grouped(ending).into_iter().map(line).collect()
+    }
+
+    /// The daemons among `names` that had an entry without an end, and still have one.
+    pub(super) fn still_endless(&self, names: &NameSet) -> NameSet {
+        let is_endless = |name: &&Name| {
+            let entry = self.changes.get(*name).map_or(self.before.get(*name), Option::as_ref);
+            entry.is_some_and(|entry| entry.until_ms.is_none())
+        };
+        names.iter().filter(is_endless).cloned().collect()
     }
 
     /// A line for each existing entry that the command has replaced, with the terms before and after.

@@ -13,6 +13,9 @@ use crate::notation::Name;
 
 const MAX_REASON_CHARACTERS: usize = 200;
 
+/// The longest `--until-up` drain without `--for`. A node that never boots again must raise an alert eventually.
+const UNTIL_UP_LIMIT: Duration = Duration::from_hours(24);
+
 #[derive(Debug, Clone, Args)]
 pub(super) struct Terms {
     /// The reason, shown in the status (at most 200 characters)
@@ -27,7 +30,7 @@ pub(super) struct Terms {
 fn parse_reason(text: &str) -> Result<String, String> {
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     if words.chars().count() > MAX_REASON_CHARACTERS {
-        return Err(format!("write at most {MAX_REASON_CHARACTERS} characters"));
+        return Err(format!("the reason must not be longer than {MAX_REASON_CHARACTERS} characters"));
     }
     Ok(words)
 }
@@ -50,14 +53,29 @@ impl Terms {
 ///
 /// If all names share one existing entry, the command is about that entry, and edits it. Otherwise the command covers
 /// a wider set, such as a rack with one node in repair. Then it never shortens an existing entry or replaces its reason.
+///
+/// An `--until-up` drain that has no end gets the end [`UNTIL_UP_LIMIT`]. That limit never replaces an existing end.
 pub(super) fn combine(names: &BTreeSet<Name>, existing: &ExemptionMap, requested: &Exemption) -> ExemptionMap {
     let distinct: BTreeSet<Option<&Exemption>> = names.iter().map(|name| existing.get(name)).collect();
-    let combined = |name: &Name| match existing.get(name) {
-        None => requested.clone(),
-        Some(entry) if distinct.len() == 1 => edited(entry, requested),
-        Some(entry) => extended(entry, requested),
+    let now_ms = requested.since_ms.unwrap_or_else(now_ms);
+    let combined = |name: &Name| {
+        // Earlier releases stored `--until-up` without an end. `extended` may clear the flag, so the limit comes first.
+        let entry = match existing.get(name).map(|entry| limited(entry.clone(), now_ms)) {
+            None => requested.clone(),
+            Some(entry) if distinct.len() == 1 => edited(&entry, requested),
+            Some(entry) => extended(&entry, requested),
+        };
+        limited(entry, now_ms)
     };
     names.iter().map(|name| (name.clone(), combined(name))).collect()
+}
+
+/// Gives an `--until-up` drain an end if it has none.
+fn limited(mut entry: Exemption, now_ms: u64) -> Exemption {
+    if entry.until_up && entry.until_ms.is_none() {
+        entry.until_ms = Some(now_ms.saturating_add(in_ms(UNTIL_UP_LIMIT)));
+    }
+    entry
 }
 
 /// Replaces the terms that the command gives, and keeps the others. `--for` replaces any previous end.
@@ -97,8 +115,11 @@ fn extended(entry: &Exemption, requested: &Exemption) -> Exemption {
 mod tests {
     use super::*;
 
+    const NOW_MS: u64 = 5;
+    const LIMIT_MS: u64 = NOW_MS + 24 * 3_600_000;
+
     fn drain(reason: &str, until_ms: Option<u64>, until_up: bool) -> Exemption {
-        Exemption { reason: reason.into(), until_ms, until_up, ..Exemption::default() }
+        Exemption { since_ms: Some(NOW_MS), reason: reason.into(), until_ms, until_up, ..Exemption::default() }
     }
 
     /// The drain of `n2` after a command for `names`.
@@ -130,5 +151,41 @@ mod tests {
         assert_eq!(edit(drain("", Some(10), false)), drain("DIMM", Some(10), false));
         assert_eq!(edit(drain("", None, true)), drain("DIMM", Some(700), true));
         assert_eq!(edit(drain("", None, false)), drain("DIMM", Some(700), false));
+    }
+
+    #[test]
+    fn until_up_without_an_end_is_limited_to_24_hours() {
+        let new =
+            |requested| combine(&["n1".into()].into(), &ExemptionMap::new(), &requested)[&Name::from("n1")].clone();
+        assert_eq!(new(drain("", None, true)), drain("", Some(LIMIT_MS), true));
+        assert_eq!(
+            after(drain("DIMM", None, false), &["n2"], drain("", None, true)),
+            drain("DIMM", Some(LIMIT_MS), true)
+        );
+        for other in [drain("", Some(10), true), drain("", Some(2 * LIMIT_MS), true), drain("", None, false)] {
+            assert_eq!(new(other.clone()), other);
+        }
+    }
+
+    #[test]
+    fn the_limit_of_until_up_does_not_move_an_existing_end() {
+        for end_ms in [700, 2 * LIMIT_MS] {
+            for names in [&["n2"][..], &["n1", "n2"]] {
+                let drain = after(drain("DIMM", Some(end_ms), false), names, drain("", None, true));
+                assert_eq!(drain.until_ms, Some(end_ms), "{names:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn no_later_command_leaves_an_until_up_drain_without_an_end() {
+        for existing in [drain("", Some(LIMIT_MS), true), drain("", None, true)] {
+            for names in [&["n2"][..], &["n1", "n2"]] {
+                for (until_ms, until_up) in [(None, false), (None, true), (Some(10), false), (Some(10), true)] {
+                    let drain = after(existing.clone(), names, drain("reboot", until_ms, until_up));
+                    assert!(drain.until_ms.is_some_and(|end_ms| end_ms <= LIMIT_MS), "{names:?}: {drain:?}");
+                }
+            }
+        }
     }
 }
