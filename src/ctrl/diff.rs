@@ -1,29 +1,35 @@
 //! `--diff`: shows what a load would do to the running daemons, and which keys it would change in etcd.
 
 use std::collections::BTreeMap;
+use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
+use serde::Serialize;
 
 use super::Selection;
 use super::load::{LOAD_ALL, objection};
-use super::printing::{Bar, print};
+use super::printing::{Bar, json, print};
 use super::target::{self, EtcdTarget, FileTarget, Target};
 use crate::cli;
 use crate::cli::output::errln;
-use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED};
-use crate::forecast::consequences::{Loss, consequences};
+use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED, Removal};
+use crate::forecast::consequences::{Change, Loss, predict_changes};
 use crate::notation::secrets::{HIDDEN, hide, is_secret, is_secret_of_auth};
+use crate::notation::words::many;
 use crate::notation::{Name, printable};
 use crate::placement::Situation;
 use crate::store::{Difference, Tree, layout};
 
-/// How detailed the output is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Detail {
-    /// The consequences that an operator notices.
-    Consequences,
-    /// Also each key.
-    EveryKey,
+/// The exit status with `--exit-code` if anything would change.
+const WOULD_CHANGE: u8 = 2;
+
+/// The options that modify `--diff`.
+#[derive(Debug, Clone, Copy)]
+pub struct DiffOptions {
+    /// Also list each etcd key.
+    pub verbose: bool,
+    pub json: bool,
+    pub exit_code: bool,
 }
 
 /// The configuration that a load would replace.
@@ -37,56 +43,92 @@ struct InForce {
     cure: Option<&'static str>,
 }
 
+/// The result of a comparison, which `--json` prints.
+#[derive(Serialize)]
+struct Report {
+    cluster: String,
+    has_changes: bool,
+    /// `None` if the active configuration cannot be read.
+    changes: Option<Vec<Change>>,
+    /// Set if the safeguard against large removals would stop the change.
+    large_removal: Option<Removal>,
+    keys: KeyCounts,
+    /// Only with `--verbose`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_changes: Option<Vec<KeyChange>>,
+}
+
+#[derive(Serialize)]
+struct KeyCounts {
+    changed: usize,
+    added: usize,
+    removed: usize,
+}
+
+/// A change of one etcd key. Its values contain no secrets.
+#[derive(Serialize)]
+struct KeyChange {
+    key: String,
+    #[serde(flatten)]
+    edit: KeyEdit,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+enum KeyEdit {
+    Added { new: String },
+    Changed { old: String, new: String },
+    Removed { old: String },
+}
+
 /// Prints on standard output what loading the YAML would do to the daemons of the cluster that it is for, and on
-/// standard error how many keys it would change. Writes nothing. Gives whether something would change.
+/// standard error how many keys it would change. Writes nothing.
 ///
 /// # Errors
 /// The YAML cannot be read or has errors; it is not clear which cluster in etcd it is for; etcd cannot be read, or
 /// holds half a configuration; a maestro without etcd runs, and the configuration that it keeps cannot be read.
-pub async fn diff(selection: &Selection, detail: Detail) -> anyhow::Result<bool> {
+pub async fn diff(selection: &Selection, options: DiffOptions) -> anyhow::Result<ExitCode> {
     let cluster = cli::read_cluster(selection.yaml()?)?;
     let in_force = match Bar::new().shown_if_it_lasts(target::for_comparing(selection, &cluster)).await? {
         Target::Etcd(target) => in_etcd(&target).await?,
         Target::File(FileTarget { name, tree, maestro, .. }) => {
             let running = Some(maestro.ask("/placement").await.unwrap_or_default());
-            InForce { cluster: name, tree, running, cure: Some("send SIGHUP to maestro once it has read it") }
+            let cure = Some("wait until maestro reports the change as held back, and then send maestro SIGHUP");
+            InForce { cluster: name, tree, running, cure }
         }
     };
-    tell(in_force, &cluster, detail)
+    tell(&in_force, &cluster, options)
 }
 
 /// Prints the same of a former configuration that takes the place of what etcd holds as `prefix`.
 ///
 /// # Errors
 /// etcd cannot be read, or holds half a configuration.
-pub(super) async fn diff_in_etcd(target: &EtcdTarget, cluster: &Cluster) -> anyhow::Result<bool> {
+pub(super) async fn diff_in_etcd(
+    target: &EtcdTarget,
+    cluster: &Cluster,
+    options: DiffOptions,
+) -> anyhow::Result<ExitCode> {
     let in_force = InForce { cure: None, ..in_etcd(target).await? };
-    tell(in_force, cluster, Detail::Consequences)
+    tell(&in_force, cluster, options)
 }
 
-fn tell(in_force: InForce, cluster: &Cluster, detail: Detail) -> anyhow::Result<bool> {
-    let InForce { cluster: name, tree: old, running, cure } = in_force;
-    let new = layout::write(cluster);
-    let difference = Difference::between(&old, &new);
-    if !difference.is_empty() {
-        print(&styled(foreseen(&old, &new, running.as_ref())))?;
+fn tell(in_force: &InForce, cluster: &Cluster, options: DiffOptions) -> anyhow::Result<ExitCode> {
+    let report = compare(in_force, cluster, options.verbose);
+    print(&if options.json { json(&report)? } else { styled(report.lines()) })?;
+    let name = &report.cluster;
+    let KeyCounts { changed, added, removed } = report.keys;
+    errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", many(changed, "key"));
+    if let (Some(removal), Some(cure)) = (&report.large_removal, in_force.cure) {
+        errln!("{name}: {}", objection(removal, DEFAULT_MAX_REMOVED, cure));
     }
-    if detail == Detail::EveryKey {
-        print(&styled(lines(&difference)))?;
-    }
-    let (changed, added, removed) = (difference.changed.len(), difference.added.len(), difference.removed.len());
-    errln!("{name}: {changed} changed, {added} added, {removed} removed; nothing was written");
-    let objection = |old: Cluster| objection(&old, cluster, DEFAULT_MAX_REMOVED, cure?);
-    if let Some(objection) = layout::read(&old).ok().and_then(objection) {
-        errln!("{name}: {objection}");
-    }
-    Ok(!difference.is_empty())
+    Ok(if report.has_changes && options.exit_code { ExitCode::from(WOULD_CHANGE) } else { ExitCode::SUCCESS })
 }
 
 async fn in_etcd(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<InForce> {
     let snapshot = Bar::new().shown_if_it_lasts(store.load(prefix)).await?;
     if snapshot.is_none() {
-        errln!("etcd holds no cluster `{prefix}`: all of it would be added");
+        errln!("cluster `{prefix}` is not in etcd yet, so a load would add everything");
     }
     let tree = snapshot.map(|snapshot| Tree::clone(&snapshot.tree)).unwrap_or_default();
     let is_running = store.instances(prefix).await.is_ok_and(|instances| !instances.is_empty());
@@ -94,21 +136,50 @@ async fn in_etcd(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::
     Ok(InForce { cluster: prefix.clone(), tree, running, cure: Some(LOAD_ALL) })
 }
 
-/// The lines that tell what happens to the daemons.
-fn foreseen(old: &Tree, new: &Tree, running: Option<&BTreeMap<Name, Situation>>) -> Vec<(Style, String)> {
-    // Both are read from their keys, so that they differ in nothing that the keys do not tell.
-    let (before, after) = match (layout::read(old), layout::read(new)) {
-        (Ok(before), Ok(after)) => (before, after),
-        (Err(error), _) | (_, Err(error)) => {
-            let text = format!("what etcd holds is no cluster, so nothing can be said of the daemons: {error}");
-            return vec![(Style::new(), text)];
-        }
+fn compare(in_force: &InForce, cluster: &Cluster, lists_keys: bool) -> Report {
+    let new = layout::write(cluster);
+    let difference = Difference::between(&in_force.tree, &new);
+    let mut report = Report {
+        cluster: in_force.cluster.clone(),
+        has_changes: !difference.is_empty(),
+        changes: Some(Vec::new()),
+        large_removal: None,
+        keys: KeyCounts {
+            changed: difference.changed.len(),
+            added: difference.added.len(),
+            removed: difference.removed.len(),
+        },
+        key_changes: lists_keys.then(|| key_changes(&difference)),
     };
-    let consequences = consequences(before, after, running);
-    if consequences.is_empty() {
-        return vec![(Style::new(), "nothing changes on the daemons".to_owned())];
+    if !report.has_changes {
+        return report;
     }
-    consequences.into_iter().map(|(loss, line)| (style(loss), line)).collect()
+    // Both are read from their keys, so that they differ in nothing that the keys do not tell.
+    match (layout::read(&in_force.tree), layout::read(&new)) {
+        (Ok(before), Ok(after)) => {
+            let removal = Removal::between(&before, cluster);
+            report.large_removal = (in_force.cure.is_some() && removal.exceeds(DEFAULT_MAX_REMOVED)).then_some(removal);
+            report.changes = Some(predict_changes(before, after, in_force.running.as_ref()));
+        }
+        (Err(error), _) | (_, Err(error)) => {
+            errln!("the effect on the daemons is unknown, because the active configuration cannot be read: {error}");
+            report.changes = None;
+        }
+    }
+    report
+}
+
+impl Report {
+    /// The text form: a line for each change on the daemons, and then for each listed key.
+    fn lines(&self) -> Vec<(Style, String)> {
+        let changes = self.changes.iter().flatten();
+        let mut lines: Vec<_> = changes.map(|change| (style(change.loss), change.to_string())).collect();
+        if self.has_changes && self.changes.as_ref().is_some_and(Vec::is_empty) {
+            lines.push((Style::new(), "the running daemons are not affected".to_owned()));
+        }
+        lines.extend(self.key_changes.iter().flatten().map(KeyChange::line));
+        lines
+    }
 }
 
 fn style(loss: Loss) -> Style {
@@ -124,26 +195,37 @@ fn styled(lines: Vec<(Style, String)>) -> String {
     lines.into_iter().map(|(style, line)| format!("{style}{}{style:#}\n", printable(&line))).collect()
 }
 
-/// The keys that differ, each in the colour of its change, in counting order.
-fn lines(difference: &Difference<'_>) -> Vec<(Style, String)> {
-    let text = |key: &str, text: &str| if text.is_empty() { "\"\"".to_owned() } else { shown(key, text) };
-    let removed = difference.removed.iter().map(|&(key, old)| (key, AnsiColor::Red, '-', text(key, old)));
+/// The keys that differ, in counting order.
+fn key_changes(difference: &Difference<'_>) -> Vec<KeyChange> {
+    let removed = difference.removed.iter().map(|&(key, old)| (key, KeyEdit::Removed { old: shown(key, old) }));
     let changed = difference.changed.iter().map(|change| {
-        let (old, new) = (text(change.key, change.old), text(change.key, change.new));
-        (change.key, AnsiColor::Yellow, '~', format!("{old} -> {new}"))
+        (change.key, KeyEdit::Changed { old: shown(change.key, change.old), new: shown(change.key, change.new) })
     });
-    let added = difference.added.iter().map(|&(key, new)| (key, AnsiColor::Green, '+', text(key, new)));
+    let added = difference.added.iter().map(|&(key, new)| (key, KeyEdit::Added { new: shown(key, new) }));
     let mut keys: Vec<_> = removed.chain(changed).chain(added).collect();
-    keys.sort_by_cached_key(|(key, ..)| Name::from(*key));
-    let line = |(key, colour, sign, text): (&str, AnsiColor, _, _)| {
-        (colour.on_default(), format!("{sign} {}: {text}", printable(key)))
-    };
-    keys.into_iter().map(line).collect()
+    keys.sort_by_cached_key(|(key, _)| Name::from(*key));
+    keys.into_iter().map(|(key, edit)| KeyChange { key: key.to_owned(), edit }).collect()
+}
+
+impl KeyChange {
+    fn line(&self) -> (Style, String) {
+        let text = |value: &str| if value.is_empty() { "\"\"".to_owned() } else { value.to_owned() };
+        let (colour, sign, values) = match &self.edit {
+            KeyEdit::Added { new } => (AnsiColor::Green, '+', text(new)),
+            KeyEdit::Changed { old, new } => (AnsiColor::Yellow, '~', format!("{} -> {}", text(old), text(new))),
+            KeyEdit::Removed { old } => (AnsiColor::Red, '-', text(old)),
+        };
+        (colour.on_default(), format!("{sign} {}: {values}", self.key))
+    }
 }
 
 /// The text of a key as it may be shown: on one line, without secrets.
 fn shown(key: &str, text: &str) -> String {
-    if holds_secret(key) { HIDDEN.to_owned() } else { printable(&hide(text, is_secret)).into_owned() }
+    if holds_secret(key) && !text.is_empty() {
+        HIDDEN.to_owned()
+    } else {
+        printable(&hide(text, is_secret)).into_owned()
+    }
 }
 
 fn holds_secret(key: &str) -> bool {
@@ -159,8 +241,76 @@ fn holds_secret(key: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
+    use crate::spec;
     use crate::store::Tree;
+
+    const YAML: &str = include_str!("../../tests/fixtures/programs/cluster.yaml");
+
+    fn read(yaml: &str) -> Cluster {
+        spec::sound(&yaml.replace("NETWORK", "127.1.1"))
+    }
+
+    fn active() -> InForce {
+        InForce { cluster: "orion".into(), tree: layout::write(&read(YAML)), running: None, cure: Some(LOAD_ALL) }
+    }
+
+    fn report(active: &InForce, yaml: &str, lists_keys: bool) -> Value {
+        serde_json::to_value(compare(active, &read(yaml), lists_keys)).unwrap()
+    }
+
+    #[test]
+    fn json_of_an_unchanged_configuration_has_no_changes() {
+        let expected = json!({
+            "cluster": "orion",
+            "has_changes": false,
+            "changes": [],
+            "large_removal": null,
+            "keys": { "changed": 0, "added": 0, "removed": 0 },
+        });
+        assert_eq!(report(&active(), YAML, false), expected);
+    }
+
+    #[test]
+    fn json_has_typed_changes_and_keys_without_secrets() {
+        let yaml = YAML.replace("schema: meminfo } ]", "schema: memory, password: hunter2 } ]");
+        let mut report = report(&active(), &yaml, true);
+        assert!(!report.to_string().contains("hunter2"), "{report}");
+        assert!(report["changes"][0].as_object_mut().unwrap().remove("text").unwrap().is_string());
+        let change = json!({
+            "kind": "object_changed",
+            "daemons": { "count": 8, "names": "sampler-[1-8]" },
+            "producers": { "count": 0, "names": "" },
+            "groups": [],
+            "object": { "kind": "plugin", "name": "meminfo" },
+            "options": [{ "name": "schema", "old": "meminfo", "new": "memory" }, { "name": "password" }],
+            "moved_producers": 0,
+            "loss": { "kind": "samples", "samples": 6 },
+            "consequences": [],
+        });
+        assert_eq!(report["changes"], json!([change]));
+        let keys = json!([
+            { "kind": "added", "key": "plugins/meminfo/config/000000/password", "new": HIDDEN },
+            { "kind": "changed", "key": "plugins/meminfo/config/000000/schema", "old": "meminfo", "new": "memory" },
+        ]);
+        assert_eq!(report["key_changes"], keys);
+    }
+
+    #[test]
+    fn json_reports_a_large_removal_only_if_the_safeguard_applies() {
+        let mistyped = YAML.replace("[1-8]", "[1]");
+        let removal = json!({
+            "producers": { "removed": 7, "total": 11 },
+            "daemons": { "removed": 7, "total": 12 },
+            "plugins": { "removed": 14, "total": 16 },
+            "storage_policies": { "removed": 0, "total": 2 },
+        });
+        assert_eq!(report(&active(), &mistyped, false)["large_removal"], removal);
+        let rollback = InForce { cure: None, ..active() };
+        assert_eq!(report(&rollback, &mistyped, false)["large_removal"], Value::Null);
+    }
 
     #[test]
     fn each_key_is_a_line_in_counting_order_without_secrets() {
@@ -170,7 +320,7 @@ mod tests {
         let secret = "daemons/s-2/endpoints/e/auth/secretword";
         let old = tree(&[("daemons/s-10/addr", "a"), (secret, "hunter2"), ("plugins/a/x", "1"), ("plugins/a/z", "")]);
         let new = tree(&[("daemons/s-10/addr", "b"), (secret, "hunter3"), ("plugins/a/w", ""), ("plugins/a/z", "1")]);
-        let lines: Vec<String> = lines(&Difference::between(&old, &new)).into_iter().map(|(_, line)| line).collect();
+        let lines: Vec<String> = key_changes(&Difference::between(&old, &new)).iter().map(|key| key.line().1).collect();
         assert_eq!(
             lines,
             [

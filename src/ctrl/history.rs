@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::Selection;
-use super::diff::diff_in_etcd;
+use super::diff::{DiffOptions, diff_in_etcd};
 use super::load::{origin, save};
 use super::printing::{json, print};
 use super::target::{self, EtcdTarget};
@@ -70,7 +70,7 @@ pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> any
 /// An edition as an operator reads it: where it comes from, and below it what it changed, if that is known.
 fn shown(edition: &Edition, width: usize) -> String {
     let Edition { number, is_present, origin, summary, changed, added, removed, .. } = edition;
-    let mark = if *is_present { "  <- present" } else { "" };
+    let mark = if *is_present { "  <- active" } else { "" };
     let mut text = format!("{number:width$}  {}{mark}\n", told(origin));
     if !summary.is_empty() {
         let keys = format!("{} changed, {added} added, {removed} removed", many(*changed, "key"));
@@ -92,11 +92,11 @@ async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>> {
 /// `2026-12-21T02:40:12Z by ops@mgmt-1 from /etc/ldms/orion.yaml`
 pub(super) fn told(Origin { at_ms, by, file, back_to }: &Origin) -> String {
     let from = match (back_to, file) {
-        (Some(number), _) => format!(", back to {number}"),
+        (Some(number), _) => format!(", rollback to {number}"),
         (None, Some(file)) => format!(" from {file}"),
         (None, None) => String::new(),
     };
-    let by = by.as_deref().unwrap_or("another program, or an earlier version of this one");
+    let by = by.as_deref().unwrap_or("another program or an earlier maestro_ctrl");
     printable(&format!("{} by {by}{from}", utc(*at_ms))).into_owned()
 }
 
@@ -110,6 +110,14 @@ pub struct RollbackArguments {
     /// Show how the rollback would affect the running daemons. Nothing is changed
     #[arg(long)]
     diff: bool,
+
+    /// With --diff, print JSON
+    #[arg(long, requires = "diff")]
+    json: bool,
+
+    /// With --diff, exit with status 2 if anything would change
+    #[arg(long, requires = "diff")]
+    exit_code: bool,
 }
 
 /// Loads a former configuration of a cluster again, whatever it removes: the operator has seen it at work.
@@ -121,16 +129,18 @@ pub async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> a
     let EtcdTarget { store, prefix, .. } = &target;
     let all = editions(&target).await?;
     let edition = wanted(&all, arguments.number)?;
-    let yaml = store
-        .yaml(prefix, edition.number)
-        .await?
-        .with_context(|| format!("the YAML of configuration {} is not known: load its file instead", edition.number))?;
+    let yaml = store.yaml(prefix, edition.number).await?.with_context(|| {
+        format!(
+            "cannot roll back to configuration {}, because etcd does not have its YAML. Load the original file instead",
+            edition.number
+        )
+    })?;
     let cluster = read(edition, &yaml)?;
     if arguments.diff {
-        diff_in_etcd(&target, &cluster).await?;
-        return Ok(ExitCode::SUCCESS);
+        let options = DiffOptions { verbose: false, json: arguments.json, exit_code: arguments.exit_code };
+        return diff_in_etcd(&target, &cluster, options).await;
     }
-    outln!("{prefix}: back to configuration {}, {}", edition.number, told(&edition.origin));
+    outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, told(&edition.origin));
     if let Some(Ok(present)) = store.load(prefix).await?.map(|present| layout::read(&present.tree)) {
         outln!("{}", changes(&present, &cluster));
     }
@@ -148,11 +158,11 @@ fn wanted(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&Edition>
         return editions
             .iter()
             .find(|edition| !edition.is_present)
-            .context("there is no configuration before the present one");
+            .context("cannot roll back, because the history has no earlier configuration");
     };
     let Some(edition) = editions.iter().find(|edition| edition.number == number) else {
         let numbers: Vec<String> = editions.iter().rev().map(|edition| edition.number.to_string()).collect();
-        bail!("there is no configuration {number}; there are {}", numbers.join(", "));
+        bail!("configuration {number} is not in the history (available: {})", numbers.join(", "));
     };
     Ok(edition)
 }

@@ -9,6 +9,7 @@ use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED, Removal};
 use crate::facts::now_ms;
+use crate::notation::words::many;
 use crate::store::{Draft, EtcdStore, Origin, SaveTerms, Tree, layout};
 
 /// Reads the YAML of a cluster, and writes to etcd the keys that differ from those under `prefix`; without a prefix,
@@ -25,8 +26,11 @@ pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Res
     let ldms_config = selection.yaml()?;
     let (cluster, yaml) = cli::read_cluster_and_yaml(ldms_config)?;
     let tree = layout::write(&cluster);
-    let objection =
-        |before: &Cluster| objection(before, &cluster, max_removed.unwrap_or(DEFAULT_MAX_REMOVED), LOAD_ALL);
+    let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED);
+    let objection = |before: &Cluster| {
+        let removal = Removal::between(before, &cluster);
+        removal.exceeds(limit).then(|| objection(&removal, limit, LOAD_ALL))
+    };
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
     let origin = Origin { file: Some(path.display().to_string()), ..origin() };
     let draft = Draft { origin, yaml: &yaml, cluster: &cluster };
@@ -40,14 +44,13 @@ pub(super) fn origin() -> Origin {
 }
 
 /// How a load may remove more than usual.
-pub(super) const LOAD_ALL: &str = "load it with --max-removed 100";
+pub(super) const LOAD_ALL: &str = "load the file with --max-removed 100";
 
-/// Why a cluster must not take the place of the one before, and the `cure` if it is meant.
-pub(super) fn objection(before: &Cluster, cluster: &Cluster, max_removed: u8, cure: &str) -> Option<String> {
-    let removal = Removal::between(before, cluster);
-    removal
-        .exceeds(max_removed)
-        .then(|| format!("this would remove {removal}, more than {max_removed} %; if that is meant, {cure}"))
+/// The message for a removal that exceeds the limit, with the `cure` if the removal is intended.
+pub(super) fn objection(removal: &Removal, max_removed: u8, cure: &str) -> String {
+    format!(
+        "this change would remove {removal}, which exceeds the limit of {max_removed}%. If that is intended, {cure}"
+    )
 }
 
 /// Makes `tree` the configuration under `prefix`, and tells how much that has changed.
@@ -65,7 +68,7 @@ pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: Sa
     let bar = Bar::new();
     let saving = store.save_on_terms(prefix, tree, terms, |progress| bar.show(&progress), stop);
     let report = bar.shown_if_it_lasts(saving).await?;
-    errln!("{prefix}: {} changed, {} added, {} removed", report.changed, report.added, report.removed);
+    errln!("{prefix}: {} changed, {} added, {} removed", many(report.changed, "key"), report.added, report.removed);
     outln!("LDMS cluster configuration saved to etcd cluster.");
     Ok(())
 }

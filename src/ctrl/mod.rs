@@ -29,7 +29,7 @@ mod terms;
 
 pub use check::check;
 pub use delete::{DeleteArguments, delete};
-pub use diff::{Detail, diff};
+pub use diff::{DiffOptions, diff};
 pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
 pub use dump::dump;
 pub use events::{EventsArguments, events};

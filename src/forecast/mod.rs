@@ -4,6 +4,9 @@
 
 mod configured;
 pub mod consequences;
+#[cfg(test)]
+#[path = "../../tests/golden/compare.rs"]
+pub mod golden;
 
 use std::collections::{BTreeMap, BTreeSet};
 

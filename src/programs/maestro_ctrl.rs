@@ -6,9 +6,10 @@ use std::process::ExitCode;
 use super::discovery::local_clusters;
 use crate::cli::output::{errln, outln};
 use crate::cli::{self, LogFormat, LogLevel, Logging};
-use crate::ctrl::{self, Detail, Selection};
+use crate::ctrl::{self, DiffOptions, Selection};
 use crate::notation::address::host_and_port;
 use anyhow::{Context, bail};
+use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, Parser, Subcommand};
 use tokio::time::Instant;
@@ -22,13 +23,13 @@ Examples:
   maestro_ctrl drain agg-1 --wait               # prepare an aggregator for maintenance";
 
 const WHAT_TO_TYPE: &str = "\
-nothing was done: there is no such command. Instead:
-  maestro_ctrl --ldms_config FILE --check   checks a file
-  maestro_ctrl --ldms_config FILE --diff    shows what a load would change
-  maestro_ctrl --ldms_config FILE           loads it into etcd
-  maestro_ctrl status [NAME]                shows the daemons
-  maestro_ctrl drain NAME                   takes a node or an aggregator out of service
-  maestro_ctrl pause NAME                   leaves a daemon alone";
+maestro_ctrl has no such command, so nothing was changed. Use one of these instead:
+  maestro_ctrl --ldms_config FILE --check   validate a file
+  maestro_ctrl --ldms_config FILE --diff    preview the effect of loading a file
+  maestro_ctrl --ldms_config FILE           load a file into etcd
+  maestro_ctrl status [NAME]                show the state of the daemons
+  maestro_ctrl drain NAME                   prepare a sampler or an aggregator for maintenance
+  maestro_ctrl pause NAME                   stop maestro from configuring a daemon";
 
 /// Validate and load the configuration of an LDMS cluster, show its status, and drain or pause its daemons.
 #[derive(Debug, Parser)]
@@ -81,6 +82,10 @@ struct Arguments {
     #[arg(long, requires = "diff")]
     verbose: bool,
 
+    /// With --diff, print JSON
+    #[arg(long, requires = "diff")]
+    json: bool,
+
     /// With --diff, exit with status 2 if anything would change
     #[arg(long, requires = "diff")]
     exit_code: bool,
@@ -124,7 +129,7 @@ enum Command {
     Events(ctrl::EventsArguments),
     /// List the samplers with their state, their aggregator and the age of their newest sample
     Nodes(ctrl::NodesArguments),
-    /// Take samplers or aggregators out of service
+    /// Drain samplers or aggregators for maintenance
     ///
     /// A drained aggregator hands its producers over to the rest of its group. A drained sampler raises no alerts, but
     /// is still collected while it is up.
@@ -158,6 +163,22 @@ enum Command {
     },
 }
 
+impl Arguments {
+    /// Rejects a `--json` that would be ignored. clap waives `requires` if there is a subcommand, or an option that
+    /// conflicts with `--diff`.
+    fn check_json(&self) -> Result<(), clap::Error> {
+        let message = if self.command.is_some() {
+            "--json must come after the command, as in `maestro_ctrl history --json`"
+        } else {
+            "--json requires --diff"
+        };
+        if self.json && (self.command.is_some() || !self.diff) {
+            return Err(Arguments::command().error(ErrorKind::ArgumentConflict, message));
+        }
+        Ok(())
+    }
+}
+
 impl Command {
     fn writes(&self) -> bool {
         use Command::{Delete, Drain, Pause, Resume, Rollback, Undrain};
@@ -173,7 +194,8 @@ pub fn maestro_ctrl_definition() -> clap::Command {
 /// The program `maestro_ctrl`.
 pub fn maestro_ctrl() -> ExitCode {
     let started = Instant::now();
-    let (arguments, matches): (Arguments, _) = match cli::try_arguments() {
+    let parsed = cli::try_arguments::<Arguments>();
+    let (arguments, matches) = match parsed.and_then(|parsed| parsed.0.check_json().map(|()| parsed)) {
         Ok(parsed) => parsed,
         Err(error) if error.use_stderr() && cli::subcommand_given::<Arguments>().as_deref() == Some("status") => {
             return unknown(&error);
@@ -199,7 +221,7 @@ pub fn maestro_ctrl() -> ExitCode {
         Ok(code) => match cli::output::stdout_failure() {
             None => code,
             Some(error) => {
-                errln!("the command has run, but its output cannot be written: {error}");
+                errln!("the command completed, but its output could not be written: {error}");
                 ExitCode::FAILURE
             }
         },
@@ -211,7 +233,10 @@ pub fn maestro_ctrl() -> ExitCode {
 }
 
 fn wait_for<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the asynchronous runtime")?;
     let outcome = runtime.block_on(work);
     // A look-up of a host name may hang, so nobody waits for it.
     runtime.shutdown_background();
@@ -238,7 +263,8 @@ async fn discover_and_run(
 ) -> anyhow::Result<ExitCode> {
     if arguments.command.as_ref().is_some_and(Command::writes) && (arguments.diff || arguments.check) {
         bail!(
-            "nothing was done: --diff, --dry-run and --check apply only to a load. For a rollback, use `rollback --diff`"
+            "--diff, --dry-run and --check apply only to a load, so nothing was changed. To preview a rollback, run \
+             `maestro_ctrl rollback --diff`"
         );
     }
     let is_offline = match &arguments.command {
@@ -279,13 +305,43 @@ async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> 
             (None, Some(daemon)) => ctrl::print(selection, daemon).await?,
             (None, None) if arguments.check => ctrl::check(selection)?,
             (None, None) if arguments.diff => {
-                let detail = if arguments.verbose { Detail::EveryKey } else { Detail::Consequences };
-                if ctrl::diff(selection, detail).await? && arguments.exit_code {
-                    return Ok(ExitCode::from(2));
-                }
+                let Arguments { verbose, json, exit_code, .. } = *arguments;
+                return ctrl::diff(selection, DiffOptions { verbose, json, exit_code }).await;
             }
             (None, None) => ctrl::load(selection, arguments.max_removed).await?,
         },
     }
     Ok(ExitCode::SUCCESS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Result<(), clap::Error> {
+        Arguments::try_parse_from(format!("maestro_ctrl {line}").split(' '))?.check_json()
+    }
+
+    #[test]
+    fn json_is_accepted_with_diff() {
+        for line in ["--ldms_config c.yaml --diff --json --exit-code --verbose", "rollback 2 --diff --json --exit-code"]
+        {
+            assert!(parse(line).is_ok(), "{line}");
+        }
+    }
+
+    #[test]
+    fn json_without_diff_or_before_a_command_is_a_usage_error() {
+        for line in [
+            "--ldms_config c.yaml --json",
+            "--ldms_config c.yaml --json --check",
+            "--ldms_config c.yaml --json --max-removed 100",
+            "rollback --json",
+            "rollback --exit-code",
+            "--json rollback",
+            "--json rollback --diff",
+        ] {
+            assert_eq!(parse(line).map_err(|error| error.exit_code()), Err(2), "{line}");
+        }
+    }
 }

@@ -14,6 +14,7 @@ type Terms = &'static [(&'static str, &'static str)];
 
 const FAILED: (&str, &str) = ("1", "The command failed. The reason is printed to standard error.");
 const USAGE: (&str, &str) = ("2", "The command line is invalid.");
+const USAGE_OR_CHANGES: (&str, &str) = ("2", "The command line is invalid, or `--diff --exit-code` found changes.");
 
 fn exit_statuses(command: &str) -> Terms {
     match command {
@@ -26,7 +27,7 @@ fn exit_statuses(command: &str) -> Terms {
         "maestro_ctrl" => &[
             ("0", "Success. With `--check`, the file has no errors, but it may have warnings."),
             FAILED,
-            ("2", "The command line is invalid, or `--diff --exit-code` found changes."),
+            USAGE_OR_CHANGES,
         ],
         "status" => &[
             ("0", "OK."),
@@ -42,6 +43,7 @@ fn exit_statuses(command: &str) -> Terms {
             FAILED,
             ("2", "A producer would move or would be left without an aggregator, or the command line is invalid."),
         ],
+        "rollback" => &[("0", "Success."), FAILED, USAGE_OR_CHANGES],
         "import" => &[
             ("0", "The YAML includes every daemon, producer, updater, storage policy and subscription of the input."),
             ("1", "The command failed, or the YAML is incomplete. The reason is printed to standard error."),

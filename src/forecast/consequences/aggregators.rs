@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Load, Loss, losses};
+use super::{Change, ChangeKind, Consequence, Load, Loss, losses};
 use crate::cluster::AggregatorGroup;
 use crate::forecast::{Assumed, Why, configured};
 use crate::notation::Name;
@@ -26,16 +26,15 @@ impl Load<'_> {
                 continue;
             }
             for gone in assumed.gone.iter().filter(|gone| after.relations.group_of(gone).is_none()) {
-                match after.cluster.daemons.contains_key(gone) {
-                    true => {
-                        self.say([gone], Loss::Data, "no longer aggregating: what was collected and stored there ends");
-                    }
-                    false => self.say(
-                        [gone],
-                        Loss::Nothing,
-                        "out of the configuration, and left collecting until stopped; no other takes over",
-                    ),
-                }
+                let change = if after.cluster.daemons.contains_key(gone) {
+                    Change::new(ChangeKind::AggregationEnded, Loss::Data, "no longer configured to aggregate")
+                        .causing([Consequence::CollectionEnds, Consequence::StorageEnds])
+                } else {
+                    let summary = format!("removed from the configuration together with group {name}");
+                    Change::new(ChangeKind::GroupRemoved, Loss::Nothing, &summary)
+                        .causing([Consequence::NoTakeover, Consequence::KeepsRunning])
+                };
+                self.record([gone], change.in_group(&name));
             }
         }
     }
@@ -54,9 +53,15 @@ impl Load<'_> {
         }
         let forecast = assumed.forecast();
         let all = many(forecast.producers, "producer");
-        self.say(&forecast.uncollected, Loss::Data, &format!("not collected: no aggregator of {name} can"));
+        let summary = format!("not collected, because group {name} has no available aggregator");
+        let uncollected = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
+        self.record_for_producers(&forecast.uncollected, uncollected.in_group(name));
         let Some(former) = former else {
-            return self.say(new, Loss::Nothing, &format!("a new group of aggregators for {all}"));
+            let summary = format!("new aggregator group with {all}");
+            return self.record(new, Change::new(ChangeKind::GroupAdded, Loss::Nothing, &summary).in_group(name));
+        };
+        let moved = |kind, moved_producers, loss, summary: &str| {
+            Change { moved_producers, ..Change::new(kind, loss, summary) }.in_group(former).stating_loss()
         };
         // How many producers go from one aggregator to another, and what that costs.
         let handover = losses::of_handover(self.after, group);
@@ -68,37 +73,38 @@ impl Load<'_> {
         };
 
         let (count, loss) = moving(&|_, to| new.contains(to));
-        self.say(new, loss, &format!("new in {former}, taking {count} of its {all}; {loss}"));
+        let summary = format!("added to group {former}, taking over {count} of {all}");
+        self.record(new, moved(ChangeKind::AggregatorAdded, count, loss, &summary));
 
         let (count, loss) = moving(&|from, _| gone.contains(from));
         for aggregator in gone {
             // Daemons cease at once to advertise themselves to an aggregator that leaves.
             let hands_over = is_maestro_up && !lost.contains(aggregator) && situation.advertised.is_empty();
             let loss = if hands_over || count == 0 { loss } else { losses::of_takeover(self.after, name) };
-            let then = match after.daemons.contains_key(aggregator) {
-                true => "",
-                false if is_maestro_up => "; stop each ldmsd when maestro says that it has left",
-                false => "; since no maestro runs, collecting goes on there until the ldmsd is stopped",
-            };
-            self.say(
-                [aggregator],
-                loss,
-                &format!("out of {former}, where the others take over {count} of {all}; {loss}{then}"),
-            );
+            let is_removed = !after.daemons.contains_key(aggregator);
+            let consequence = if is_maestro_up { Consequence::StopAfterHandover } else { Consequence::KeepsRunning };
+            let summary = format!("removed from group {former}. The rest of the group takes over {count} of {all}");
+            let change = moved(ChangeKind::AggregatorRemoved, count, loss, &summary);
+            self.record([aggregator], change.causing(is_removed.then_some(consequence)));
         }
 
         let is_drained = |name: &Name| after.is_drained(name) && !before.is_drained(name);
         let drained = forecast.aggregators.iter().filter(|each| is_drained(&each.name));
         let (count, loss) = moving(&|from, _| is_drained(from));
-        let what = match drained.map(|each| each.after.producers).sum::<usize>() {
-            0 => format!("drained: the others take over {count} of {all}; {loss}"),
-            kept => format!("drained, but no other can take over: {kept} of {all} stay there"),
+        let kept: usize = drained.map(|each| each.after.producers).sum();
+        let change = if kept == 0 {
+            let summary = format!("drained. The rest of group {former} takes over {count} of {all}");
+            moved(ChangeKind::AggregatorDrained, count, loss, &summary)
+        } else {
+            let summary = format!("drained, but still collecting {kept} of {all} for group {former}");
+            moved(ChangeKind::AggregatorDrained, count, loss, &summary).causing([Consequence::NoTakeover])
         };
-        self.say(group.aggregators.iter().filter(|name| is_drained(name)), loss, &what);
+        self.record(group.aggregators.iter().filter(|name| is_drained(name)), change);
 
         let is_told = |name: &Name| new.contains(name) || gone.contains(name) || is_drained(name);
         if let (count @ 1.., loss) = moving(&|from, to| !is_told(from) && !is_told(to)) {
-            self.say(&group.aggregators, loss, &format!("moving {count} of {all} for an even load; {loss}"));
+            let summary = format!("group {former} is rebalanced by moving {count} of {all}");
+            self.record(&group.aggregators, moved(ChangeKind::ProducersRebalanced, count, loss, &summary));
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Load, Loss, differing};
+use super::{Change, ChangeKind, Consequence, Load, Loss, OptionChange, differing};
 use crate::notation::NameSet;
 
 impl Load<'_> {
@@ -19,37 +19,44 @@ impl Load<'_> {
                     former_names.push(name);
                     self.renamed.insert(other.clone());
                 } else if before.relations.group_of(name).is_none() {
-                    self.say(
-                        [name],
-                        Loss::Data,
-                        "out of the configuration: no longer collected, and left sampling until stopped",
-                    );
+                    let change = Change::new(ChangeKind::DaemonRemoved, Loss::Data, "removed from the configuration");
+                    self.record([name], change.causing([Consequence::CollectionEnds, Consequence::KeepsRunning]));
                 }
                 continue;
             };
             for option in differing(&was.options, &is.options) {
-                let what = format!("another {option}, which takes effect at a start with a newly generated file");
-                self.say([name], Loss::Nothing, &what);
+                let summary = format!("startup option {option} changes");
+                let mut change = Change::new(ChangeKind::StartupOptionChanged, Loss::Nothing, &summary);
+                change.options.push(OptionChange { name: option.to_owned(), values: None });
+                self.record([name], change.causing([Consequence::NewStartupFileRequired]));
             }
-            let what = match (was.address(), is.address()) {
+            let change = match (was.address(), is.address()) {
                 (was, is) if was == is => continue,
-                (_, None) => "no longer configured by maestro, and left running",
-                (None, _) => "configured by maestro from now on",
-                _ => {
-                    "another address or authentication: collected as before until that answers; an ldmsd that stays at the former address goes on until stopped"
-                }
+                (_, None) => Change::new(ChangeKind::ManagementEnded, Loss::Nothing, "no longer managed by maestro")
+                    .causing([Consequence::KeepsRunning]),
+                (None, _) => Change::new(ChangeKind::ManagementStarted, Loss::Nothing, "now managed by maestro"),
+                _ => Change::new(ChangeKind::AddressChanged, Loss::Nothing, "address or authentication changes")
+                    .causing([Consequence::OldAddressInUse]),
             };
-            self.say([name], Loss::Nothing, what);
+            self.record([name], change);
         }
         for name in new.map(|daemon| &daemon.name).filter(|name| after.relations.group_of(name).is_none()) {
-            let above: NameSet = after.relations.groups_above(name).cloned().collect();
-            let by = if above.is_empty() { "no aggregator".to_owned() } else { above.folded() };
-            self.say((!self.renamed.contains(name)).then_some(name), Loss::Nothing, &format!("new, collected by {by}"));
+            let groups: NameSet = after.relations.groups_above(name).cloned().collect();
+            let summary = if groups.is_empty() {
+                "added, but not collected by any aggregator".to_owned()
+            } else {
+                format!("added, and collected by {}", groups.folded())
+            };
+            let mut change = Change::new(ChangeKind::DaemonAdded, Loss::Nothing, &summary);
+            change.groups.extend(groups.iter().cloned());
+            self.record((!self.renamed.contains(name)).then_some(name), change);
         }
         // The plugins go on as they were configured under the former name.
         let samples = self.renamed.iter().any(|name| after.should_sample(name));
-        let data = if samples { "; the data keep the former names until the daemons restart" } else { "" };
-        self.say(former_names.clone(), Loss::Nothing, &format!("called {} from now on{data}", self.renamed.excerpt()));
+        let summary = format!("renamed to {}", self.renamed.excerpt());
+        let mut change = Change::new(ChangeKind::DaemonRenamed, Loss::Nothing, &summary);
+        change.new_names = self.renamed.clone();
+        self.record(former_names.clone(), change.causing(samples.then_some(Consequence::OldNamesInData)));
         self.renamed.extend(former_names.into_iter().cloned());
     }
 }

@@ -8,6 +8,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use serde::Serialize;
+
 use crate::cluster::{AggregatorGroup, Plugin, UpdaterMode};
 use crate::desired::Site;
 use crate::notation::words::{are, many};
@@ -19,10 +21,13 @@ const NOT_UPDATED_US: u64 = 1_000_000;
 const CONNECTED_AFTER_US: u64 = 500_000;
 
 /// The loss that a change causes, the worst last.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(tag = "kind", content = "samples", rename_all = "snake_case")]
 pub enum Loss {
+    #[serde(rename = "none")]
     Nothing,
-    /// About so many samples of each metric set, on the levels above only.
+    /// About so many samples of each metric set, on downstream aggregators only.
+    #[serde(rename = "downstream_samples")]
     SamplesAbove(usize),
     /// About so many samples of each metric set.
     Samples(usize),
@@ -30,17 +35,17 @@ pub enum Loss {
     Data,
 }
 
-/// `about 2 samples of each set are lost`
+/// A sentence, such as `About 2 samples of each metric set are lost.`
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (count, place) = match *self {
-            Loss::Nothing => return f.write_str("no sample is lost"),
-            Loss::SamplesAbove(count) => (count, " on the levels above"),
-            Loss::Samples(0) => return f.write_str("at most one sample of each set is lost"),
+            Loss::Nothing => return f.write_str("No samples are lost."),
+            Loss::SamplesAbove(count) => (count, " on downstream aggregators"),
+            Loss::Samples(0) => return f.write_str("At most 1 sample of each metric set is lost."),
             Loss::Samples(count) => (count, ""),
-            Loss::Data => return f.write_str("the data end"),
+            Loss::Data => return f.write_str("Data is lost."),
         };
-        write!(f, "about {} of each set {} lost{place}", many(count, "sample"), are(count))
+        write!(f, "About {} of each metric set {} lost{place}.", many(count, "sample"), are(count))
     }
 }
 

@@ -1,11 +1,12 @@
 //! Says what loading another configuration does to the running daemons: what is lost, what moves, what changes its
-//! names, and what stays as it is although the configuration says otherwise. The words stand where a change is found, and
-//! all daemons of which the same is said share a line.
+//! names, and what stays as it is although the configuration says otherwise. Daemons that are affected in the same way
+//! share one [`Change`].
 //!
 //! What daemons are asked to be comes from the functions that a running maestro asks, too, and so does the placement.
 //! How many samples a change costs was measured on real daemons (`losses`).
 
 mod aggregators;
+mod change;
 mod daemons;
 mod losses;
 mod objects;
@@ -17,6 +18,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use self::change::{Change, ChangeKind, Consequence, Object, ObjectKind, OptionChange, OptionValues};
 pub use self::losses::Loss;
 use crate::cluster::Cluster;
 use crate::controller::match_renamed_groups;
@@ -24,16 +26,11 @@ use crate::desired::Site;
 use crate::notation::{Name, NameSet};
 use crate::placement::Situation;
 
-/// The consequences when the configuration `after` takes the place of `before`, the worst first: a line for each, such as
-/// `agg-3: new in agg-[1-2], taking 90 of its 300 producers; no sample is lost`.
+/// The changes on the daemons when the configuration `after` replaces `before`, the greatest loss first.
 ///
 /// `running` has the placement of the running maestro, as far as it is known, and is `None` if no maestro runs. Where
 /// the placement is not known, the producers are taken to be in blocks, with all aggregators up.
-pub fn consequences(
-    before: Cluster,
-    after: Cluster,
-    running: Option<&BTreeMap<Name, Situation>>,
-) -> Vec<(Loss, String)> {
+pub fn predict_changes(before: Cluster, after: Cluster, running: Option<&BTreeMap<Name, Situation>>) -> Vec<Change> {
     let [before, after] = &[before, after].map(|cluster| Site::of(Arc::new(cluster).in_full()));
     let groups = before.cluster.groups.iter().map(|(name, group)| (name, group.aggregators.as_slice()));
     let mut load = Load {
@@ -41,13 +38,22 @@ pub fn consequences(
         after,
         formers: match_renamed_groups(&after.cluster, groups),
         renamed: NameSet::default(),
-        said: BTreeMap::new(),
+        changes: BTreeMap::new(),
     };
     load.compare_daemons();
     load.compare_aggregators(running);
     load.compare_producers();
     load.compare_objects();
-    load.said.into_iter().map(|((Reverse(loss), what), names)| (loss, format!("{}: {what}", names.excerpt()))).collect()
+    load.changes.into_values().collect()
+}
+
+/// The loss and the line of text for each change of [`predict_changes`].
+pub fn consequences(
+    before: Cluster,
+    after: Cluster,
+    running: Option<&BTreeMap<Name, Situation>>,
+) -> Vec<(Loss, String)> {
+    predict_changes(before, after, running).iter().map(|change| (change.loss, change.to_string())).collect()
 }
 
 /// One configuration takes the place of another.
@@ -58,16 +64,29 @@ struct Load<'a> {
     formers: BTreeMap<&'a Name, &'a Name>,
     /// The former and the new names of daemons that get another one: these neither come nor go.
     renamed: NameSet,
-    /// The daemons or producers, by what is said of them.
-    said: BTreeMap<(Reverse<Loss>, String), NameSet>,
+    /// Changes with the same loss and text are merged.
+    changes: BTreeMap<(Reverse<Loss>, String), Change>,
 }
 
 impl Load<'_> {
-    /// Says something of these daemons or producers, if there are any.
-    fn say<'n>(&mut self, names: impl IntoIterator<Item = &'n Name>, loss: Loss, what: &str) {
-        for name in names {
-            self.said.entry((Reverse(loss), what.to_owned())).or_default().insert(name.clone());
+    /// Records a change for these daemons, if there are any.
+    fn record<'n>(&mut self, daemons: impl IntoIterator<Item = &'n Name>, change: Change) {
+        let mut daemons = daemons.into_iter().cloned().peekable();
+        if daemons.peek().is_some() {
+            self.merged(change).daemons.extend(daemons);
         }
+    }
+
+    /// Records a change for these producers, if there are any.
+    fn record_for_producers<'n>(&mut self, producers: impl IntoIterator<Item = &'n Name>, change: Change) {
+        let mut producers = producers.into_iter().cloned().peekable();
+        if producers.peek().is_some() {
+            self.merged(change).producers.extend(producers);
+        }
+    }
+
+    fn merged(&mut self, change: Change) -> &mut Change {
+        self.changes.entry((Reverse(change.loss), change.text.clone())).or_insert(change)
     }
 }
 

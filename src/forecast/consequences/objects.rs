@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Load, Loss, differing, losses};
-use crate::desired::{Advertising, Change, DaemonConfig, LastApplied, Roles, Site, Step, Subject, changes};
+use super::{Change, ChangeKind, Consequence, Load, Loss, Object, OptionChange, OptionValues, differing, losses};
+use crate::desired::{self, Advertising, DaemonConfig, LastApplied, Roles, Site, Step, Subject, changes};
 use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
 use crate::notation::secrets::{hide, is_secret};
 use crate::notation::{Name, excerpt};
@@ -61,35 +61,65 @@ impl Load<'_> {
             }
             pairs.extend(is.iter().map(|(object, options)| (object, None, Some((object.clone(), options.clone())))));
             for (object, was, now) in pairs {
-                let fate = match (was, &now) {
-                    (None, _) => "is new".to_owned(),
-                    (_, None) => "leaves the configuration".to_owned(),
-                    (_, Some((other, _))) if other != object => format!("becomes the {other}"),
-                    (Some(was), Some((_, is))) if was == is => continue,
-                    // A variable has one value, often another one on each daemon, and the options of a domain are secret.
-                    _ if matches!(object, Subject::Environment(_) | Subject::AuthDomain(_)) => "changes".to_owned(),
-                    (Some(was), Some((_, is))) => format!("changes its {}", edits(was, is)),
-                };
-                if let Some((loss, then)) = judge(after, daemons[0], object, was, now.as_ref()) {
-                    self.say(
-                        daemons.iter().copied(),
-                        loss,
-                        format!("the {object} {fate}; {then}").trim_end_matches("; "),
-                    );
+                if let Some(change) = object_change(after, daemons[0], object, was, now.as_ref()) {
+                    self.record(daemons.iter().copied(), change);
                 }
             }
         }
     }
 }
 
-/// The loss when an object of a daemon `was` one way and is `now` another, with its words; `None` if nobody notices.
+/// The change when an object of a daemon `was` one way and is `now` another; `None` if it has no visible effect.
+fn object_change(
+    site: &Site,
+    daemon: &Name,
+    object: &Subject,
+    was: Option<&Options>,
+    now: Option<&(Subject, Options)>,
+) -> Option<Change> {
+    let mut new_name = None;
+    let mut options = Vec::new();
+    let (kind, predicate) = match (was, now) {
+        (None, _) => (ChangeKind::ObjectAdded, "is added".to_owned()),
+        (_, None) => (ChangeKind::ObjectRemoved, "is removed".to_owned()),
+        (_, Some((other, _))) if other != object => {
+            let name = Object::of(other)?.name;
+            new_name = Some(Name::from(name.as_str()));
+            (ChangeKind::ObjectRenamed, format!("is renamed to {name}"))
+        }
+        (Some(was), Some((_, is))) if was == is => return None,
+        // A variable has one value, often another one on each daemon, and the options of a domain are secret.
+        _ if matches!(object, Subject::Environment(_) | Subject::AuthDomain(_)) => {
+            (ChangeKind::ObjectChanged, "changes".to_owned())
+        }
+        (Some(was), Some((_, is))) => {
+            options = option_changes(was, is);
+            (ChangeKind::ObjectChanged, format!("changes ({})", describe_options(&options)))
+        }
+    };
+    let (loss, consequences) = judge(site, daemon, object, was, now)?;
+    let mut change = Change {
+        object: Some(Object::of(object)?),
+        new_names: new_name.into_iter().collect(),
+        options,
+        ..Change::new(kind, loss, &format!("{object} {predicate}"))
+    };
+    let is_harmless_edit = kind != ChangeKind::ObjectAdded && consequences.is_empty();
+    if is_harmless_edit || matches!(loss, Loss::Samples(_)) {
+        change = change.stating_loss();
+    }
+    Some(change.causing(consequences))
+}
+
+/// The loss when an object of a daemon `was` one way and is `now` another, and what else follows; `None` if nobody
+/// notices.
 fn judge(
     site: &Site,
     daemon: &Name,
     object: &Subject,
     was: Option<&Options>,
     now: Option<&(Subject, Options)>,
-) -> Option<(Loss, String)> {
+) -> Option<(Loss, Vec<Consequence>)> {
     use Subject::{
         Advertiser, AuthDomain, Environment, Listener, LogFile, Plugin, ProducerListener, Service, Setting,
         StoragePolicy, Subscription, Updater,
@@ -102,73 +132,79 @@ fn judge(
     let groups = site.relations.groups_above(daemon).chain(site.relations.group_of(daemon));
     let is_subscribed_to = groups.map(|group| &site.cluster.groups[group]).any(|group| !group.subscriptions.is_empty());
     let anew = losses::of_new_connection(site, daemon);
-    let (loss, then) = match (object, was, is) {
+    let (loss, consequence) = match (object, was, is) {
         (Environment(_) | Setting(_) | Listener(_) | Subscription(_), _, None) => {
-            (Loss::Nothing, "it stays until the daemon restarts")
+            (Loss::Nothing, Some(Consequence::RestartRequired))
         }
-        (Environment(_), ..) => (Loss::Nothing, "running plugins notice when they start anew"),
+        (Environment(_), ..) => (Loss::Nothing, Some(Consequence::PluginRestartRequired)),
         (AuthDomain(_), Some(_), Some(_)) | (ProducerListener(_), _, None) => {
-            (Loss::Nothing, "connections that exist go on as they are")
+            (Loss::Nothing, Some(Consequence::ConnectionsKept))
         }
         // Subscriptions need a connection that was made after the service was switched on.
-        (Service(_), None, _) if is_subscribed_to => {
-            return Some((anew, format!("producers are connected anew, and {anew}")));
-        }
+        (Service(_), None, _) if is_subscribed_to => (anew, Some(Consequence::ProducersReconnect)),
         (Setting(_) | LogFile | Service(_) | AuthDomain(_), ..) => return None,
         // A store comes and goes with its policies.
         (Plugin(_), None, _) | (Plugin(_), _, None) if !samples => return None,
-        (_, None, _) => (Loss::Nothing, ""),
+        (_, None, _) => (Loss::Nothing, None),
         // It is stopped, which ends the connection. Another aggregator may be told of the daemon as well.
         (Advertiser(_), _, None) if site.relations.groups_above(daemon).next().is_some() => {
-            return Some((anew, format!("where it is in use, {anew}")));
+            (anew, Some(Consequence::ConnectionCloses))
         }
-        (StoragePolicy(_), _, None) => (Loss::Data, "what only it stored is no longer stored"),
-        (Updater(_), _, None) => (Loss::Data, "what only it fetched is no longer fetched"),
-        (_, _, None) => (Loss::Data, "its data end"),
-        (Listener(_) | ProducerListener(_) | Advertiser(_), ..) => {
-            (Loss::Nothing, "the former one stays until the daemon restarts")
-        }
+        (StoragePolicy(_), _, None) => (Loss::Data, Some(Consequence::StorageEnds)),
+        (Updater(_), _, None) => (Loss::Data, Some(Consequence::CollectionEnds)),
+        (Plugin(_), _, None) => (Loss::Data, Some(Consequence::SamplingEnds)),
+        (_, _, None) => (Loss::Data, Some(Consequence::CollectionEnds)),
+        (Listener(_) | ProducerListener(_) | Advertiser(_), ..) => (Loss::Nothing, Some(Consequence::RestartRequired)),
         (StoragePolicy(_), ..) if changed.contains(&"schema") || changed.contains(&"regex") => {
-            (Loss::Data, "what it no longer selects is not stored")
+            (Loss::Data, Some(Consequence::StorageEnds))
         }
         (Updater(_), ..) if interval_us(is) > interval_us(was).max(Some(losses::kept_us(site))) => {
-            (Loss::Data, "samples in between are no longer fetched")
+            (Loss::Data, Some(Consequence::SamplesSkipped))
         }
         // A sampler takes another schedule or permission while it runs. Otherwise it is loaded anew, with its sets.
         (Plugin(_), ..) if samples && (is_renamed || !is_taken_running) => {
             let loss = losses::of_new_set(site, daemon, interval_us(is));
             let effects = [
-                (changed.contains(&"instance"), ", its sets change their names"),
-                (changed.contains(&"producer"), ", its data name another producer"),
-                (changed.contains(&"component_id"), ", its data get another component_id"),
-                (
-                    site.relations.collected_by(daemon).len() > 1,
-                    ", with ldmsd 4.5.1, the other sets there may lose one as well",
-                ),
+                (changed.contains(&"instance"), Consequence::SetsRenamed),
+                (changed.contains(&"producer"), Consequence::ProducerNameChanges),
+                (changed.contains(&"component_id"), Consequence::ComponentIdChanges),
+                (site.relations.collected_by(daemon).len() > 1, Consequence::OtherSetsAffected),
             ];
-            let effects: String = effects.into_iter().filter_map(|(holds, effect)| holds.then_some(effect)).collect();
-            return Some((loss, format!("{loss}{effects}")));
+            return Some((loss, effects.into_iter().filter_map(|(holds, effect)| holds.then_some(effect)).collect()));
+        }
+        // The file system of the aggregator cannot be checked from here.
+        (Plugin(_), ..) if !samples && changed.contains(&"path") => {
+            (Loss::Nothing, Some(Consequence::PathMustBeCreatable))
         }
         // Stores and policies are replaced between two ticks, and a new updater begins before the former one ends.
-        _ => (Loss::Nothing, "no sample is lost"),
+        _ => (Loss::Nothing, None),
     };
-    Some((loss, then.to_owned()))
+    Some((loss, Vec::from_iter(consequence)))
 }
 
-/// `interval from 1s to 2s, password`: without secrets, and without values that differ from daemon to daemon.
-pub(super) fn edits(was: &Options, is: &Options) -> String {
-    let edit = |option: &str| {
-        if is_secret(option) || ["component_id", "host", "instance", "producer"].contains(&option) {
-            return option.to_owned();
-        }
-        let [was, is] = [was, is].map(|options| {
-            let value = options.get(option).map_or("nothing", String::as_str);
-            let us = value.parse().ok().filter(|_| ["flush", "interval", "offset", "reconnect"].contains(&option));
-            us.map_or(excerpt(value), |us| humantime::format_duration(Duration::from_micros(us)).to_string())
-        });
-        format!("{option} from {was} to {is}")
+/// The options that differ, without secrets and without values that differ from daemon to daemon.
+pub(super) fn option_changes(was: &Options, is: &Options) -> Vec<OptionChange> {
+    let change = |option: &str| {
+        let is_duration = ["flush", "interval", "offset", "reconnect"].contains(&option);
+        let shown = |value: &String| match value.parse() {
+            Ok(us) if is_duration => humantime::format_duration(Duration::from_micros(us)).to_string(),
+            _ => value.clone(),
+        };
+        let is_hidden = is_secret(option) || ["component_id", "host", "instance", "producer"].contains(&option);
+        let values = OptionValues { old: was.get(option).map(shown), new: is.get(option).map(shown) };
+        OptionChange { name: option.to_owned(), values: (!is_hidden).then_some(values) }
     };
-    differing(was, is).into_iter().map(edit).collect::<Vec<_>>().join(", ")
+    differing(was, is).into_iter().map(change).collect()
+}
+
+/// `interval 1s -> 2s, password`
+pub(super) fn describe_options(options: &[OptionChange]) -> String {
+    let shown = |value: &Option<String>| excerpt(value.as_deref().unwrap_or("unset"));
+    let describe = |OptionChange { name, values }: &OptionChange| match values {
+        Some(OptionValues { old, new }) => format!("{name} {} -> {}", shown(old), shown(new)),
+        None => name.clone(),
+    };
+    options.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
 /// The configuration of a daemon, apart from its producers.
@@ -181,7 +217,7 @@ fn config(site: &Site, daemon: &Name) -> DaemonConfig {
 /// The objects that an empty daemon would be given.
 pub(super) fn objects(config: &DaemonConfig) -> Objects {
     let changes = changes(config, &Observation::default(), &LastApplied::default(), Numbering::V45);
-    let object = |change: Change| {
+    let object = |change: desired::Change| {
         let options = options(&change.steps);
         match (&change.subject, options.get("host"), options.get("port")) {
             // Its name begins with that of its daemon.
@@ -219,7 +255,9 @@ fn options(steps: &[Step]) -> Options {
                     // Another secret is a change, too. A quoted one may consist of several words.
                     let mut secret = "";
                     for word in value.split_whitespace().filter(|word| !public.contains(word)) {
-                        secret = word.split_once('=').map_or(secret, |(option, _)| option);
+                        // A later word of a quoted secret may contain `=`, and must not become an option of its own.
+                        let option = word.split_once('=').map(|(option, _)| option);
+                        secret = option.filter(|option| is_secret(option)).unwrap_or(secret);
                         add(secret, word);
                     }
                 }

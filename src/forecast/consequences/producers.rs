@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::objects::{Objects, edits, objects};
-use super::{Load, Loss, losses};
+use super::objects::{Objects, describe_options, objects, option_changes};
+use super::{Change, ChangeKind, Consequence, Load, Loss, losses};
 use crate::cluster::Daemon;
 use crate::desired::{Assignment, DaemonConfig, Roles, Site, Subject};
 use crate::ldmsd::Observation;
@@ -27,11 +27,10 @@ impl Load<'_> {
                 let object = Subject::Producer(producer.name.clone());
                 if let Some((was, is)) = were.get(&object).zip(are.get(&object)).filter(|(was, is)| was != is) {
                     let loss = losses::of_new_connection(after, &producer.daemon);
-                    self.say(
-                        [&producer.name],
-                        loss,
-                        &format!("producers of {group} that change their {}; {loss}", edits(was, is)),
-                    );
+                    let options = option_changes(was, is);
+                    let summary = format!("producer settings change in group {group} ({})", describe_options(&options));
+                    let change = Change { options, ..Change::new(ChangeKind::ProducerChanged, loss, &summary) };
+                    self.record_for_producers([&producer.name], change.in_group(group).stating_loss());
                 } else if !was.contains_key(&producer.name) {
                     new.insert(&producer.daemon, &producer.name);
                 }
@@ -39,19 +38,21 @@ impl Load<'_> {
             let mut loss = Loss::Nothing;
             for gone in was.values().filter(|producer| !is.contains_key(&producer.name) && stays(&producer.daemon)) {
                 let Some(name) = new.remove(&gone.daemon) else {
-                    self.say(
-                        [&gone.name],
-                        Loss::Data,
-                        &format!("no longer among the producers of {group}; the data end there"),
-                    );
+                    let summary = format!("removed from the producers of group {group}");
+                    let change = Change::new(ChangeKind::ProducerRemoved, Loss::Data, &summary).in_group(group);
+                    self.record_for_producers([&gone.name], change.causing([Consequence::CollectionEnds]));
                     continue;
                 };
                 former_names.push(&gone.name);
                 names.insert(name.clone());
                 loss = loss.max(losses::of_new_connection(after, &gone.daemon));
             }
-            self.say(former_names, loss, &format!("producers of {group} that are called {}; {loss}", names.excerpt()));
-            self.say(new.into_values(), Loss::Nothing, &format!("new among the producers of {group}"));
+            let summary = format!("renamed to {} in the producers of group {group}", names.excerpt());
+            let renamed = Change { new_names: names, ..Change::new(ChangeKind::ProducerRenamed, loss, &summary) };
+            self.record_for_producers(former_names, renamed.in_group(group).stating_loss());
+            let summary = format!("added to the producers of group {group}");
+            let added = Change::new(ChangeKind::ProducerAdded, Loss::Nothing, &summary);
+            self.record_for_producers(new.into_values(), added.in_group(group));
         }
     }
 }

@@ -1,6 +1,9 @@
 //! Edits of a YAML, and what is said of them. `tests/worlds/consequences.rs` shows that it is true.
 
+use super::ChangeKind::*;
+use super::Consequence::*;
 use super::*;
+use crate::forecast::golden;
 use crate::spec;
 
 const PROGRAMS: &str = include_str!("../../../tests/fixtures/programs/cluster.yaml");
@@ -17,136 +20,151 @@ fn edited(yaml: &str, edits: &[(&str, &str)]) -> String {
     })
 }
 
-fn lines(before: &str, after: &str) -> Vec<String> {
-    let running = BTreeMap::new();
-    consequences(read(before), read(after), Some(&running)).into_iter().map(|(_, line)| line).collect()
+/// The fields that most tests check: the kind, the daemons or producers, the loss and the consequences.
+type Expected<'a> = (ChangeKind, &'a str, Loss, &'a [Consequence]);
+
+/// The changes of one test. Their text is compared with a golden file.
+#[derive(Default)]
+struct Transcript(String);
+
+impl Transcript {
+    #[track_caller]
+    fn check(&mut self, yaml: &str, edits: &[(&str, &str)], expected: &[Expected<'_>]) -> Vec<Change> {
+        self.check_between(yaml, &edited(yaml, edits), expected)
+    }
+
+    #[track_caller]
+    fn check_between(&mut self, before: &str, after: &str, expected: &[Expected<'_>]) -> Vec<Change> {
+        self.check_changes(predict_changes(read(before), read(after), Some(&BTreeMap::new())), expected)
+    }
+
+    #[track_caller]
+    fn check_changes(&mut self, changes: Vec<Change>, expected: &[Expected<'_>]) -> Vec<Change> {
+        let names: Vec<String> = changes.iter().map(|each| each.daemons.folded() + &each.producers.folded()).collect();
+        let found = changes.iter().zip(&names);
+        let found = found.map(|(change, names)| (change.kind, names.as_str(), change.loss, &*change.consequences));
+        assert_eq!(found.collect::<Vec<_>>(), expected);
+        self.0.extend(changes.iter().map(|change| format!("{change}\n")));
+        changes
+    }
+
+    fn compare(self, name: &str) {
+        golden::compare(&format!("ctrl/diff-{name}.txt"), &self.0);
+    }
 }
 
-#[track_caller]
-fn assert_told(yaml: &str, edits: &[(&str, &str)], expected: &[&str]) {
-    assert_eq!(lines(yaml, &edited(yaml, edits)), expected, "{edits:?}");
+fn option(name: &str, old: &str, new: &str) -> OptionChange {
+    OptionChange { name: name.into(), values: Some(OptionValues { old: Some(old.into()), new: Some(new.into()) }) }
+}
+
+fn object(kind: ObjectKind, name: &str) -> Option<Object> {
+    Some(Object { kind, name: name.into() })
 }
 
 #[test]
 fn aggregators_that_come_and_go() {
+    let mut seen = Transcript::default();
     let fewer = [("agg-[1-3]", "agg-[1-2]"), ("[21-23]", "[21-22]")];
-    assert_told(
-        PROGRAMS,
-        &fewer,
-        &["agg-3: out of agg-[1-3], where the others take over 2 of 8 producers; about 6 samples of each set are \
-           lost on the levels above; stop each ldmsd when maestro says that it has left"],
-    );
-    assert_told(
+    let removed =
+        seen.check(PROGRAMS, &fewer, &[(AggregatorRemoved, "agg-3", Loss::SamplesAbove(6), &[StopAfterHandover])]);
+    assert_eq!((&*removed[0].groups, removed[0].moved_producers), (&["agg-[1-3]".into()][..], 2));
+    let added = seen.check_between(
         &edited(PROGRAMS, &fewer),
-        &fewer.map(|(more, fewer)| (fewer, more)),
-        &["agg-3: new in agg-[1-2], taking 2 of its 8 producers; about 6 samples of each set are lost on the levels \
-           above"],
+        PROGRAMS,
+        &[(AggregatorAdded, "agg-3", Loss::SamplesAbove(6), &[])],
     );
+    assert_eq!((&*added[0].groups, added[0].moved_producers), (&["agg-[1-2]".into()][..], 2));
+
     let fewer = [("orion-agg-[1-3]", "orion-agg-[1-2]"), ("127.10.1.[1-3]", "127.10.1.[1-2]")];
-    assert_told(
-        ORION,
-        &fewer,
-        &["orion-agg-3: out of orion-agg-[1-3], where the others take over 2 of 8 producers; no sample is lost; stop \
-           each ldmsd when maestro says that it has left"],
-    );
-    let without_maestro = consequences(read(ORION), read(&edited(ORION, &fewer)), None);
-    assert_eq!(
-        without_maestro[0].1,
-        "orion-agg-3: out of orion-agg-[1-3], where the others take over 2 of 8 producers; about 3 samples of each \
-           set are lost; since no maestro runs, collecting goes on there until the ldmsd is stopped"
-    );
-    assert_told(
-        ORION,
-        &[("  - names: &second-level", "  - drained: true\n    names: &second-level")],
-        &["orion-top: drained, but no other can take over: 3 of 3 producers stay there"],
-    );
-    assert_told(ORION, &[("  - names: &first-level ", "  - weight: 2\n    names: &first-level ")], &[]);
+    seen.check(ORION, &fewer, &[(AggregatorRemoved, "orion-agg-3", Loss::Nothing, &[StopAfterHandover])]);
+    let without_maestro = predict_changes(read(ORION), read(&edited(ORION, &fewer)), None);
+    seen.check_changes(without_maestro, &[(AggregatorRemoved, "orion-agg-3", Loss::Samples(3), &[KeepsRunning])]);
+
+    let drained = [("  - names: &second-level", "  - drained: true\n    names: &second-level")];
+    seen.check(ORION, &drained, &[(AggregatorDrained, "orion-top", Loss::Nothing, &[NoTakeover])]);
+    seen.check(ORION, &[("  - names: &first-level ", "  - weight: 2\n    names: &first-level ")], &[]);
+    seen.compare("aggregators");
 }
 
 #[test]
 fn samplers_that_come_and_go() {
+    let mut seen = Transcript::default();
     let fewer = [("sampler-[1-8]", "sampler-[1-7]"), ("NETWORK.[1-8]", "NETWORK.[1-7]")];
-    assert_told(
+    let removed = seen.check(
         PROGRAMS,
         &fewer,
         &[
-            "sampler-8: out of the configuration: no longer collected, and left sampling until stopped",
-            "agg-[1-3]: moving 1 of 7 producers for an even load; about 6 samples of each set are lost on the levels \
-               above",
+            (DaemonRemoved, "sampler-8", Loss::Data, &[CollectionEnds, KeepsRunning]),
+            (ProducersRebalanced, "agg-[1-3]", Loss::SamplesAbove(6), &[]),
         ],
     );
-    assert_told(
-        &edited(PROGRAMS, &fewer),
-        &fewer.map(|(more, fewer)| (fewer, more)),
-        &["sampler-8: new, collected by agg-[1-3]"],
-    );
-    assert_told(
-        PROGRAMS,
-        &[("&samplers \"sampler-", "&samplers \"node-")],
-        &["sampler-[1-8]: called node-[1-8] from now on; the data keep the former names until the daemons restart"],
-    );
-    assert_told(
-        PROGRAMS,
-        &[("ports: 10001", "ports: 10002")],
-        &["sampler-[1-8]: another address or authentication: collected as before until that answers; an ldmsd that \
-           stays at the former address goes on until stopped"],
-    );
+    assert_eq!(removed[1].moved_producers, 1);
+    let added =
+        seen.check_between(&edited(PROGRAMS, &fewer), PROGRAMS, &[(DaemonAdded, "sampler-8", Loss::Nothing, &[])]);
+    assert_eq!(added[0].groups, ["agg-[1-3]"]);
+    let names = [("&samplers \"sampler-", "&samplers \"node-")];
+    let renamed = seen.check(PROGRAMS, &names, &[(DaemonRenamed, "sampler-[1-8]", Loss::Nothing, &[OldNamesInData])]);
+    assert_eq!(renamed[0].new_names.folded(), "node-[1-8]");
+    let ports = [("ports: 10001", "ports: 10002")];
+    seen.check(PROGRAMS, &ports, &[(AddressChanged, "sampler-[1-8]", Loss::Nothing, &[OldAddressInUse])]);
+    seen.compare("samplers");
 }
 
 #[test]
 fn plugins() {
-    for (edits, expected) in [
-        (
-            &[("plugins: [ meminfo", "plugins: [ memory"), ("  meminfo: {", "  memory: {")][..],
-            "sampler-[1-8]: the plugin meminfo becomes the plugin memory; about 6 samples of each set are lost, its \
-               sets change their names",
-        ),
-        (
-            &[("schema: loadavg } ]", "schema: load, password: hunter2 } ]")],
-            "sampler-[1-8]: the plugin loadavg changes its schema from loadavg to load, password; at most one sample \
-               of each set is lost",
-        ),
-        (
-            &[("loadavg, interval: 1s", "loadavg, interval: 2s")],
-            "sampler-[1-8]: the plugin loadavg changes its interval from 1s to 2s; no sample is lost",
-        ),
-        (
-            &[("plugins: [ meminfo, loadavg ]", "plugins: [ meminfo ]")],
-            "sampler-[1-8]: the plugin loadavg leaves the configuration; its data end",
-        ),
-    ] {
-        assert_told(PROGRAMS, edits, &[expected]);
-    }
+    let mut seen = Transcript::default();
+    let name = [("plugins: [ meminfo", "plugins: [ memory"), ("  meminfo: {", "  memory: {")];
+    let renamed = seen.check(PROGRAMS, &name, &[(ObjectRenamed, "sampler-[1-8]", Loss::Samples(6), &[SetsRenamed])]);
+    assert_eq!(renamed[0].object, object(ObjectKind::Plugin, "meminfo"));
+    assert_eq!(renamed[0].new_names.folded(), "memory");
+
+    let config = [("schema: loadavg } ]", "schema: load, password: hunter2 } ]")];
+    let changed = seen.check(PROGRAMS, &config, &[(ObjectChanged, "sampler-[1-8]", Loss::Samples(0), &[])]);
+    let password = OptionChange { name: "password".into(), values: None };
+    assert_eq!(changed[0].options, [option("schema", "loadavg", "load"), password]);
+
+    let interval = [("loadavg, interval: 1s", "loadavg, interval: 2s")];
+    let changed = seen.check(PROGRAMS, &interval, &[(ObjectChanged, "sampler-[1-8]", Loss::Nothing, &[])]);
+    assert_eq!(changed[0].options, [option("interval", "1s", "2s")]);
+
+    let fewer = [("plugins: [ meminfo, loadavg ]", "plugins: [ meminfo ]")];
+    let removed = seen.check(PROGRAMS, &fewer, &[(ObjectRemoved, "sampler-[1-8]", Loss::Data, &[SamplingEnds])]);
+    assert_eq!(removed[0].object, object(ObjectKind::Plugin, "loadavg"));
+    seen.compare("plugins");
+}
+
+#[test]
+fn no_part_of_a_quoted_secret_is_shown() {
+    let with = |config: &str| read(&edited(PROGRAMS, &[("[ { schema: loadavg } ]", &format!("[ \"{config}\" ]"))]));
+    let changes = predict_changes(with("schema=loadavg"), with("schema=loadavg password='hunter2 b=hunter3'"), None);
+    assert_eq!(changes[0].options, [OptionChange { name: "password".into(), values: None }]);
+    assert!(!format!("{changes:?}").contains("hunter"), "{changes:?}");
 }
 
 #[test]
 fn producers_and_updaters() {
-    assert_told(
-        ORION,
-        &[("reconnect: 1s                #", "reconnect: 5s #")],
-        &["orion-[1-8]-10001: producers of orion-agg-[1-3] that change their reconnect from 1s to 5s; about 3 \
-           samples of each set are lost"],
-    );
-    assert_told(
-        ORION,
-        &[("orion-[1-8]-10001", "node-[1-8]")],
-        &["orion-[1-8]-10001: producers of orion-agg-[1-3] that are called node-[1-8]; about 3 samples of each set \
-           are lost"],
-    );
-    assert_told(
+    let mut seen = Transcript::default();
+    let reconnect = [("reconnect: 1s                #", "reconnect: 5s #")];
+    let changed = seen.check(ORION, &reconnect, &[(ProducerChanged, "orion-[1-8]-10001", Loss::Samples(3), &[])]);
+    assert_eq!(changed[0].options, [option("reconnect", "1s", "5s")]);
+    assert_eq!((changed[0].daemons.len(), changed[0].producers.len()), (0, 8));
+
+    let names = [("orion-[1-8]-10001", "node-[1-8]")];
+    let renamed = seen.check(ORION, &names, &[(ProducerRenamed, "orion-[1-8]-10001", Loss::Samples(3), &[])]);
+    assert_eq!(renamed[0].new_names.folded(), "node-[1-8]");
+
+    let changed = seen.check(
         ORION,
         &[("interval: 1s             # It", "interval: 1s\n            offset: 200ms # It")],
-        &[
-            "orion-agg-[1-3]: the updater updtr_0 changes its offset from 150ms to 200ms; no sample is lost",
-            "orion-top: the updater updtr_1 changes its offset from 300ms to 350ms; no sample is lost",
-        ],
+        &[(ObjectChanged, "orion-agg-[1-3]", Loss::Nothing, &[]), (ObjectChanged, "orion-top", Loss::Nothing, &[])],
     );
-    assert_told(
-        ORION,
-        &[("interval: 1s             # Some", "interval: 10s # Some")],
-        &["orion-top: the updater updtr_1 changes its interval from 1s to 10s; samples in between are no longer \
-           fetched"],
-    );
+    assert_eq!(changed[0].options, [option("offset", "150ms", "200ms")]);
+    assert_eq!(changed[1].options, [option("offset", "300ms", "350ms")]);
+
+    let interval = [("interval: 1s             # Some", "interval: 10s # Some")];
+    let slower = seen.check(ORION, &interval, &[(ObjectChanged, "orion-top", Loss::Data, &[SamplesSkipped])]);
+    assert_eq!(slower[0].object, object(ObjectKind::Updater, "updtr_1"));
+    seen.compare("producers");
 }
 
 #[test]
@@ -156,62 +174,62 @@ fn a_slower_updater_misses_nothing_that_samplers_keep() {
         ("{ schema: loadavg,", "{ set_array_card: 4, schema: loadavg,"),
     ];
     let keeping = edited(ORION, &cards);
-    for (interval, lost) in [("10s", "no sample is lost"), ("15s", "samples in between are no longer fetched")] {
-        let slower = edited(&keeping, &[("interval: 1s             # Some", &format!("interval: {interval} # Some"))]);
-        let expected = format!("orion-top: the updater updtr_1 changes its interval from 1s to {interval}; {lost}");
-        assert_eq!(lines(&keeping, &slower), [expected]);
+    for (interval, loss, consequences) in [("10s", Loss::Nothing, &[][..]), ("15s", Loss::Data, &[SamplesSkipped])] {
+        let slower = [("interval: 1s             # Some", &*format!("interval: {interval} # Some"))];
+        Transcript::default().check(&keeping, &slower, &[(ObjectChanged, "orion-top", loss, consequences)]);
     }
 }
 
 #[test]
 fn stores() {
-    assert_told(
-        PROGRAMS,
-        &[("container: all, schema: meminfo", "container: memory, schema: meminfo")],
-        &["top: the storage policy memory changes its container from all to memory; no sample is lost"],
-    );
-    assert_told(
-        PROGRAMS,
-        &[("  load: { daemons: *second-level, plugin: csv, container: all, schema: loadavg }\n", "")],
-        &["top: the storage policy load leaves the configuration; what only it stored is no longer stored"],
-    );
-    assert_told(
-        PROGRAMS,
-        &[("path: /nowhere", "path: /there")],
-        &["top: the plugin csv changes its path from /nowhere to /there; no sample is lost"],
-    );
+    let mut seen = Transcript::default();
+    let container = [("container: all, schema: meminfo", "container: memory, schema: meminfo")];
+    let changed = seen.check(PROGRAMS, &container, &[(ObjectChanged, "top", Loss::Nothing, &[])]);
+    assert_eq!(changed[0].options, [option("container", "all", "memory")]);
+
+    let fewer = [("  load: { daemons: *second-level, plugin: csv, container: all, schema: loadavg }\n", "")];
+    let removed = seen.check(PROGRAMS, &fewer, &[(ObjectRemoved, "top", Loss::Data, &[StorageEnds])]);
+    assert_eq!(removed[0].object, object(ObjectKind::StoragePolicy, "load"));
+
+    let path = [("path: /nowhere", "path: /there")];
+    seen.check(PROGRAMS, &path, &[(ObjectChanged, "top", Loss::Nothing, &[PathMustBeCreatable])]);
+    seen.compare("stores");
 }
 
 #[test]
 fn what_daemons_do_not_show() {
+    let mut seen = Transcript::default();
     let entry = "  - names: &samplers";
     let environment = format!("  - environment: {{ LDMS_COMPONENT_ID: 5 }}\n    default_quota: 1M\n{entry}");
     let environment = environment.replace("\n  - names", "\n    names");
     let with_environment = edited(PROGRAMS, &[(entry, &environment)]);
-    assert_eq!(
-        lines(PROGRAMS, &with_environment),
-        [
-            "sampler-[1-8]: another default_quota, which takes effect at a start with a newly generated file",
-            "sampler-[1-8]: the environment variable LDMS_COMPONENT_ID is new; running plugins notice when they \
-               start anew",
-        ]
+    let quota: Expected<'_> = (StartupOptionChanged, "sampler-[1-8]", Loss::Nothing, &[NewStartupFileRequired]);
+    let added = seen.check_between(
+        PROGRAMS,
+        &with_environment,
+        &[(ObjectAdded, "sampler-[1-8]", Loss::Nothing, &[PluginRestartRequired]), quota],
     );
-    assert_eq!(
-        lines(&with_environment, PROGRAMS)[1],
-        "sampler-[1-8]: the environment variable LDMS_COMPONENT_ID leaves the configuration; it stays until the \
-           daemon restarts"
+    assert_eq!(added[0].object, object(ObjectKind::EnvironmentVariable, "LDMS_COMPONENT_ID"));
+    assert_eq!(added[1].options[0].name, "default_quota");
+    seen.check_between(
+        &with_environment,
+        PROGRAMS,
+        &[(ObjectRemoved, "sampler-[1-8]", Loss::Nothing, &[RestartRequired]), quota],
     );
+
     let group = "  - daemons: *first-level\n";
     let subscribing = format!("{group}    subscribe: [ {{ stream: jobs, regex: '.*' }} ]\n");
-    assert_told(
+    let added = seen.check(
         ORION,
         &[(group, &subscribing)],
         &[
-            "orion-[1-8],orion-agg-[1-3]: the stream service is new; producers are connected anew, and about 3 \
-               samples of each set are lost",
-            "orion-agg-[1-3]: the subscription to stream jobs of .* is new",
+            (ObjectAdded, "orion-[1-8],orion-agg-[1-3]", Loss::Samples(3), &[ProducersReconnect]),
+            (ObjectAdded, "orion-agg-[1-3]", Loss::Nothing, &[]),
         ],
     );
+    let kinds: Vec<ObjectKind> = added.iter().flat_map(|change| &change.object).map(|object| object.kind).collect();
+    assert_eq!(kinds, [ObjectKind::Service, ObjectKind::Subscription]);
+    seen.compare("settings");
 }
 
 #[test]
@@ -223,5 +241,7 @@ fn what_changes_no_daemon_is_not_told() {
     let extra = "\n  - { names: extra, hosts: 127.10.3.1, endpoints: [ { names: extra-1, ports: 1, maestro_comm: \
        true } ] }\n\naggregators:\n";
     let edits = [("names: orion-top-10201", "names: &second orion-top-10201"), (daemon, extra), (first, another)];
-    assert_told(ORION, &edits, &["extra: a new group of aggregators for 1 producer"]);
+    let mut seen = Transcript::default();
+    seen.check(ORION, &edits, &[(GroupAdded, "extra", Loss::Nothing, &[])]);
+    seen.compare("groups");
 }

@@ -1,0 +1,82 @@
+//! The JSON that scripts read from `--diff`, `rollback --diff` and `drain`.
+
+use serde_json::{Value, json};
+
+use crate::site::{MISTYPED, SLOWER, Site, WITH_FILE, store};
+
+/// Runs `maestro_ctrl`, and parses all of its standard output as one JSON value.
+#[track_caller]
+fn json_of(site: &Site, line: &str, exit_status: i32) -> Value {
+    let finished = site.ctrl(line);
+    assert_eq!(finished.code, Some(exit_status), "{line}: {finished:?}");
+    serde_json::from_str(&finished.stdout).unwrap_or_else(|error| panic!("{line}: {error}: {finished:?}"))
+}
+
+fn kinds(report: &Value) -> Vec<&str> {
+    report["changes"].as_array().unwrap().iter().map(|change| change["kind"].as_str().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn diff_prints_only_json_whether_or_not_anything_changes() {
+    let site = Site::without_daemons();
+    let _etcd = site.start_etcd().await;
+    let diff = "--cluster etcd.yaml --ldms_config cluster.yaml --diff --json";
+    assert_eq!(kinds(&json_of(&site, diff, 0)), ["daemon_added", "group_added", "group_added"]);
+
+    site.load();
+    let unchanged = json_of(&site, &format!("{diff} --exit-code"), 0);
+    assert_eq!(unchanged["has_changes"], false);
+    assert_eq!(unchanged["changes"], json!([]));
+
+    site.write("cluster.yaml", &MISTYPED);
+    let mistyped = json_of(&site, &format!("{diff} --exit-code"), 2);
+    assert_eq!(mistyped["changes"][0]["kind"], "daemon_removed");
+    assert_eq!(mistyped["changes"][0]["daemons"], json!({ "count": 7, "names": "sampler-[2-8]" }));
+    assert_eq!(mistyped["changes"][0]["loss"], json!({ "kind": "data" }));
+    assert_eq!(mistyped["large_removal"]["daemons"], json!({ "removed": 7, "total": 12 }));
+}
+
+#[tokio::test]
+async fn diff_without_etcd_prints_json_without_secrets() {
+    let site = Site::without_daemons();
+    let maestro = site.configured_maestro(&WITH_FILE).await;
+    site.write("copy.yaml", &[("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]")]);
+    let line = format!("--address {} --ldms_config copy.yaml --diff --json --verbose", maestro.address);
+    let report = json_of(&site, &line, 0);
+    assert_eq!(report["changes"][0]["options"], json!([{ "name": "password" }]));
+    assert_eq!(report["key_changes"][0]["kind"], "added");
+    assert!(!report.to_string().contains("hunter2"), "{report}");
+}
+
+#[tokio::test]
+async fn rollback_with_json_only_previews() {
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.load();
+    site.write("cluster.yaml", &[SLOWER]);
+    site.load();
+
+    let report = json_of(&site, "--cluster etcd.yaml rollback --diff --json --exit-code", 2);
+    assert_eq!(kinds(&report), ["object_changed"]);
+    assert_eq!(report["changes"][0]["options"], json!([{ "name": "interval", "old": "500ms", "new": "200ms" }]));
+    let active = json_of(&site, "--cluster etcd.yaml rollback 2 --diff --json --exit-code", 0);
+    assert_eq!(active["has_changes"], false);
+
+    for line in ["rollback --json", "--json rollback", "--ldms_config cluster.yaml --json --max-removed 100"] {
+        let rejected = site.ctrl(&format!("--cluster etcd.yaml {line}"));
+        assert!(rejected.code == Some(2) && rejected.stdout.is_empty(), "{line}: {rejected:?}");
+    }
+    assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn drain_until_up_stores_and_prints_an_end_after_24_hours() {
+    let site = Site::without_daemons();
+    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    let result = json_of(&site, &format!("--address {} drain sampler-1 --until-up --json", maestro.address), 0);
+    let status = maestro.until("the sampler is drained", |status| status.out_of_service.len() == 1).await;
+    let drain = &status.out_of_service[0].terms;
+    assert!(drain.until_up);
+    assert_eq!(drain.until_ms.unwrap() - drain.since_ms.unwrap(), 24 * 3_600_000);
+    assert_eq!(result["until_ms"].as_u64(), drain.until_ms);
+}
