@@ -38,19 +38,21 @@ static POINT_IN_TIME: LazyLock<Regex> = LazyLock::new(|| {
 /// Why a time on the command line is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TimeError {
-    #[error("write a duration with a unit, such as `30m`, `2h` or `7d`, or in Slurm's form, such as `7-00:00:00`")]
+    #[error("expected a duration with a unit, such as `30m`, `2h` or `7d`, or in Slurm's format, such as `7-00:00:00`")]
     NotADuration,
-    #[error("write a duration, such as `10m` or `2d`, or a time, such as `yesterday`, `08:30` or `2026-12-24 08:30`")]
+    #[error(
+        "expected a duration, such as `10m` or `2d`, or a time, such as `yesterday`, `08:30` or `2026-12-24 08:30`"
+    )]
     NotATime,
-    #[error("`M` can mean minutes or months: write `m` or `months`")]
+    #[error("`M` can mean minutes or months. Use `m` or `months`")]
     AmbiguousUnit,
-    #[error("two numbers can mean hours and minutes, or minutes and seconds: write HH:MM:SS, or units as in `2h30m`")]
+    #[error("two numbers can mean hours and minutes, or minutes and seconds. Use HH:MM:SS, or units as in `2h30m`")]
     AmbiguousFields,
     #[error("this time is in the future")]
     InTheFuture,
     #[error("the end must be in the future")]
     NotInTheFuture,
-    #[error("this would end after the year 9999; a drain without --for has no end")]
+    #[error("the end must not be after the year 9999. For a drain without an end, omit --for")]
     TooFar,
 }
 

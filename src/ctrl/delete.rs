@@ -41,7 +41,7 @@ pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyho
     let mut selection = selection.clone();
     match (&arguments.name, &selection.prefix) {
         (Some(name), Some(prefix)) if name != prefix && !selection.prefix_is_from_environment => {
-            bail!("{name} or {prefix}? Name one cluster")
+            bail!("the argument `{name}` and --prefix `{prefix}` name different clusters. Specify only one cluster")
         }
         (Some(name), _) => selection.prefix = Some(name.clone()),
         // A forgotten variable alone must not select a cluster for deletion.
@@ -57,18 +57,24 @@ pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyho
     }
     let hosts: NameSet = store.instances(&prefix).await?.into_iter().map(|instance| instance.host).collect();
     match hosts.is_empty() {
-        true => outln!("no maestro runs it"),
+        true => outln!("no maestro instance is running this cluster"),
         false if arguments.force => {
-            outln!("maestro runs it on {}, and goes on with it, from its copy also after a restart", hosts.folded());
+            outln!(
+                "maestro is running this cluster on {}, and will continue from its local copy, even after a restart",
+                hosts.folded()
+            );
         }
-        false => bail!("nothing was deleted: maestro runs it on {}; end that first, or say --force", hosts.folded()),
+        false => bail!(
+            "maestro is running this cluster on {}, so nothing was deleted. Stop maestro first, or add --force",
+            hosts.folded()
+        ),
     }
     if !arguments.yes && !is_meant(&prefix)? {
         outln!("nothing was deleted");
         return Ok(ExitCode::FAILURE);
     }
     store.delete(&prefix).await?;
-    outln!("{prefix} is deleted from etcd; its daemons go on as they are");
+    outln!("deleted {prefix} from etcd. Its daemons keep running with their current configuration");
     Ok(ExitCode::SUCCESS)
 }
 
@@ -77,13 +83,13 @@ async fn what_is_there(store: &EtcdStore, prefix: &str) -> anyhow::Result<String
     match store.load(prefix).await {
         Ok(Some(snapshot)) => Ok(match layout::read(&snapshot.tree) {
             Ok(cluster) => size(&cluster),
-            Err(error) => format!("a configuration that cannot be read: {error}"),
+            Err(error) => format!("unreadable configuration ({error})"),
         }),
         Ok(None) => match store.clusters().await.unwrap_or_default().as_slice() {
-            [] => bail!("etcd holds no cluster `{prefix}`"),
-            others => bail!("etcd holds no cluster `{prefix}`; it holds {}", others.join(", ")),
+            [] => bail!("cluster `{prefix}` is not in etcd"),
+            others => bail!("cluster `{prefix}` is not in etcd (available: {})", others.join(", ")),
         },
-        Err(StoreError::HalfSaved { .. }) => Ok("the remains of a load that did not end".to_owned()),
+        Err(StoreError::HalfSaved { .. }) => Ok("incomplete configuration from an interrupted load".to_owned()),
         Err(error) => Err(error.into()),
     }
 }
@@ -91,9 +97,9 @@ async fn what_is_there(store: &EtcdStore, prefix: &str) -> anyhow::Result<String
 /// Asks the operator at the terminal.
 fn is_meant(prefix: &str) -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
-        bail!("nothing was deleted: say --yes to delete it without being asked");
+        bail!("cannot ask for confirmation without a terminal, so nothing was deleted. Add --yes to confirm");
     }
-    print(&format!("Delete {} with its history? This cannot be taken back [y/N] ", printable(prefix)))?;
+    print(&format!("Delete {} and its history? This cannot be undone [y/N] ", printable(prefix)))?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))

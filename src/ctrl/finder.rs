@@ -134,7 +134,7 @@ impl Finder {
         let registered = tokio::select! {
             registered = self.instances(&store) => registered,
             Ok(answer) = after(ETCD_HEAD_START, without_etcd()) => {
-                let etcd_away = format!("etcd at {} is slow or down", options.endpoints.join(", "));
+                let etcd_away = format!("etcd at {} is not responding", options.endpoints.join(", "));
                 return Ok(Answer { etcd_away: Some(etcd_away), ..answer });
             }
         };
@@ -196,14 +196,17 @@ impl Finder {
 
     /// Why no maestro has answered, and what to do.
     fn nobody(&self, mut reasons: Vec<String>, etcd_away: Option<String>) -> String {
-        const SAY_WHERE: &str = "Say where maestro listens with --address HOST:PORT";
+        const SAY_WHERE: &str = "Specify the address of maestro with --address HOST:PORT";
         let is_away = etcd_away.is_some();
         reasons.extend(etcd_away);
         if is_away {
-            reasons.push("So it is unknown here whether all is collected. Every ldmsd goes on as it was.".to_owned());
+            reasons.push(
+                "The state of the cluster is unknown. Running ldmsd daemons keep their current configuration."
+                    .to_owned(),
+            );
         }
         match &self.etcd_file {
-            None => reasons.push(format!("{SAY_WHERE}, or which etcd it uses with --cluster FILE")),
+            None => reasons.push(format!("{SAY_WHERE}, or its etcd cluster with --cluster FILE")),
             Some(_) if is_away => reasons.push(SAY_WHERE.to_owned()),
             Some(_) => {}
         }
@@ -279,6 +282,7 @@ fn way_to(Instance { host, is_here, address, .. }: &Instance) -> Result<String, 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::forecast::golden;
 
     #[test]
     fn an_instance_that_cannot_be_asked_from_here_is_told_with_a_cure() {
@@ -294,17 +298,15 @@ mod tests {
         assert_eq!(way(true, Some("127.0.0.1:4411")), Ok("127.0.0.1:4411".to_owned()));
         assert_eq!(way(false, Some("node-1:4411")), Ok("node-1:4411".to_owned()));
         let only_there = way(false, Some("127.0.0.1:4412")).unwrap_err();
-        assert!(only_there.contains("run this command on node-1, or start maestro with --listen node-1:4412"));
-        assert!(way(true, None).unwrap_err().contains("without --listen off"));
+        assert!(only_there.contains("127.0.0.1:4412") && only_there.contains("--listen node-1:4412"), "{only_there}");
+        assert!(way(true, None).unwrap_err().contains("--listen off"));
     }
 
     #[test]
     fn whoever_finds_no_maestro_while_etcd_is_away_is_told_what_that_means_and_what_to_do() {
         let running = Finder { route: Route::Search, etcd_file: Some("etcd.yaml".into()), prefix: None };
-        let reasons = || vec!["no maestro answers at node-1:4411: refused".to_owned()];
-        let told = "no maestro answers at node-1:4411: refused\netcd is away\nSo it is unknown here whether all is \
-                    collected. Every ldmsd goes on as it was.\nSay where maestro listens with --address HOST:PORT";
-        assert_eq!(running.nobody(reasons(), Some("etcd is away".to_owned())), told);
-        assert_eq!(running.nobody(reasons(), None), "no maestro answers at node-1:4411: refused");
+        let reasons = || vec!["first reason".to_owned()];
+        golden::compare("ctrl/no-maestro.txt", &(running.nobody(reasons(), Some("etcd error".to_owned())) + "\n"));
+        assert_eq!(running.nobody(reasons(), None), "first reason");
     }
 }

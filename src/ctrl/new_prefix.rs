@@ -22,17 +22,17 @@ pub(super) async fn check_for_twin(
     let twin =
         twin(store, name, cluster).await.map_err(|error| anyhow!("{error}; nothing was written; {WITHOUT_ETCD}"));
     let Some(twin) = twin? else { return Ok(()) };
-    let found = format!("etcd has no cluster `{name}`, but `{twin}` with mostly the same daemons");
+    let found = format!("cluster `{name}` is not in etcd yet, but cluster `{twin}` has mostly the same daemons");
     if !is_name_given {
         bail!(
-            "nothing was written: {found}; say --prefix {} if {} is for that cluster, or --prefix {} if it is for \
-             another one",
-            shell_quoted(&twin),
+            "{found}, so nothing was written. To load {} into the existing cluster, add --prefix {}. To create a \
+             second cluster, add --prefix {}",
             yaml.display(),
+            shell_quoted(&twin),
             shell_quoted(name)
         );
     }
-    errln!("warning: {found}: if you need only one of them, `maestro_ctrl delete NAME` deletes the other");
+    errln!("warning: {found}. If you do not need both clusters, remove one with `maestro_ctrl delete NAME`");
     Ok(())
 }
 
@@ -49,8 +49,8 @@ pub(super) async fn check_yaml_is_not_for_another(
         && has_same_daemons(store, prefix, cluster).await == Some(false)
     {
         bail!(
-            "{} describes the cluster `{name_of_yaml}`, but --prefix or MAESTRO_PREFIX selects `{prefix}`. If the file \
-             is to replace `{prefix}`, load a copy with another name",
+            "{} describes the cluster `{name_of_yaml}`, but --prefix or MAESTRO_PREFIX selects `{prefix}`. To replace \
+             `{prefix}` with this file, load a copy that has a different file name",
             yaml.display()
         );
     }

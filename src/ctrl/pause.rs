@@ -69,11 +69,13 @@ pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow:
     for (pause, daemons) in grouped(pauses.iter().map(|(name, pause)| (pause, name))) {
         let terms = terms(pause, now_ms());
         if arguments.daemons.is_empty() {
-            outln!(
-                "paused: all daemons, {terms}; nobody replaces an aggregator that fails. `maestro_ctrl resume` ends it"
-            );
+            outln!("paused: all daemons ({terms}). Failover is disabled. To end the pause, run `maestro_ctrl resume`");
         } else {
-            outln!("paused: {}, {terms}; `maestro_ctrl resume {}` ends it", daemons.folded(), pasted(&daemons));
+            outln!(
+                "paused: {} ({terms}). To end the pause, run `maestro_ctrl resume {}`",
+                daemons.folded(),
+                pasted(&daemons)
+            );
         }
     }
     changed.replacements().iter().for_each(|line| outln!("{line}"));
@@ -95,13 +97,18 @@ pub async fn resume(selection: &Selection, arguments: &ResumeArguments) -> anyho
     let ended: NameSet = changes.into_keys().collect();
     let names = |names: &NameSet| names.folded().replace(EVERY_DAEMON, "all daemons").replace(',', ", ");
     let untouched: NameSet = asked.into_iter().filter(|name| !ended.contains(name)).collect();
-    if !untouched.is_empty() || ended.is_empty() {
-        let of_all =
-            if paused.contains_key(&Name::from(EVERY_DAEMON)) { "; all are: `maestro_ctrl resume`" } else { "" };
-        outln!("not paused: {}{of_all}", if untouched.is_empty() { "nobody".to_owned() } else { names(&untouched) });
+    if untouched.is_empty() && ended.is_empty() {
+        outln!("no daemon is paused");
+    }
+    let is_all_paused = paused.contains_key(&Name::from(EVERY_DAEMON)) && !ended.contains(&Name::from(EVERY_DAEMON));
+    if !untouched.is_empty() {
+        outln!("not paused{}: {}", if is_all_paused { " individually" } else { "" }, names(&untouched));
     }
     if !ended.is_empty() {
-        outln!("no longer paused: {}", names(&ended));
+        outln!("resumed: {}", names(&ended));
+    }
+    if is_all_paused {
+        outln!("all daemons are still paused. To end that pause, run `maestro_ctrl resume` without names");
     }
     Ok(ExitCode::SUCCESS)
 }

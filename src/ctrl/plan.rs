@@ -51,7 +51,7 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
     let cluster = arguments.ldms_config.as_deref().map(cli::read_cluster).transpose()?;
     let now: BTreeMap<Name, Situation> = selection.finder().ask("/placement").await?;
     if now.is_empty() {
-        bail!("maestro has no group of aggregators to plan: `maestro_ctrl status` may say why");
+        bail!("maestro reports no aggregator groups, so there is nothing to plan. Check `maestro_ctrl status`");
     }
     let waiting = now.values().filter(|situation| !situation.is_placed).flat_map(|situation| &situation.candidates);
     let waiting: BTreeSet<Name> = waiting.map(|each| each.name.clone()).collect();
@@ -69,11 +69,11 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
     let (unplanned, planned): (BTreeMap<_, _>, BTreeMap<_, _>) =
         groups.into_iter().partition(|(_, group)| is_waiting(group));
     for name in unplanned.keys() {
-        let reason = "maestro has just started, or none of these aggregators has been up since then";
-        errln!("{name} is left out, as it has no plan yet: {reason}");
+        let reason = "maestro has just started, or no aggregator of the group has been up since the start";
+        errln!("skipping group {name}, whose producers are not assigned yet: {reason}");
     }
     if planned.is_empty() {
-        bail!("no group has a plan yet");
+        bail!("maestro has not assigned the producers of any group yet. Try again when the aggregators are up");
     }
     let forecasts: BTreeMap<Name, Forecast> =
         planned.iter().map(|(name, group)| (name.clone(), group.forecast())).collect();
@@ -94,7 +94,7 @@ impl fmt::Display for Text<'_> {
         for (name, forecast) in self.0.iter().filter(|(_, forecast)| !forecast.uncollected.is_empty()) {
             let producers = many(forecast.uncollected.len(), "producer");
             let names = forecast.uncollected.excerpt();
-            writeln!(f, "NOT COLLECTED: {producers} of {name}, which has no aggregator left ({names})")?;
+            writeln!(f, "NOT COLLECTED: {producers} ({names}), because group {name} would have no aggregator left")?;
         }
         let (still, moving): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, forecast)| is_still(forecast));
         for (name, forecast) in still {
@@ -127,7 +127,7 @@ fn write_group(f: &mut fmt::Formatter<'_>, name: &Name, forecast: &Forecast) -> 
         }
     }
     if !forecast.dropped.is_empty() {
-        writeln!(f, "  no longer in the group: {} ({})", forecast.dropped.len(), forecast.dropped.excerpt())?;
+        writeln!(f, "  producers removed from the group: {} ({})", forecast.dropped.len(), forecast.dropped.excerpt())?;
     }
     writeln!(f, "  {}", Summary(forecast))
 }
@@ -147,7 +147,7 @@ fn write_aggregators(f: &mut fmt::Formatter<'_>, forecast: &Forecast) -> fmt::Re
         }
     }
     let rows = rows.into_iter().map(|(row, names)| (hostlist::fold(&names), row));
-    let titles = ["now", "then", ""].map(str::to_owned);
+    let titles = ["now", "after", ""].map(str::to_owned);
     let rows: Vec<(String, [String; 3])> = std::iter::once((String::new(), titles)).chain(rows).collect();
     let names = rows.iter().map(|(names, _)| names.chars().count()).max().unwrap_or(0);
     let width = |column: usize| rows.iter().map(|(_, row)| row[column].len()).max().unwrap_or(0);
@@ -162,24 +162,24 @@ fn write_aggregators(f: &mut fmt::Formatter<'_>, forecast: &Forecast) -> fmt::Re
 fn remark(state: State, after: Collected) -> &'static str {
     match state {
         State::Up => "",
-        State::Returning => "just back: gets its producers in some seconds",
-        State::New => "new: expected to be up",
-        State::Drained if after.producers > 0 => "drained, but no other can take over",
+        State::Returning => "recovered; its producers return in a few seconds",
+        State::New => "new; assumed to be up",
+        State::Drained if after.producers > 0 => "drained, but no other aggregator can take over",
         State::Drained => "drained",
         State::Down => "down",
-        State::Gone => "no longer in the group",
+        State::Gone => "removed from the group",
     }
 }
 
 fn reason(moved: &Move) -> String {
     let from = moved.from.as_ref().map_or("", Name::as_str);
     match moved.why {
-        Why::Down => format!("{from} is down; its producers miss samples for about a second"),
-        Why::Drained => format!("{from} is drained; no sample is lost"),
-        Why::Gone => format!("{from} is no longer in the group"),
-        Why::Home => "back to the aggregator where they belong; no sample is lost".to_owned(),
-        Why::Balance => "for an even load; no sample is lost".to_owned(),
-        Why::New => "not collected yet".to_owned(),
+        Why::Down => format!("failover from {from}, which is down (about 1 s of samples is lost)"),
+        Why::Drained => format!("handover from {from}, which is drained (no samples are lost)"),
+        Why::Gone => format!("{from} is removed from the group"),
+        Why::Home => "return to the preferred aggregator (no samples are lost)".to_owned(),
+        Why::Balance => "rebalancing (no samples are lost)".to_owned(),
+        Why::New => "producers that have no aggregator yet".to_owned(),
     }
 }
 
@@ -191,7 +191,7 @@ impl fmt::Display for Summary<'_> {
         let Forecast { producers, uncollected, above_best_percent, .. } = self.0;
         write!(f, "{} of {} would move", self.0.moving(), many(*producers, "producer"))?;
         match uncollected.len() {
-            0 => write!(f, "; the heaviest aggregator is {above_best_percent} % above the best possible"),
+            0 => write!(f, "; the highest aggregator load would be {above_best_percent}% above the optimum"),
             count => write!(f, "; {count} would not be collected"),
         }
     }
@@ -205,11 +205,11 @@ fn named<'a>(hostlists: &[String], known: impl IntoIterator<Item = &'a Name>) ->
     let known: BTreeSet<&str> = known.into_iter().map(Name::as_str).collect();
     let mut named = BTreeSet::new();
     for text in hostlists {
-        for name in hostlist::expand(text).with_context(|| format!("`{text}` does not name aggregators"))? {
+        for name in hostlist::expand(text).with_context(|| format!("`{text}` is not a valid hostlist"))? {
             if !known.contains(name.as_str()) {
                 let hint = nearest(&name, known.iter().copied()).map(|near| format!(" (did you mean `{near}`?)"));
                 let known = hostlist::fold(known);
-                bail!("there is no aggregator `{name}`{}; there are {known}", hint.unwrap_or_default());
+                bail!("unknown aggregator `{name}`{}. The aggregators are {known}", hint.unwrap_or_default());
             }
             named.insert(Name::from(name));
         }
@@ -220,7 +220,7 @@ fn named<'a>(hostlists: &[String], known: impl IntoIterator<Item = &'a Name>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forecast::Assumed;
+    use crate::forecast::{Assumed, golden};
     use crate::placement::{Advertised, Candidate, Situation, Unit, Weight};
 
     /// Producers on aggregators, four each.
@@ -252,29 +252,14 @@ mod tests {
         group.situation.advertised =
             [("host-1:411".into(), connected_to(&[0, 1])), ("host-2:411".into(), connected_to(&[1]))].into();
         group.drain(&Name::from("a-2"));
-        let expected = "a-[1-2]:
-       now  then
-  a-1    4     9
-  a-2    6     1  drained, but no other can take over
-  a-2 is drained; no sample is lost:
-    a-2 → a-1: 5 (host-1:411,node-[5-8])
-  5 of 10 producers would move; the heaviest aggregator is 0 % above the best possible
-";
-        assert_eq!(text(&[("a-[1-2]", &group)]), expected);
+        golden::compare("ctrl/plan-advertised.txt", &text(&[("a-[1-2]", &group)]));
     }
 
     #[test]
     fn what_nobody_would_collect_comes_first() {
         let (calm, mut lost) = (group(2), group(1));
         lost.lost.insert(Name::from("a-1"));
-        let expected = "NOT COLLECTED: 4 producers of b, which has no aggregator left (node-[1-4])
-a: 0 of 8 producers would move; the heaviest aggregator is 0 % above the best possible
-b:
-       now  then
-  a-1    4     0  down
-  0 of 4 producers would move; 4 would not be collected
-";
-        assert_eq!(text(&[("a", &calm), ("b", &lost)]), expected);
+        golden::compare("ctrl/plan-uncollected.txt", &text(&[("a", &calm), ("b", &lost)]));
     }
 
     #[test]
@@ -282,9 +267,8 @@ b:
         let known = ["a-1", "a-2", "a-3", "top"].map(Name::from);
         let named = |text: &str| named(&[text.to_owned()], &known).map_err(|error| format!("{error:#}"));
         assert_eq!(named("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));
-        assert_eq!(named("sampler"), Err("there is no aggregator `sampler`; there are a-[1-3],top".to_owned()));
-        let hint = "there is no aggregator `a-4` (did you mean `a-1`?); there are a-[1-3],top";
-        assert_eq!(named("a-[3-4]"), Err(hint.to_owned()));
-        assert!(named("a-[1").unwrap_err().starts_with("`a-[1` does not name aggregators: "));
+        let errors = ["sampler", "a-[3-4]"].map(|text| named(text).unwrap_err() + "\n");
+        golden::compare("ctrl/plan-unknown-names.txt", &errors.concat());
+        assert!(named("a-[1").unwrap_err().starts_with("`a-[1`"));
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn print(text: &str) -> anyhow::Result<bool> {
     let mut output = anstream::stdout().lock();
     match output.write_all(text.as_bytes()).and_then(|()| output.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
-        printed => printed.map(|()| true).context("cannot print"),
+        printed => printed.map(|()| true).context("cannot write to standard output"),
     }
 }
 
@@ -34,7 +34,7 @@ pub(super) fn json(value: &impl Serialize) -> serde_json::Result<String> {
 /// Warns whoever gets a YAML with passwords.
 pub(super) fn warn_of_secrets(yaml: &str) {
     if secrets::are_in(yaml) {
-        errln!("warning: passwords are in this YAML: keep it where only you can read it");
+        errln!("warning: this YAML contains passwords. Store it in a file that only you can read");
     }
 }
 
@@ -48,7 +48,7 @@ const TICK: Duration = Duration::from_millis(100);
 const WITHOUT_END: &str = "{spinner} {msg} ({elapsed})";
 
 /// The line once it is known how much there is to do.
-const WITH_END: &str = "{spinner} {msg} [{bar:30}] {percent}% ({elapsed}, {eta} to go)";
+const WITH_END: &str = "{spinner} {msg} [{bar:30}] {percent}% ({elapsed}, {eta} left)";
 
 /// A line on standard error, if that is a terminal. It says what is being done, for how long already, and how far it
 /// is.
@@ -57,7 +57,7 @@ pub(super) struct Bar(ProgressBar);
 impl Bar {
     pub(super) fn new() -> Bar {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
-        bar.set_message("talking to etcd");
+        bar.set_message("waiting for etcd");
         Bar(bar.with_style(style(WITHOUT_END)))
     }
 
@@ -93,7 +93,7 @@ impl Bar {
 fn describe(progress: &Progress) -> (String, Option<(u64, u64)>) {
     match progress {
         Progress::Waiting { owner } => (format!("waiting for another maestro_ctrl ({owner})"), None),
-        Progress::Reading { keys } => (format!("reading what etcd holds: {keys} keys"), None),
+        Progress::Reading { keys } => (format!("reading from etcd ({keys} keys so far)"), None),
         Progress::Writing { done, total } => {
             (format!("writing {done} of {total} keys"), Some((*done as u64, *total as u64)))
         }
@@ -111,11 +111,15 @@ mod tests {
     #[test]
     fn says_what_is_being_done_and_how_far_it_is() {
         let waiting = Progress::Waiting { owner: "process 4711 on node-9".to_owned() };
-        assert_eq!(describe(&waiting), ("waiting for another maestro_ctrl (process 4711 on node-9)".to_owned(), None));
         let reading = Progress::Reading { keys: 20_000 };
-        assert_eq!(describe(&reading), ("reading what etcd holds: 20000 keys".to_owned(), None));
         let writing = Progress::Writing { done: 128, total: 512 };
-        assert_eq!(describe(&writing), ("writing 128 of 512 keys".to_owned(), Some((128, 512))));
+        for (progress, detail, expected) in
+            [(waiting, "process 4711 on node-9", None), (reading, "20000", None), (writing, "128", Some((128, 512)))]
+        {
+            let (text, part) = describe(&progress);
+            assert!(text.contains(detail), "{text}");
+            assert_eq!(part, expected);
+        }
     }
 
     #[test]

@@ -110,15 +110,16 @@ impl Running {
         let path = copy.display();
         match read_copy(copy) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                Err(anyhow!("cannot read {path}: {error}. Run this command as root or as the user of maestro"))
+                Err(anyhow!("cannot read {path}: {error}. Run this command as root or as the user that runs maestro"))
             }
             _ if !is_same_directory => Err(anyhow!(
-                "the maestro at {address} sees another directory at {} than this command does. If maestro runs in a \
+                "the maestro at {address} and this command see different directories at {}. If maestro runs in a \
                  container, run this command in that container",
                 directory.display()
             )),
             Err(error) => Err(anyhow!(
-                "cannot read {path}, the copy of the configuration: {error}. If `maestro_ctrl --address {} status` \
+                "cannot read maestro's copy of the configuration, {path}: {error}. If `maestro_ctrl --address {} \
+                 status` \
                  reports no problem with the state directory, send maestro SIGHUP to write the copy again",
                 shell_quoted(address)
             )),

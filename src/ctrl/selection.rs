@@ -48,14 +48,14 @@ pub(super) struct SeveralClusters(pub(super) Vec<LocalCluster>);
 
 impl fmt::Display for SeveralClusters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("maestro runs several clusters on this host; select one with these options:")?;
+        f.write_str("maestro is running several clusters on this host. Select a cluster with these options:")?;
         self.0.iter().try_for_each(|local| write!(f, "\n  {local}"))
     }
 }
 
 impl Selection {
     pub(super) fn yaml(&self) -> anyhow::Result<&Path> {
-        self.ldms_config.as_deref().context("--ldms_config FILE is missing")
+        self.ldms_config.as_deref().context("--ldms_config FILE is required")
     }
 
     /// The name that a load without `--prefix` gives the cluster: that of its YAML file, without the extension.

@@ -71,7 +71,8 @@ pub(super) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluste
 pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> anyhow::Result<EtcdTarget> {
     let yaml = selection.yaml()?;
     let prefix = selection.prefix.as_deref().or(selection.name_of_yaml());
-    let prefix = prefix.context("the file's name cannot name a cluster: give one with --prefix NAME")?;
+    let prefix =
+        prefix.context("cannot derive a cluster name from the file name. Specify the name with --prefix NAME")?;
     let local = local_cluster_for_loading(selection, prefix).await.context(NOTHING_WRITTEN)?;
     let finder = selection.finder_with(local.as_ref());
     let target = EtcdTarget::new(finder.store()?, prefix.to_owned(), finder);
@@ -108,7 +109,9 @@ pub(super) async fn for_discarding(selection: &Selection) -> anyhow::Result<Etcd
     if !selection.names_etcd() {
         let there = store.clusters().await?;
         let names = if there.is_empty() { "none".to_owned() } else { there.join(", ") };
-        bail!("nothing was done: say which cluster with --prefix NAME; the etcd of this machine holds {names}");
+        bail!(
+            "no cluster is specified, so nothing was changed. Add --prefix NAME (clusters in the local etcd: {names})"
+        );
     }
     let prefix = match &selection.prefix {
         Some(prefix) => prefix.clone(),
@@ -157,7 +160,8 @@ pub(super) async fn for_exempting(selection: &Selection) -> anyhow::Result<Exemp
 fn check_yaml_describes(yaml: &Path, name: &str, cluster: &Cluster) -> anyhow::Result<()> {
     if !cli::read_cluster(yaml)?.is_mostly_the_same_as(cluster) {
         bail!(
-            "{} describes other daemons than the cluster `{name}`. Select its cluster with --address, --cluster or --prefix",
+            "{} does not describe the daemons of cluster `{name}`. Select the file's cluster with --address, --cluster \
+             or --prefix",
             yaml.display()
         );
     }
@@ -207,8 +211,8 @@ async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
         Some(prefix) => prefix,
         None => match prefix_in_etcd(selection, &store).await {
             Err(error) if is_search && !selection.names_etcd() && is_unreachable(&error) => bail!(
-                "no maestro is running on this host, and {error}. With etcd, give --cluster FILE. Without etcd, run \
-                 this command on the host of maestro while maestro is running"
+                "no maestro is running on this host, and {error}. With etcd, give --cluster FILE. Without etcd, start \
+                 maestro first, and run this command on the same host"
             ),
             prefix => prefix?,
         },
@@ -265,12 +269,12 @@ pub async fn explain_missing_etcd(selection: &Selection, error: anyhow::Error) -
     }
     match (Running::find(&selection.finder()).await, selection.discovered()) {
         (Ok(running), _) if running.reads_file() => anyhow!(
-            "this needs etcd, and maestro works with {} here: the file is its configuration, and what keeps former \
-             versions of it, such as git, has its history",
+            "this command requires etcd, but maestro is reading {} directly. Edit that file to change the \
+             configuration, and use version control to track it",
             running.cluster().unwrap_or_default()
         ),
         (_, Ok(Some(local @ LocalCluster { source: LocalSource::Etcd { etcd_file: Some(_), .. }, .. }))) => {
-            anyhow!("{error:#}; the maestro of this machine uses {local}")
+            anyhow!("{error:#}. To use the etcd cluster of the maestro on this host, add {local}")
         }
         _ => error,
     }
@@ -333,7 +337,7 @@ impl EtcdTarget {
             || members.iter().any(|member| member.to_string() == address);
         match instances.first() {
             Some(instance) if !is_known => bail!(
-                "no maestro responds at {address}, and `{}` is run by another maestro, on {}. Correct or omit \
+                "no maestro responds at {address}, and `{}` is managed by a maestro instance on {}. Correct or omit \
                  --address and MAESTRO_ADDRESS",
                 self.prefix,
                 instance.host

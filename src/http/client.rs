@@ -146,6 +146,6 @@ mod tests {
         let asked = Instant::now();
         let error = ask::<()>(&address, "/status", None, Duration::from_secs(20)).await.unwrap_err();
         assert!(asked.elapsed() < Duration::from_secs(5), "{error}");
-        assert!(error.to_string().ends_with("no connection within 2 s"), "{error}");
+        assert!(matches!(&error, AskError::Unreachable { reason, .. } if reason.contains("2 s")), "{error}");
     }
 }

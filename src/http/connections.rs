@@ -84,7 +84,7 @@ impl Connections {
         let responding = respond(stream, router, stalled_since.clone());
         let task = self.tasks.spawn(async move {
             let end = timeout(CONNECTION_TIMEOUT, responding).await;
-            debug!(?end, "a client has gone");
+            debug!(?end, "HTTP connection closed");
         });
         self.clients.push((task, stalled_since));
     }
@@ -93,7 +93,7 @@ impl Connections {
 /// Serves the routes until the future is dropped.
 pub(super) async fn serve(listener: TcpListener, router: Router) {
     if let Err(error) = SockRef::from(&listener).listen(LISTEN_QUEUE) {
-        debug!("the listen queue keeps its default length: {error}");
+        debug!("cannot enlarge the HTTP listen queue: {error}");
     }
     let mut connections = Connections::default();
     loop {
@@ -103,7 +103,7 @@ pub(super) async fn serve(listener: TcpListener, router: Router) {
                 connections.add(stream, router.clone());
             }
             Err(error) => {
-                debug!("no client can connect: {error}");
+                debug!("cannot accept an HTTP connection: {error}");
                 sleep(RETRY_INTERVAL).await;
             }
         }

@@ -64,7 +64,7 @@ fn is_part_of_foreign_page(headers: &HeaderMap) -> bool {
 /// Refuses a question whose `Host` is not this machine, or that a foreign web page asks.
 pub(super) async fn refuse_foreign(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) -> Response {
     if is_part_of_foreign_page(request.headers()) {
-        return (StatusCode::FORBIDDEN, "maestro does not answer other web pages\n").into_response();
+        return (StatusCode::FORBIDDEN, "maestro does not accept cross-site requests\n").into_response();
     }
     // Only old clients that are no browsers send none.
     if request.headers().get(HOST).is_none_or(|host| hosts.has(host.to_str().unwrap_or_default())) {

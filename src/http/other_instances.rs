@@ -49,7 +49,7 @@ pub(super) async fn all_groups(
         return Ok(groups);
     }
     let missing = missing.into_iter().map(Name::as_str).collect::<Vec<_>>().join(" and ");
-    Err(format!("no maestro that answers plans {missing}, see `maestro_ctrl status`{}", reasons.concat()))
+    Err(format!("no responding maestro instance manages {missing}{}. Check `maestro_ctrl status`", reasons.concat()))
 }
 
 /// Asks each of the other instances for what it knows itself.
@@ -63,7 +63,12 @@ async fn ask_all<T: DeserializeOwned + Send + 'static>(
         asking.spawn(async move {
             let answer = match address {
                 Some(address) => client::ask(&address, &path, Some(&cluster), PATIENCE).await,
-                None => return (maestro, Err("it does not listen for others, see its --listen".to_owned())),
+                None => {
+                    return (
+                        maestro,
+                        Err("other instances cannot query this instance; check its --listen option".to_owned()),
+                    );
+                }
             };
             (maestro, answer.map_err(|error| error.to_string()))
         });
