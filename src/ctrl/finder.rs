@@ -282,7 +282,7 @@ fn way_to(Instance { host, is_here, address, .. }: &Instance) -> Result<String, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forecast::golden;
+    use crate::golden;
 
     #[test]
     fn an_instance_that_cannot_be_asked_from_here_is_told_with_a_cure() {

@@ -41,8 +41,8 @@ const STRICT: [&str; 2] = ["blob_msg_writer", SILENT_AFTER_REFUSAL];
 /// When this plugin has refused its configuration, the next `config` of any instance of it is never answered, nor is
 /// anything that is sent to the daemon after that (measured on the lines 4.5 and 4.5.1).
 const SILENT_AFTER_REFUSAL: &str = "blob_stream_writer";
-const SILENCE: &str = "config is not sent: the plugin has refused an earlier one, and ldmsd would never answer again. \
-                       Restart this ldmsd";
+const SILENCE: &str = "config was not sent, because this plugin rejected an earlier configuration and another would hang \
+         ldmsd. Restart this ldmsd";
 
 /// The option of a plugin that says who may read its metric sets.
 const PERMISSION: &str = "perm=";

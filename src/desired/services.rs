@@ -12,8 +12,8 @@ use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 
 /// The object exists already, which is what was wanted.
 const EXISTS: &[i32] = &[17];
-const LISTENS_OTHERWISE: &str = "listen is not sent: ldmsd listens there already, and takes another authentication, \
-                                 `quota` or `rx_rate` when it starts. Restart this ldmsd";
+const LISTENS_OTHERWISE: &str = "listen was not sent, because ldmsd is already listening there and applies a new authentication, \
+         `quota` or `rx_rate` only at startup. Restart this ldmsd";
 /// The object does not exist any more.
 const GONE: &[i32] = &[2];
 

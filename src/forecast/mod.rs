@@ -4,9 +4,6 @@
 
 mod configured;
 pub mod consequences;
-#[cfg(test)]
-#[path = "../../tests/golden/compare.rs"]
-pub mod golden;
 
 use std::collections::{BTreeMap, BTreeSet};
 

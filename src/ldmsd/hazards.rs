@@ -51,42 +51,43 @@ const NO_SUCH_POLICY: i32 = 2;
 const NOT_IMPLEMENTED: i32 = 38;
 
 /// A command that is not sent because of what it would do to the daemon.
-///
-/// If the command is part of a configuration change, the message becomes part of a condition key and must not change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Hazard {
     /// `set_stats` to the 4.4 line.
     #[error("set_stats was not sent, because it crashes ldmsd 4.4 unless the `summary` attribute is given")]
     SetStats,
     /// A sampler that would run without a pause.
-    #[error("start is not sent with an interval of {interval}: the daemon dies of it")]
+    #[error("start was not sent, because an interval of {interval} crashes ldmsd")]
     NoInterval { interval: String },
     /// A push updater on the development line.
-    #[error(
-        "updtr_add push is not sent: this daemon, of the development line of LDMS, dies of the first set pushed to it"
-    )]
+    #[error("updtr_add was not sent, because push updaters crash an ldmsd of the development branch")]
     Push,
     /// A sampler that is to sample before the full interval.
-    #[error("start is not sent with the offset {offset}: a sampler of ldmsd 4.4 then samples without pause")]
+    #[error("start was not sent, because the offset {offset} makes ldmsd 4.4 sample continuously")]
     NegativeOffset { offset: String },
     /// A push updater on a daemon that may be of the development line.
     #[error(
-        "updtr_add push is not sent before strgp_pi_stats has told the daemon's line: the development line dies of it"
+        "updtr_add was not sent, because push updaters crash the development branch and the version of this \
+         ldmsd is not yet known"
     )]
     PushToUnknownLine,
     /// Ending the subscription of a stream.
     #[error(
-        "prdcr_unsubscribe is not sent: the daemon dies where a message subscription came after that of the stream"
+        "prdcr_unsubscribe was not sent, because it crashes ldmsd if a message subscription was added after \
+         the stream subscription"
     )]
     Unsubscribe,
     /// Statistics of transports.
     #[error("xprt_stats was not sent, because it crashes an ldmsd that has ever failed to listen on an address")]
     TransportStatistics,
     /// A storage policy that exists.
-    #[error("strgp_add is not sent: {policy} exists, and would be deleted if it is stopped; send strgp_del first")]
+    #[error(
+        "strgp_add was not sent, because storage policy {policy} already exists and ldmsd would delete a \
+         stopped policy. Send strgp_del first"
+    )]
     PolicyExists { policy: String },
     /// A storage policy that may exist already.
-    #[error("strgp_add is not sent before strgp_status has told whether {policy} exists: if so it might be deleted")]
+    #[error("strgp_add was not sent, because storage policy {policy} may already exist and could be deleted")]
     PolicyUnknown { policy: String },
     /// The sets of one producer.
     #[error(
@@ -105,14 +106,14 @@ pub enum Hazard {
     NoAnswer(Verb),
     /// A regular expression that takes too much memory.
     #[error(
-        "{verb} is not sent: a regular expression of {alternatives} alternatives takes a daemon gigabytes; \
-         send several with at most {MOST_ALTERNATIVES}"
+        "{verb} was not sent, because a regular expression with {alternatives} alternatives makes ldmsd use \
+         gigabytes of memory. Use several expressions with at most {MOST_ALTERNATIVES}"
     )]
     LongExpression { verb: Verb, alternatives: usize },
     /// A match list that takes too much time.
     #[error(
-        "updtr_match_add is not sent more than {MOST_MATCHES} times for updater {updater}, which would leave the daemon \
-         no time for anything else: send regular expressions with alternatives"
+        "updtr_match_add was not sent, because more than {MOST_MATCHES} expressions for updater {updater} \
+         would overload ldmsd. Combine the expressions with `|`"
     )]
     LongMatchList { updater: String },
 }

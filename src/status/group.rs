@@ -234,7 +234,7 @@ impl fmt::Display for Why {
             Why::NotPlanned => "maestro has not assigned an aggregator yet",
             Why::Unknown => "the maestro instance for its group is not responding",
             Why::NoAggregator => "no aggregator of the group is up",
-            Why::AggregatorSilent => "the aggregator is not responding, but may still be collecting",
+            Why::AggregatorSilent => "its aggregator is unresponsive, so collection cannot be confirmed",
             Why::DaemonDown { reason } => return write!(f, "its daemon is down ({reason})"),
             Why::NotConnected => "the aggregator is not connected",
             Why::NoSets => "connected, but the daemon has no metric sets",

@@ -7,6 +7,7 @@ mod closed_pipes;
 mod cluster_selection;
 mod concurrent_commands;
 mod configuring;
+mod diff_json;
 mod drain_retention;
 mod draining;
 mod etcd_access;

@@ -3,7 +3,7 @@
 use super::ChangeKind::*;
 use super::Consequence::*;
 use super::*;
-use crate::forecast::golden;
+use crate::golden;
 use crate::spec;
 
 const PROGRAMS: &str = include_str!("../../../tests/fixtures/programs/cluster.yaml");

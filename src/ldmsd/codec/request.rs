@@ -35,14 +35,14 @@ pub struct Request {
     pub attributes: Vec<WireAttribute>,
 }
 
-/// A command that cannot be encoded. The messages become part of condition keys and must not change.
+/// A command that cannot be encoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
     /// The daemon has no such command.
-    #[error("a daemon of the LDMS 4.4 line has no command {0}")]
+    #[error("ldmsd 4.4 does not support the command {0}")]
     Verb(Verb),
     /// The daemon has no such attribute, and without it the command would mean something else.
-    #[error("{verb}: a daemon of the LDMS 4.4 line has no attribute {attribute}")]
+    #[error("{verb}: ldmsd 4.4 does not support the attribute {attribute}")]
     Attribute { verb: Verb, attribute: Attribute },
     /// A value contains a NUL, which would end it on the wire.
     #[error("{verb}: the value of {attribute} contains a NUL")]

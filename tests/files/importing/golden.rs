@@ -1,8 +1,6 @@
 //! The wording of the remarks, compared with `tests/golden/import/remarks.txt`.
 
-#[path = "../../golden/compare.rs"]
-#[expect(unreachable_pub, reason = "it belongs to several test programs")]
-mod compare;
+use crate::compare;
 
 use super::{AGGREGATOR, imported, storing};
 
