@@ -101,20 +101,20 @@ mod tests {
     use crate::notation::MonoTime;
 
     /// Returns the warning for two aggregators that each have 512 kB, of which `free_kb` are free.
-    fn warning_with(free_kb: f64) -> Option<String> {
+    fn warning_with(free_kb: f64) -> Option<SetMemoryLow> {
         let memory = SetMemory { sets: 80, total_kb: 512.0, free_kb };
         let mut copies = SetCopies::default();
         copies.record(Collected { memory: Some(memory), ..Collected::default() }, MonoTime::ORIGIN);
         let names = ["agg-1", "agg-2"].map(Name::from);
         let aggregators = names.each_ref().map(|name| (name, &copies));
-        memory_warning(&"agg-[1-2]".into(), &aggregators).map(|fact| fact.what)
+        memory_warning(&"agg-[1-2]".into(), &aggregators).map(|warning| warning.details.get().cloned().unwrap())
     }
 
     #[test]
     fn warning_is_given_if_a_failover_would_run_out_of_memory() {
-        let expected =
-            "the others of agg-[1-2] cannot take over all from agg-2: 320 kB of metric sets, room for 192 kB";
-        assert_eq!(warning_with(192.0).as_deref(), Some(expected));
-        assert_eq!(warning_with(300.0), None);
+        let warning = warning_with(192.0).unwrap();
+        assert_eq!((warning.group.as_str(), warning.aggregator.as_str()), ("agg-[1-2]", "agg-2"));
+        assert_eq!((warning.needed_kb, warning.free_kb), (320.0, 192.0));
+        assert!(warning_with(300.0).is_none());
     }
 }

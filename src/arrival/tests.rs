@@ -8,6 +8,10 @@ use serde::Deserialize;
 use super::*;
 use crate::agent::Collected;
 use crate::cluster::{Cluster, MatchField, SetMatch};
+use crate::facts::catalog::metric_sets::{AffectedSets, SetMemoryFull, SetNameConflict, SetsNotPulled};
+use crate::facts::catalog::storage::{
+    DecompositionNoRows, DecompositionRequired, SchemaMismatch, StoreSite, StoreStalled,
+};
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, SetMemory, SetState, Stored, StoredSet};
 use crate::notation::Name;
@@ -26,14 +30,22 @@ struct Responses {
     prdcr_set_status: Vec<CollectedSet>,
 }
 
-#[derive(Debug, PartialEq)]
-struct Problem {
-    summary: String,
-    missing_sets: usize,
+/// Returns the details of the only problem, which must be of type `T` and have this number of missing sets.
+fn only<T: Clone + 'static>(problems: &[MissingSets], missing_sets: usize) -> T {
+    let [problem] = problems else { panic!("expected one problem: {problems:?}") };
+    assert_eq!(problem.sets.len(), missing_sets);
+    problem.condition.details.get().cloned().unwrap_or_else(|| panic!("unexpected {}", problem.condition.code))
 }
 
-fn problem(summary: &str, missing_sets: usize) -> Problem {
-    Problem { summary: summary.to_owned(), missing_sets }
+fn assert_none(problems: &[MissingSets]) {
+    assert!(problems.is_empty(), "{problems:?}");
+}
+
+/// Asserts that `top` does not store the meminfo sets of these samplers.
+fn assert_unstored(site: &StoreSite, sets: &AffectedSets, samplers: &str) {
+    assert_eq!(site.aggregator, "top");
+    assert_eq!(sets.schemas.folded(), "meminfo");
+    assert_eq!(sets.samplers.folded(), samplers);
 }
 
 /// A cluster in which `agg-[1-2]` collect from four nodes, and `top` collects from `agg-[1-2]`.
@@ -59,12 +71,12 @@ impl Fixture {
         Fixture { cluster: spec::read_cluster("cluster.yaml", CLUSTER_YAML).0.unwrap(), copies }
     }
 
-    fn problems(&self) -> Vec<Problem> {
+    fn problems(&self) -> Vec<MissingSets> {
         self.problems_with_metrics(&|_, _| None)
     }
 
     /// Checks both groups, with `metrics_of` as [`Level::metrics_of`].
-    fn problems_with_metrics(&self, metrics_of: &dyn Fn(&Name, &str) -> Option<u64>) -> Vec<Problem> {
+    fn problems_with_metrics(&self, metrics_of: &dyn Fn(&Name, &str) -> Option<u64>) -> Vec<MissingSets> {
         let mut problems = Vec::new();
         let mut upstream_sets = BTreeMap::new();
         for name in ["agg-[1-2]", "top"].map(Name::from) {
@@ -84,9 +96,7 @@ impl Fixture {
                 metrics_of,
                 wanted_by: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
             });
-            for MissingSets { fact, sets, .. } in group_by_cause(&name, missing, &aggregators) {
-                problems.push(problem(&fact.what, sets.len()));
-            }
+            problems.extend(group_by_cause(&name, missing, &aggregators));
             upstream_sets = arrived;
         }
         problems
@@ -95,19 +105,22 @@ impl Fixture {
 
 #[test]
 fn nothing_is_reported_while_all_sets_arrive() {
-    assert_eq!(Fixture::replay("good").problems(), []);
+    assert_none(&Fixture::replay("good").problems());
 }
 
 #[test]
 fn full_memory_is_reported_with_the_missing_sets() {
-    let summary = "there is no memory left on top for metric sets: 14 of 40 are missing, of node-[3-4]";
-    assert_eq!(Fixture::replay("a").problems(), [problem(summary, 14)]);
+    let full: SetMemoryFull = only(&Fixture::replay("a").problems(), 14);
+    assert_eq!(full.aggregator, "top");
+    assert_eq!((full.sets.listed, full.offered), (14, 40));
+    assert_eq!(full.sets.samplers.folded(), "node-[3-4]");
 }
 
 #[test]
 fn sets_with_the_same_name_are_reported_once() {
-    let summary = "one name, `same/loadavg`, is given to metric sets of node-[1-4]: only those of one of them arrive";
-    assert_eq!(Fixture::replay("d").problems(), [problem(summary, 3)]);
+    let conflict: SetNameConflict = only(&Fixture::replay("d").problems(), 3);
+    assert_eq!(conflict.name, "same/loadavg");
+    assert_eq!(conflict.sets.samplers.folded(), "node-[1-4]");
 }
 
 #[test]
@@ -116,8 +129,10 @@ fn schema_without_an_updater_is_reported_if_a_policy_matches_it() {
     let group = fixture.cluster.groups.get_mut(&"agg-[1-2]".into()).unwrap();
     group.updaters[0].sets = vec![SetMatch { regex: "^(meminfo|loadavg)$".into(), field: MatchField::Schema }];
 
-    let summary = "nobody fetches vmstat of node-[1-4], which policy vmstat of top is to store";
-    assert_eq!(fixture.problems(), [problem(summary, 4)]);
+    let not_pulled: SetsNotPulled = only(&fixture.problems(), 4);
+    assert_eq!(not_pulled.policy, "policy vmstat of top");
+    assert_eq!(not_pulled.sets.schemas.folded(), "vmstat");
+    assert_eq!(not_pulled.sets.samplers.folded(), "node-[1-4]");
 }
 
 fn stored_samples(samples: u64) -> StoredSet {
@@ -141,7 +156,7 @@ fn sets_one_second_later(copies: &SetCopies) -> Vec<CollectedSet> {
 
 /// Returns the problems after four seconds in which new samples arrive on `top`. Its meminfo policy stores every sample
 /// of `node-1`. `stored_of_others` takes the elapsed seconds, and returns what the policy reports for the other nodes.
-fn store_problems(stored_of_others: impl Fn(u64) -> Option<StoredSet>) -> Vec<Problem> {
+fn store_problems(stored_of_others: impl Fn(u64) -> Option<StoredSet>) -> Vec<MissingSets> {
     let mut fixture = Fixture::replay("good");
     let copies = fixture.copies.get_mut(&Name::from("top")).unwrap();
     let policy_status = r#"[{"name":"meminfo","schema":"meminfo","state":"RUNNING"}]"#;
@@ -163,26 +178,33 @@ fn store_problems(stored_of_others: impl Fn(u64) -> Option<StoredSet>) -> Vec<Pr
 
 #[test]
 fn nothing_is_reported_while_all_sets_are_stored() {
-    assert_eq!(store_problems(|second| Some(stored_samples(second))), []);
+    assert_none(&store_problems(|second| Some(stored_samples(second))));
 }
 
 #[test]
 fn sets_that_never_produce_rows_are_reported() {
-    let expected = [problem("meminfo of node-[2-4] is not stored on top", 3)];
-    assert_eq!(store_problems(|_| None), expected);
-    assert_eq!(store_problems(|_| Some(StoredSet { is_decomposed: true, ..StoredSet::default() })), expected);
+    let mismatch: SchemaMismatch = only(&store_problems(|_| None), 3);
+    assert!(mismatch.is_confirmed);
+    assert_unstored(&mismatch.site, &mismatch.sets, "node-[2-4]");
+
+    let problems = store_problems(|_| Some(StoredSet { is_decomposed: true, ..StoredSet::default() }));
+    let no_rows: DecompositionNoRows = only(&problems, 3);
+    assert_unstored(&no_rows.site, &no_rows.sets, "node-[2-4]");
 }
 
 #[test]
 fn store_that_stops_taking_samples_is_reported() {
     let problems = store_problems(|second| Some(stored_samples(second.min(2))));
-    assert_eq!(problems, [problem("no new samples of meminfo of node-[2-4] are stored on top", 3)]);
+    let stalled: StoreStalled = only(&problems, 3);
+    assert_unstored(&stalled.site, &stalled.sets, "node-[2-4]");
 }
 
 #[test]
 fn dropped_set_with_lists_is_reported_for_its_whole_schema() {
     let problems = store_problems(|second| Some(StoredSet { is_dropped: true, ..stored_samples(second) }));
-    assert_eq!(problems, [problem("meminfo of node-[1-4] is not stored on top", 4)], "all have the same lists");
+    // All sets of the schema have the same lists.
+    let required: DecompositionRequired = only(&problems, 4);
+    assert_unstored(&required.site, &required.sets, "node-[1-4]");
 }
 
 #[test]
@@ -194,12 +216,12 @@ fn differing_metrics_predict_unstored_sets_if_the_daemon_reports_no_progress() {
     let problems_if_different = |samplers: &[&str]| {
         fixture.problems_with_metrics(&|sampler, _| Some(u64::from(samplers.contains(&sampler.as_str()))))
     };
-    let summary =
-        |samplers| format!("not all of meminfo is stored on top: {samplers} and the others differ in its metrics");
-    assert_eq!(problems_if_different(&["node-3"]), [problem(&summary("node-3"), 1)]);
-    assert_eq!(
-        problems_if_different(&["node-1", "node-2"]),
-        [problem(&summary("node-[3-4]"), 2)],
-        "either half may be the one that is not stored"
-    );
+    let one: SchemaMismatch = only(&problems_if_different(&["node-3"]), 1);
+    assert!(!one.is_confirmed);
+    assert_unstored(&one.site, &one.sets, "node-3");
+
+    // Either half may be the one that is not stored.
+    let half: SchemaMismatch = only(&problems_if_different(&["node-1", "node-2"]), 2);
+    assert!(!half.is_confirmed);
+    assert_unstored(&half.site, &half.sets, "node-[3-4]");
 }

@@ -129,6 +129,8 @@ mod tests {
     use super::*;
     use crate::cluster::StoragePolicy;
     use crate::controller::fakes::{at, balanced, name};
+    use crate::facts::ConditionId;
+    use crate::facts::catalog::storage::StoragePolicyMatchesNothing;
 
     #[test]
     fn policy_for_a_missing_schema_is_found_after_the_delay_and_checked_again() {
@@ -141,8 +143,8 @@ mod tests {
         assert!(audit.poll(&state, at(109).mono).is_empty());
 
         let [result] = audit.poll(&state, at(110).mono).try_into().unwrap();
-        let kinds: Vec<FindingKind> = result.findings.into_iter().map(|finding| finding.kind).collect();
-        assert_eq!(kinds, [FindingKind::UnmatchedPolicy(name("load"))]);
+        let ids: Vec<ConditionId> = result.findings.into_iter().map(|finding| finding.id).collect();
+        assert_eq!(ids, [ConditionId::new(StoragePolicyMatchesNothing::CODE, "load")]);
         assert_eq!(audit.next_deadline(), Some(at(130).mono));
     }
 }

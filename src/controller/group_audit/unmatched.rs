@@ -151,10 +151,11 @@ mod tests {
     use super::*;
     use crate::cluster::SetMatch;
     use crate::controller::fakes::{cluster, producer};
+    use crate::controller::finding::Extent;
     use crate::ldmsd::observation::SetState;
 
-    /// Changes a group whose aggregator collects meminfo and loadavg, and returns the advice of its findings.
-    fn advice_after(change: impl FnOnce(&mut AggregatorGroup)) -> Vec<String> {
+    /// Changes a group whose aggregator collects meminfo and loadavg, and returns its findings of type `T`.
+    fn findings_after<T: Clone + 'static>(change: impl FnOnce(&mut AggregatorGroup)) -> Vec<T> {
         let mut group = cluster(3, 1).groups.values().next().unwrap().clone();
         change(&mut group);
         let set = |schema: &str| ObservedProducerSet {
@@ -165,11 +166,12 @@ mod tests {
         let collected = ObservedProducer { sets: vec![set("meminfo"), set("loadavg")], ..producer(true, 0, 0) };
         let producers = BTreeMap::from([("s-1-ep".into(), collected)]);
         let observed = Observation { producers, ..Observation::default() };
-        find(&group, &[&observed], Some(BTreeSet::new())).into_iter().map(|finding| finding.advice).collect()
+        let details = |finding: &Finding| finding.condition(Extent::default()).details.get::<T>().unwrap().clone();
+        find(&group, &[&observed], Some(BTreeSet::new())).iter().map(details).collect()
     }
 
-    fn storing(schema: Option<&str>, regex: Option<&str>) -> Vec<String> {
-        advice_after(|group| {
+    fn storing(schema: Option<&str>, regex: Option<&str>) -> Vec<Mismatch> {
+        let findings: Vec<StoragePolicyMatchesNothing> = findings_after(|group| {
             let policy = StoragePolicy {
                 name: "load".into(),
                 plugin: "csv".into(),
@@ -178,38 +180,41 @@ mod tests {
                 ..StoragePolicy::default()
             };
             group.stores.insert("load".into(), policy);
-        })
+        });
+        findings.into_iter().map(|finding| finding.mismatch).collect()
+    }
+
+    fn updating(producers: &str, field: MatchField, regex: &str) -> Vec<Mismatch> {
+        let findings: Vec<UpdaterMatchesNothing> = findings_after(|group| {
+            group.updaters[0].producers = vec![producers.to_owned()];
+            group.updaters[0].sets = vec![SetMatch { regex: regex.into(), field }];
+        });
+        findings.into_iter().map(|finding| finding.mismatch).collect()
+    }
+
+    fn mistyped(field: MatchedField, pattern: &str, suggestion: &str) -> Mismatch {
+        Mismatch { field, pattern: pattern.into(), suggestion: Some(suggestion.into()), existing: NameSet::default() }
     }
 
     #[test]
     fn policy_for_a_missing_schema_gets_a_suggestion() {
-        let none = "none of the metric sets there has";
-        let mistyped = format!("{none} the schema `laodavg`; did you mean `loadavg`?");
-        assert_eq!(storing(Some("laodavg"), None), [mistyped]);
-        let other = format!("{none} the schema `vmstat`; there are loadavg,meminfo");
-        assert_eq!(storing(Some("vmstat"), None), [other]);
-        let expression = format!("{none} a schema that matches `^memnfo.*`; did you mean `meminfo`?");
-        assert_eq!(storing(None, Some("^memnfo.*")), [expression]);
-        assert_eq!(
-            [storing(Some("loadavg"), None), storing(None, Some("avg$")), storing(Some("${S}"), None)].concat(),
-            [""; 0]
-        );
+        assert_eq!(storing(Some("laodavg"), None), [mistyped(MatchedField::Schema, "laodavg", "loadavg")]);
+        let existing = ["loadavg", "meminfo"].map(Name::from).into_iter().collect();
+        let unknown = Mismatch { field: MatchedField::Schema, pattern: "vmstat".into(), suggestion: None, existing };
+        assert_eq!(storing(Some("vmstat"), None), [unknown]);
+        assert_eq!(storing(None, Some("^memnfo.*")), [mistyped(MatchedField::Schema, "^memnfo.*", "meminfo")]);
+        assert_eq!(storing(Some("loadavg"), None), []);
+        assert_eq!(storing(None, Some("avg$")), []);
+        assert_eq!(storing(Some("${S}"), None), []);
     }
 
     #[test]
     fn updater_that_matches_nothing_gets_a_suggestion() {
-        let updating = |producers: &str, field, regex: &str| {
-            advice_after(|group| {
-                group.updaters[0].producers = vec![producers.to_owned()];
-                group.updaters[0].sets = vec![SetMatch { regex: regex.into(), field }];
-            })
-        };
-        assert_eq!(updating(".*", MatchField::Schema, "load"), [""; 0]);
-        let sets =
-            "none of the metric sets of its producers has a schema that matches `laodavg`; did you mean `loadavg`?";
-        assert_eq!(updating(".*", MatchField::Schema, "laodavg"), [sets]);
-        let producers = "the name of no producer there matches `^t-1-ep$`; did you mean `s-1-ep`?";
-        assert_eq!(updating("^t-1-ep$", MatchField::Instance, ".*"), [producers]);
-        assert_eq!(updating("^s-2-ep$", MatchField::Schema, "x"), [""; 0], "that producer may be down");
+        assert_eq!(updating(".*", MatchField::Schema, "load"), []);
+        let schema = mistyped(MatchedField::Schema, "laodavg", "loadavg");
+        assert_eq!(updating(".*", MatchField::Schema, "laodavg"), [schema]);
+        let producer = mistyped(MatchedField::Producer, "^t-1-ep$", "s-1-ep");
+        assert_eq!(updating("^t-1-ep$", MatchField::Instance, ".*"), [producer]);
+        assert_eq!(updating("^s-2-ep$", MatchField::Schema, "x"), [], "that producer may be down");
     }
 }
