@@ -6,8 +6,10 @@ use std::sync::Arc;
 use super::state::ClusterState;
 use crate::cluster::Cluster;
 use crate::facts::ClusterEvent;
-use crate::notation::words::many;
-use crate::notation::{MonoTime, Name, excerpt, hostlist};
+use crate::facts::catalog::events::reconfiguration::{
+    ConfigApplied, DaemonsRemoved, PluginChangesApplied, StandbyDisabled,
+};
+use crate::notation::{MonoTime, Name};
 
 #[derive(Debug, Default)]
 pub(super) struct Configuration {
@@ -44,30 +46,22 @@ impl Configuration {
             && let Some(affected) = self.cluster.rescheduled_since(&previous)
         {
             let daemons: Vec<Name> = affected.into_iter().filter(|name| state.daemons.manages(name)).cloned().collect();
-            let summary = match daemons.len() {
-                0 => "nothing is to be changed".to_owned(),
-                count => format!("other plugin options or intervals on {}", many(count, "daemon")),
-            };
-            return ConfigChange::Plugins { daemons, event: applied(&summary) };
+            let event = PluginChangesApplied { daemons: daemons.len() }.into();
+            return ConfigChange::Plugins { daemons, event };
         }
         let warnings = if state.settings.standby { standby_warnings(&previous, &self.cluster) } else { Vec::new() };
-        ConfigChange::Full { warnings, event: applied(&summary_of(&self.cluster)) }
+        ConfigChange::Full { warnings, event: applied_event(&self.cluster) }
     }
 }
 
-fn applied(summary: &str) -> ClusterEvent {
-    ClusterEvent::info(format!("configuration taken: {summary}"))
-}
-
-fn summary_of(cluster: &Cluster) -> String {
-    let managed = cluster.daemons.values().filter(|daemon| daemon.control_endpoint().is_some()).count();
-    let producers: usize = cluster.groups.values().map(|group| group.producers.len()).sum();
-    format!(
-        "{} ({managed} managed), {}, {}",
-        many(cluster.daemons.len(), "daemon"),
-        many(cluster.groups.len(), "aggregator group"),
-        many(producers, "producer")
-    )
+fn applied_event(cluster: &Cluster) -> ClusterEvent {
+    ConfigApplied {
+        daemons: cluster.daemons.len(),
+        managed: cluster.daemons.values().filter(|daemon| daemon.control_endpoint().is_some()).count(),
+        groups: cluster.groups.len(),
+        producers: cluster.groups.values().map(|group| group.producers.len()).sum(),
+    }
+    .into()
 }
 
 /// Warns of each group that can no longer have standby producers, because it now has subscriptions.
@@ -79,25 +73,16 @@ fn standby_warnings(previous: &Cluster, current: &Cluster) -> Vec<ClusterEvent> 
         .groups
         .keys()
         .filter(|group| excludes_standbys(current, group) && !excludes_standbys(previous, group))
-        .map(|group| {
-            ClusterEvent::warning(format!("{group} keeps no producers standing by"))
-                .advice("what it subscribes to would arrive twice")
-        })
+        .map(|group| StandbyDisabled { group: group.clone() }.into())
         .collect()
 }
 
 /// Returns the event for daemons that have been removed from the configuration. `labels` are their names or addresses.
 pub(super) fn removal_event(daemons: &BTreeSet<Name>, labels: &BTreeSet<Name>) -> Option<ClusterEvent> {
-    let (has, is) = match daemons.len() {
-        0 => return None,
-        1 => ("has", "it is"),
-        _ => ("have", "they are"),
-    };
-    let names = excerpt(&hostlist::fold(labels));
-    Some(
-        ClusterEvent::info(format!("{names} {has} left the configuration; {is} left as {is}, running until stopped"))
-            .of(daemons),
-    )
+    if daemons.is_empty() {
+        return None;
+    }
+    Some(DaemonsRemoved { daemons: daemons.iter().cloned().collect(), labels: labels.iter().cloned().collect() }.into())
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::state::{ClusterState, Connection};
 use super::view::{CollectionState, DaemonViews};
 use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::failover::StuckSetsReconnect;
 use crate::notation::{ExponentialBackoff, MonoTime, Name};
 
 /// How long the connections of a daemon are probed after the daemon returns.
@@ -103,11 +104,13 @@ impl ConnectionRepair {
             retry.not_before = now + STUCK_BACKOFF.delay(retry.attempts);
 
             let Connection { aggregator, producer } = connection;
-            let warning =
-                ClusterEvent::warning(format!("{aggregator} gets no new samples of some metric sets of {producer}"))
-                    .advice("the fetches hang. It connects to it anew")
-                    .of([&aggregator]);
-            repairs.push(Repair::Report(Box::new(warning)));
+            let warning = StuckSetsReconnect {
+                group: state.site.relations.group_of(&aggregator).cloned(),
+                aggregator: aggregator.clone(),
+                producer: producer.clone(),
+                is_paused: state.drains.is_paused(&aggregator),
+            };
+            repairs.push(Repair::Report(Box::new(warning.into())));
             repairs.push(reconnect(state, aggregator, BTreeSet::from([producer])));
         }
         repairs

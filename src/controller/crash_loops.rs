@@ -13,6 +13,7 @@ use std::time::Duration;
 use super::state::ClusterState;
 use crate::desired::Change;
 use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::failover::CrashLoop;
 use crate::ldmsd::Command;
 use crate::notation::{ExponentialBackoff, MonoTime, Name};
 
@@ -85,11 +86,8 @@ impl CrashLoopBackoff {
         }
         self.backoff_until.insert(daemon.clone(), now + delay);
         let command = history.last_command.as_ref()?.without_secrets();
-        let seconds = delay.as_secs();
-        let problem = format!("{daemon} has died {crashes} times soon after it was configured, last after `{command}`");
-        let action =
-            format!("its log may say why. It is configured again in {seconds} s, or when the configuration changes");
-        Some(ClusterEvent::warning(problem).advice(action).of([daemon]))
+        let group = state.site.relations.group_of(daemon).cloned();
+        Some(CrashLoop { daemon: daemon.clone(), group, crashes, command, backoff: delay }.into())
     }
 
     /// Shortens the backoffs in the group of an aggregator that has gone down, if no other member is up.
@@ -146,7 +144,8 @@ mod tests {
         [100, 200, 300, 400].map(|start| {
             backoff.on_changes_sent(&daemon, &changes, at(start).mono);
             backoff.on_down(&daemon, at(start + uptime).mono);
-            backoff.on_up(&state, &daemon, true, at(start + uptime).mono).is_some()
+            let event = backoff.on_up(&state, &daemon, true, at(start + uptime).mono);
+            event.is_some_and(|event| event.code == CrashLoop::CODE)
         })
     }
 

@@ -24,6 +24,7 @@ use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::Site;
 use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::failover::{AggregatorResponding, AggregatorUnresponsive, explain_unresponsive};
 use crate::notation::{MonoTime, Name};
 
 /// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
@@ -95,7 +96,8 @@ enum Phase {
     TimedOut {
         error: AgentError,
         deadline: MonoTime,
-        is_reported: bool,
+        /// The aggregator's group, once a warning has been reported.
+        reported_in: Option<Name>,
     },
     Failed {
         at: MonoTime,
@@ -177,7 +179,7 @@ impl FailureDetector {
         let deadline = if self.may_be_cut_off(site, views, aggregator, now) { now + PARTITION_GRACE } else { now };
         let Some(suspect) = self.suspects.get_mut(aggregator) else { return };
         match &mut suspect.phase {
-            Phase::Late => suspect.phase = Phase::TimedOut { error, deadline, is_reported: false },
+            Phase::Late => suspect.phase = Phase::TimedOut { error, deadline, reported_in: None },
             Phase::TimedOut { error: previous, .. } => *previous = error,
             Phase::Failed { .. } => {}
         }
@@ -186,11 +188,10 @@ impl FailureDetector {
     /// Clears an aggregator that has responded. Returns an event if [`Self::poll`] had warned about it.
     #[must_use]
     pub(super) fn on_response(&mut self, aggregator: &Name) -> Option<ClusterEvent> {
-        let Phase::TimedOut { is_reported: true, .. } = self.suspects.remove(aggregator)?.phase else { return None };
-        Some(
-            ClusterEvent::info(format!("aggregator {aggregator} answers again, and keeps its producers"))
-                .of([aggregator]),
-        )
+        let Phase::TimedOut { reported_in: Some(group), .. } = self.suspects.remove(aggregator)?.phase else {
+            return None;
+        };
+        Some(AggregatorResponding { group, aggregator: aggregator.clone() }.into())
     }
 
     pub(super) fn forget(&mut self, aggregator: &Name) {
@@ -214,7 +215,7 @@ impl FailureDetector {
                 }
             }
             if suspect.warning_deadline().is_some_and(|deadline| deadline <= now) {
-                verdicts.warnings.extend(suspect.warn(aggregator));
+                verdicts.warnings.extend(suspect.warn(site, aggregator));
             }
             if suspect.next_probe().is_some_and(|deadline| deadline <= now) {
                 suspect.last_probe = now;
@@ -234,13 +235,8 @@ impl FailureDetector {
     /// been unresponsive. Returns `None` until the warning has been reported.
     pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
         let suspect = self.suspects.get(aggregator)?;
-        let Phase::TimedOut { error, is_reported: true, .. } = &suspect.phase else { return None };
-        let explanation = if suspect.proven_alive_at.is_some() {
-            "the level above gets its samples, so it keeps its producers"
-        } else {
-            "maestro may be cut off from it, so nobody takes over yet"
-        };
-        Some((format!("{}; {explanation}", error.reason), suspect.since))
+        let Phase::TimedOut { error, reported_in: Some(_), .. } = &suspect.phase else { return None };
+        Some((explain_unresponsive(&error.reason.to_string(), suspect.proven_alive_at.is_some()), suspect.since))
     }
 
     /// Returns since when an aggregator has been unresponsive, if it has timed out and there is neither a proof of life
@@ -307,23 +303,19 @@ impl Suspect {
         Failure { daemon: aggregator.clone(), error, since: self.since }
     }
 
-    fn warn(&mut self, aggregator: &Name) -> Option<ClusterEvent> {
-        let Phase::TimedOut { error, is_reported, .. } = &mut self.phase else { return None };
-        *is_reported = true;
-        let reason = &error.reason;
-        let warning = if self.proven_alive_at.is_some() {
-            ClusterEvent::warning(format!("aggregator {aggregator} {reason}, but the level above gets its samples"))
-                .advice("maestro is cut off from it, or it is busy. It keeps its producers")
-        } else {
-            ClusterEvent::warning(format!(
-                "aggregator {aggregator} {reason}, like others of its group at the same time"
-            ))
-            .advice(
-                "maestro may be cut off from them. Nobody takes over for 30 s, or as long as the level above collects \
-                 from it",
-            )
+    fn warn(&mut self, site: &Site, aggregator: &Name) -> Option<ClusterEvent> {
+        let Phase::TimedOut { error, reported_in, .. } = &mut self.phase else { return None };
+        // A new configuration may have removed the suspect from its group.
+        let group = site.relations.group_of(aggregator).unwrap_or(aggregator);
+        *reported_in = Some(group.clone());
+        let warning = AggregatorUnresponsive {
+            group: group.clone(),
+            aggregator: aggregator.clone(),
+            reason: error.reason.to_string(),
+            is_delivering: self.proven_alive_at.is_some(),
+            grace: PARTITION_GRACE,
         };
-        Some(warning.of([aggregator]))
+        Some(warning.into())
     }
 
     /// Returns when the suspect has failed if no evidence arrives.
@@ -338,10 +330,10 @@ impl Suspect {
 
     fn warning_deadline(&self) -> Option<MonoTime> {
         match self.phase {
-            Phase::TimedOut { is_reported: false, .. } if self.proven_alive_at.is_some() => {
+            Phase::TimedOut { reported_in: None, .. } if self.proven_alive_at.is_some() => {
                 Some(self.since + WARNING_DELAY)
             }
-            Phase::TimedOut { is_reported: false, .. } => Some(MonoTime::ORIGIN),
+            Phase::TimedOut { reported_in: None, .. } => Some(MonoTime::ORIGIN),
             _ => None,
         }
     }
@@ -437,7 +429,9 @@ mod tests {
         let mut detector = FailureDetector::default();
         time_out(&mut detector, &state, "a-1", 10);
         assert!(failures(&mut detector, &state, 20).is_empty());
-        assert!(detector.on_response(&name("a-1")).is_some(), "the warning is resolved");
+        let event = detector.on_response(&name("a-1")).unwrap();
+        assert_eq!((event.code, event.is_resolved), (AggregatorUnresponsive::CODE, true));
+        assert_eq!(event.group, Some(name("a-[1-2]")));
     }
 
     #[test]

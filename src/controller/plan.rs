@@ -12,7 +12,7 @@ use crate::cluster::{AggregatorGroup, Share};
 use crate::desired::{Assignment, Site};
 use crate::facts::{ClusterEvent, Moving};
 use crate::notation::time::earlier;
-use crate::notation::{MonoTime, Name, Now};
+use crate::notation::{MonoTime, Name, NameSet, Now};
 
 /// Everything that the planner of one group may read.
 #[derive(Clone, Copy)]
@@ -46,6 +46,11 @@ impl<'a> PlanContext<'a> {
     /// Returns the aggregators of the group that are up.
     pub(super) fn up(self) -> impl Iterator<Item = (&'a Name, &'a DaemonView)> {
         self.group.aggregators.iter().filter_map(move |name| Some((name, self.views.up(name)?)))
+    }
+
+    /// Returns the subset of `daemons` that is paused.
+    pub(super) fn paused_among<'n>(self, daemons: impl IntoIterator<Item = &'n Name>) -> NameSet {
+        daemons.into_iter().filter(|daemon| self.drains.is_paused(daemon)).cloned().collect()
     }
 
     /// Returns the view of the daemon behind a configured producer.

@@ -1,20 +1,28 @@
 //! Reports the drain of an aggregator to operators: when it begins, when no producer is left, and when it ends.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime};
 
 use super::state::GroupState;
 use crate::controller::drains::{Drain, DrainCause};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::facts::ClusterEvent;
-use crate::notation::Name;
-use crate::notation::words::many;
-use crate::status::Drained;
+use crate::facts::catalog::events::aggregator_drains::{
+    AggregatorDrainEnded, AggregatorDrainStarted, DrainComplete, DrainEffect, Refill, StoreDrainEnded,
+    StoreDrainStarted,
+};
+use crate::notation::{Name, WallTime};
 
 /// Remembers which drains have been reported, so that each change is reported once.
 #[derive(Debug, Default)]
 pub(super) struct DrainEvents {
-    reported: BTreeMap<Name, DrainPhase>,
+    reported: BTreeMap<Name, ReportedDrain>,
+}
+
+#[derive(Debug)]
+struct ReportedDrain {
+    /// The cause when the drain began, so that its end is reported with the same code.
+    cause: DrainCause,
+    phase: DrainPhase,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,63 +39,79 @@ impl DrainEvents {
             |aggregator: &Name| context.drains.of(aggregator).is_some_and(|drain| drain.cause == DrainCause::Removal);
         self.reported.retain(|name, _| context.group.aggregators.contains(name) && !is_being_removed(name));
         for aggregator in context.group.aggregators.iter().filter(|aggregator| !is_being_removed(aggregator)) {
-            let change = match context.drains.of(aggregator) {
+            let event = match context.drains.of(aggregator) {
                 Some(drain) => self.on_drained(state, context, aggregator, drain),
-                None => self.on_not_drained(state, aggregator),
+                None => self.on_not_drained(state, context, aggregator),
             };
-            if let Some(change) = change {
-                outcome.facts.push(ClusterEvent::info(format!("aggregator {aggregator} {change}")).of([aggregator]));
-            }
+            outcome.facts.extend(event);
         }
     }
 
-    /// Records the phase of a drain, and describes it if the drain has just begun or completed.
+    /// Records the phase of a drain, and returns an event if the drain has just begun or completed.
     fn on_drained(
         &mut self,
         state: &GroupState,
         context: PlanContext<'_>,
         aggregator: &Name,
         drain: Drain,
-    ) -> Option<String> {
+    ) -> Option<ClusterEvent> {
         let remaining = state.remaining_on(aggregator);
         let phase = if remaining == 0 { DrainPhase::Empty } else { DrainPhase::HasProducers };
-        match self.reported.insert(aggregator.clone(), phase) {
-            None => Some(describe_start(context, drain, remaining)),
-            Some(DrainPhase::HasProducers) if phase == DrainPhase::Empty => {
-                Some(format!("is drained: it has {}", Drained::DONE))
-            }
-            // If the aggregator has producers again, that was reported with the failure of the other aggregators.
-            Some(_) => None,
-        }
+        let Some(reported) = self.reported.get_mut(aggregator) else {
+            self.reported.insert(aggregator.clone(), ReportedDrain { cause: drain.cause, phase });
+            return Some(started_event(context, aggregator, drain, remaining));
+        };
+        let previous = std::mem::replace(&mut reported.phase, phase);
+        // If the aggregator has producers again, that was reported with the failure of the other aggregators.
+        let has_completed = previous == DrainPhase::HasProducers && phase == DrainPhase::Empty;
+        has_completed.then(|| DrainComplete { group: context.name.clone(), aggregator: aggregator.clone() }.into())
     }
 
-    /// Describes the end of an aggregator's drain, if it was drained until now.
-    fn on_not_drained(&mut self, state: &mut GroupState, aggregator: &Name) -> Option<String> {
-        self.reported.remove(aggregator)?;
+    /// Returns the event for the end of an aggregator's drain, if it was drained until now.
+    fn on_not_drained(
+        &mut self,
+        state: &mut GroupState,
+        context: PlanContext<'_>,
+        aggregator: &Name,
+    ) -> Option<ClusterEvent> {
+        let reported = self.reported.remove(aggregator)?;
         state.returned.insert(aggregator.clone());
-        Some("is no longer drained: its producers come back".to_owned())
+        let refill = if context.drains.is_paused(aggregator) {
+            Refill::Paused
+        } else if context.views.is_up(aggregator) {
+            Refill::Returning { paused_owners: context.paused_among(state.stand_ins_for(aggregator)) }
+        } else {
+            Refill::Down
+        };
+        let group = context.name.clone();
+        let aggregator = aggregator.clone();
+        if reported.cause == DrainCause::StoreFailure {
+            Some(StoreDrainEnded { group, aggregator, refill }.into())
+        } else {
+            Some(AggregatorDrainEnded { group, aggregator, refill }.into())
+        }
     }
 }
 
-/// Describes a drain that has just begun, or that began before this instance started. The aggregator has `remaining`
-/// producers.
-fn describe_start(context: PlanContext<'_>, drain: Drain, remaining: usize) -> String {
-    let since = drain.since.map_or_else(String::new, |since| {
-        let since = SystemTime::UNIX_EPOCH + Duration::from_millis(since.as_millis());
-        format!(" since {}", humantime::format_rfc3339_seconds(since))
-    });
-    let cause = match drain.cause {
-        DrainCause::Command => "maestro_ctrl drain",
-        DrainCause::StoreFailure => "it cannot store, and another one of its group can",
-        DrainCause::Configuration | DrainCause::Removal => "as configured",
-    };
-    let count = many(remaining, "producer");
+/// Returns the event for a drain that has just begun, or that began before this instance started. The aggregator has
+/// `remaining` producers.
+fn started_event(context: PlanContext<'_>, aggregator: &Name, drain: Drain, remaining: usize) -> ClusterEvent {
+    let can_take_over = |other: &Name| !context.drains.is_drained(other) && !context.drains.is_paused(other);
     let effect = if remaining == 0 {
-        ", collects nothing, and may be taken out of service".to_owned()
-    } else if context.up().all(|(aggregator, _)| context.drains.is_drained(aggregator)) {
-        format!(", but no other of its group can take over: it goes on with its {count}")
+        DrainEffect::NoProducers
+    } else if !context.up().any(|(other, _)| can_take_over(other)) {
+        DrainEffect::NoSuccessor(remaining)
+    } else if context.drains.is_paused(aggregator) {
+        DrainEffect::Paused(remaining)
     } else {
-        format!(": handing over its {count}")
+        DrainEffect::HandingOver(remaining)
     };
-    format!("is drained{since} ({cause}){effect}")
+    let group = context.name.clone();
+    let aggregator = aggregator.clone();
+    if drain.cause == DrainCause::StoreFailure {
+        return StoreDrainStarted { group, aggregator, effect }.into();
+    }
+    let is_configured = drain.cause != DrainCause::Command;
+    let since_ms = drain.since.map(WallTime::as_millis);
+    AggregatorDrainStarted { group, aggregator, is_configured, since_ms, effect }.into()
 }

@@ -21,8 +21,8 @@ use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::drains::DrainCause;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::slowest_interval;
-use crate::facts::{ClusterEvent, Measured, Moving};
-use crate::notation::words::many;
+use crate::facts::catalog::events::balancing::{HandoverCause, HandoverStarted};
+use crate::facts::{ClusterEvent, Moving};
 use crate::notation::{MonoTime, Name, Now};
 
 /// If sets are fetched less often than this, a new owner first fetches them with a temporary fast updater. Otherwise
@@ -185,29 +185,22 @@ fn unboost_if_too_large(state: &mut GroupState, context: PlanContext<'_>, moving
 }
 
 fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> ClusterEvent {
-    let Moving { from, to, producers } = moving;
-    let count = many(producers.len(), "producer");
-    let message = if context.is_weighed {
-        let load = load_of(context, producers);
-        format!("handing over {load} of {count} from {from} to {to}, for the balance")
-    } else {
-        format!("handing over {count} from {from} to {to}")
-    };
-    move_event(message, moving).measured(Measured::Moves(cause_label(state, context, moving)))
+    HandoverStarted {
+        group: context.name.clone(),
+        moving: moving.clone(),
+        cause: cause_of(state, context, moving),
+        load: context.is_weighed.then(|| load_of(context, &moving.producers)),
+        is_paused: context.drains.is_paused(&moving.to),
+    }
+    .into()
 }
 
-/// Returns an event about a move, which concerns both aggregators.
-pub(super) fn move_event(message: String, moving: &Moving) -> ClusterEvent {
-    ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::info(message).of([&moving.from, &moving.to]) }
-}
-
-/// Returns the cause of a handover, as a label for the metrics.
-fn cause_label(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> &'static str {
+fn cause_of(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> HandoverCause {
     if context.drains.of(&moving.from).is_some_and(|drain| drain.cause != DrainCause::Removal) {
-        "drain"
+        HandoverCause::Drain
     } else if state.returned.contains(&moving.to) {
-        "return"
+        HandoverCause::Return
     } else {
-        "balance"
+        HandoverCause::Balance
     }
 }

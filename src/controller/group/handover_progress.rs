@@ -6,15 +6,15 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::handover::{move_event, needs_boost};
+use super::handover::needs_boost;
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{slowest_interval, until_best_handover};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::facts::{ClusterEvent, Moving};
+use crate::facts::Moving;
+use crate::facts::catalog::events::balancing::{HandoverComplete, HandoverFailed};
 use crate::ldmsd::observation::ObservedProducer;
-use crate::notation::words::many;
 use crate::notation::{MonoTime, Name, Now};
 
 /// A set is not updated during its first second. The rest is a margin for the tick itself.
@@ -79,26 +79,33 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
             Step::Finish => {
                 state.handovers.remove(&key);
             }
-            Step::Abandon => abandon(state, &key, context.now, outcome),
+            Step::Abandon => abandon(state, context, &key, outcome),
         }
     }
     for moving in to_report.into_grouped() {
-        let Moving { from, to, producers } = &moving;
-        let message = format!("{} went from {from} to {to}", many(producers.len(), "producer"));
-        outcome.facts.push(move_event(message, &moving));
+        let is_paused = context.drains.is_paused(&moving.from);
+        outcome.facts.push(HandoverComplete { group: context.name.clone(), moving, is_paused }.into());
     }
     outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
 }
 
 /// Gives a producer back to its previous owner, and pins it there.
-fn abandon(state: &mut GroupState, key: &HandoverKey, now: Now, outcome: &mut PlanOutcome) {
+fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, outcome: &mut PlanOutcome) {
     let HandoverKey { producer, from } = key;
     state.handovers.remove(key);
     if let Some(to) = state.owners.insert(producer.clone(), from.clone()) {
-        let message = format!("{to} cannot collect {producer}, which {from} can");
-        outcome.facts.push(ClusterEvent::warning(message).advice("it stays there").of([from, &to]));
+        let event = HandoverFailed {
+            group: context.name.clone(),
+            producer: producer.clone(),
+            from: from.clone(),
+            is_paused: context.drains.is_paused(&to),
+            to,
+            timeout: HANDOVER_TIMEOUT,
+            retry_after: PIN_DURATION,
+        };
+        outcome.facts.push(event.into());
     }
-    let pinned_until = now.mono + PIN_DURATION;
+    let pinned_until = context.now.mono + PIN_DURATION;
     state.pinned.insert(producer.clone(), pinned_until);
     outcome.requeue_by(pinned_until);
 }

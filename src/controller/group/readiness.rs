@@ -3,15 +3,14 @@
 
 use std::time::Duration;
 
+use super::balancer;
 use super::eligibility::Eligibility;
 use super::handover_progress::first_update_delay;
 use super::state::GroupState;
-use super::{balancer, format_loads};
 use crate::cluster::ProducerKind;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::facts::ClusterEvent;
-use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::facts::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
 use crate::notation::{MonoTime, Name, NameSet};
 
 /// If no more producers have become ready for this long, the group is reported as balanced without the rest.
@@ -70,7 +69,10 @@ impl Readiness {
         }
         self.is_reported = true;
         state.returned.retain(|aggregator| !context.views.is_up(aggregator));
-        outcome.facts.push(ClusterEvent::info(describe_balance(state, context) + &delivery.describe_missing()));
+        let Delivery { not_connected, without_sets, .. } = delivery;
+        let event =
+            GroupBalanced { group: context.name.clone(), loads: loads(state, context), not_connected, without_sets };
+        outcome.facts.push(event.into());
     }
 
     /// Records the number of pending producers, and returns when it last reached a new low.
@@ -139,39 +141,17 @@ impl Delivery {
             }
         }
     }
-
-    /// Describes the producers that deliver nothing: `; 2 of them are not connected: node-[3,7]-ep`.
-    fn describe_missing(&self) -> String {
-        describe_fault(&self.not_connected, "is not connected", "are not connected")
-            + &describe_fault(&self.without_sets, "has no metric sets", "have no metric sets")
-    }
 }
 
-fn describe_fault(producers: &NameSet, singular: &str, plural: &str) -> String {
-    if producers.is_empty() {
-        return String::new();
-    }
-    let fault = if producers.len() == 1 { singular } else { plural };
-    format!("; {} of them {fault}: {}", producers.len(), fitted(producers, Some(NAMES_WIDTH)))
-}
-
-/// Describes the load of each aggregator that is up.
-fn describe_balance(state: &GroupState, context: PlanContext<'_>) -> String {
-    let group = context.name;
-    let aggregators = context.up().map(|(name, _)| name);
-    if !context.is_weighed {
-        let counts = aggregators.map(|name| (name, state.owned_by(name).count()));
-        format!("{group} is balanced: {}", format_loads(counts))
-    } else if state.owners.keys().any(|producer| context.is_down(producer)) {
-        let counts = aggregators.map(|name| {
-            let up = state.owned_by(name).filter(|producer| !context.is_down(producer)).count();
-            (name, format!("{up} of {} up", state.owned_by(name).count()))
-        });
-        format!("{group} is balanced by metric sets for when all samplers are up: {}", format_loads(counts))
-    } else {
-        let loads = aggregators.map(|name| (name, balancer::load_of(context, state.owned_by(name))));
-        format!("{group} is balanced by metric sets: {}", format_loads(loads))
-    }
+/// Returns the load of each aggregator that is up.
+fn loads(state: &GroupState, context: PlanContext<'_>) -> Vec<AggregatorLoad> {
+    let load = |aggregator: &Name| AggregatorLoad {
+        aggregator: aggregator.clone(),
+        producers: state.owned_by(aggregator).count(),
+        down: state.owned_by(aggregator).filter(|producer| context.is_down(producer)).count(),
+        load: context.is_weighed.then(|| balancer::load_of(context, state.owned_by(aggregator))),
+    };
+    context.up().map(|(aggregator, _)| load(aggregator)).collect()
 }
 
 /// Returns whether a producer should have metric sets. An aggregator only connects to a bridge, and collects nothing

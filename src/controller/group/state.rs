@@ -88,6 +88,12 @@ impl GroupState {
         self.owners.iter().filter(move |(_, owner)| *owner == aggregator).map(|(producer, _)| producer)
     }
 
+    /// Returns the other aggregators that own producers whose home is `home`, once for each such producer.
+    pub(super) fn stand_ins_for(&self, home: &Name) -> impl Iterator<Item = &Name> {
+        let producers = self.homes.iter().filter(move |(_, aggregator)| *aggregator == home);
+        producers.filter_map(|(producer, _)| self.owners.get(producer)).filter(move |owner| *owner != home)
+    }
+
     /// Counts the producers that an aggregator owns or has yet to hand over.
     pub(super) fn remaining_on(&self, aggregator: &Name) -> usize {
         let leaving = self.handovers.keys().filter(|key| key.from == *aggregator).map(|key| &key.producer);

@@ -7,8 +7,8 @@ use super::assignments::Assignments;
 use super::readiness::should_deliver;
 use super::state::GroupState;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
-use crate::facts::{ClusterEvent, Measured};
-use crate::notation::words::{are, many};
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::failover::{FailoverComplete, FailoverIncomplete};
 use crate::notation::{MonoTime, Name, NameSet};
 
 /// The producers that are still not being collected this long after a failure are reported.
@@ -95,7 +95,7 @@ impl Takeover {
         }
         let elapsed = context.now.mono - self.failed_at;
         if missing.is_empty() {
-            let fact = self.completed_event(elapsed);
+            let fact = self.completed_event(context, elapsed);
             outcome.taken_over.push(CompletedTakeover { aggregator: self.aggregator.clone(), ready_at, fact });
             return Progress::Complete;
         }
@@ -106,33 +106,39 @@ impl Takeover {
             outcome.requeue_by(self.failed_at + TAKEOVER_TIMEOUT);
         } else {
             self.is_overdue = true;
-            outcome.facts.push(self.overdue_event(missing, elapsed));
+            outcome.facts.push(self.overdue_event(state, context, missing, elapsed));
         }
         Progress::Ongoing
     }
 
-    fn completed_event(&self, elapsed: Duration) -> ClusterEvent {
-        let verb = are(self.producers.len());
-        let message = format!("{} {verb} collected again, {}", self.describe_producers(), describe_elapsed(elapsed));
-        ClusterEvent::info(message).of([&self.aggregator]).measured(Measured::Takeover(elapsed))
+    fn completed_event(&self, context: PlanContext<'_>, elapsed: Duration) -> ClusterEvent {
+        FailoverComplete {
+            group: context.name.clone(),
+            aggregator: self.aggregator.clone(),
+            producers: self.producers.len(),
+            elapsed,
+        }
+        .into()
     }
 
-    fn overdue_event(&self, missing: NameSet, elapsed: Duration) -> ClusterEvent {
-        let count = missing.len();
-        let producers = self.describe_producers();
-        let message =
-            format!("{count} of {producers} {} still not collected, {}", are(count), describe_elapsed(elapsed));
-        let fact = ClusterEvent::warning(message).advice("the log of the aggregators that took over may say why");
-        ClusterEvent { uncollected: missing, ..fact.of([&self.aggregator]) }
+    fn overdue_event(
+        &self,
+        state: &GroupState,
+        context: PlanContext<'_>,
+        missing: NameSet,
+        elapsed: Duration,
+    ) -> ClusterEvent {
+        let owners = missing.iter().filter_map(|producer| state.owners.get(producer));
+        let owners: NameSet = owners.filter(|owner| context.views.is_up(owner)).cloned().collect();
+        FailoverIncomplete {
+            group: context.name.clone(),
+            aggregator: self.aggregator.clone(),
+            producers: self.producers.len(),
+            missing,
+            paused: context.paused_among(&owners),
+            owners,
+            elapsed,
+        }
+        .into()
     }
-
-    fn describe_producers(&self) -> String {
-        format!("{} of aggregator {}", many(self.producers.len(), "producer"), self.aggregator)
-    }
-}
-
-/// Describes the time since a failure, rounded up to a tenth of a second: `0.9 s after its loss`.
-fn describe_elapsed(elapsed: Duration) -> String {
-    let tenths = elapsed.as_micros().div_ceil(100_000);
-    format!("{}.{} s after its loss", tenths / 10, tenths % 10)
 }

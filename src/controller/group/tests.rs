@@ -4,13 +4,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::agent::DownReason;
+use crate::cluster::{Exemption, Exemptions};
 use crate::controller::fakes::{at, bring_down, bring_up, collecting, name, plan, set_flow, with_context};
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::state::ClusterState;
 use crate::controller::view::Flow;
 use crate::desired::Assignment;
 use crate::facts::Moving;
-use crate::notation::{MonoTime, Name, Now};
+use crate::facts::catalog::daemons::AggregatorDown;
+use crate::facts::catalog::events::aggregator_drains::{
+    AggregatorDrainEnded, AggregatorDrainStarted, DrainEffect, Refill,
+};
+use crate::facts::catalog::events::balancing::{HandoverComplete, HandoverFailed};
+use crate::facts::catalog::events::failover::{
+    AggregatorFailed, AggregatorUp, FailoverIncomplete, LastAggregatorFailed, Rejoin,
+};
+use crate::notation::{MonoTime, Name, NameSet, Now};
 
 const GROUP: &str = "a-[1-2]";
 /// The producers whose home is `a-1`.
@@ -68,6 +77,28 @@ fn plan_with(state: &mut ClusterState, group: &str, time: MonoTime, replaced: &[
     outcome
 }
 
+/// Replaces the drains and pauses by command.
+fn exempt(state: &mut ClusterState, drained: &[&str], paused: &[&str]) {
+    let map = |daemons: &[&str]| daemons.iter().map(|daemon| (name(daemon), Exemption::default())).collect();
+    state.drains.set_commanded(Exemptions { drained: map(drained), paused: map(paused) });
+}
+
+/// Returns the details of the first event of type `T`.
+fn event<T: Clone + 'static>(outcome: &PlanOutcome) -> T {
+    let found = outcome.facts.iter().find_map(|event| event.details.get());
+    found.cloned().unwrap_or_else(|| panic!("no such event in {:?}", outcome.facts))
+}
+
+/// Returns the state at second 26, when `a-2` has begun to hand the producers of the restarted `a-1` back.
+fn handing_back() -> ClusterState {
+    let mut state = collecting();
+    crash(&mut state, 20);
+    bring_up(&mut state, "a-2", &ALL, 21);
+    restart(&mut state, 21);
+    plan(&mut state, GROUP, 26);
+    state
+}
+
 #[test]
 fn failover_moves_only_the_producers_of_the_failed_aggregator() {
     let mut state = collecting();
@@ -119,11 +150,7 @@ fn forgotten_aggregator_does_not_inherit_the_backoff() {
 
 #[test]
 fn handover_keeps_the_producer_on_the_previous_owner_until_the_new_one_is_ready() {
-    let mut state = collecting();
-    crash(&mut state, 20);
-    bring_up(&mut state, "a-2", &ALL, 21);
-    restart(&mut state, 21);
-    plan(&mut state, GROUP, 26);
+    let mut state = handing_back();
     assert_eq!(assignment(&state, "a-1").started, names(&FIRST_HALF));
     assert_eq!(assignment(&state, "a-2").kept, names(&FIRST_HALF));
 
@@ -155,4 +182,78 @@ fn producer_for_a_replaced_aggregator_is_stopped_once_its_fetch_is_confirmed_stu
 
     plan_with(&mut state, "top", at(22).mono, &[]);
     assert_eq!(assignment(&state, "top").started, names(&["a-1-ep", "a-2-ep"]));
+}
+
+#[test]
+fn return_of_an_aggregator_resolves_the_code_of_its_failure() {
+    let mut state = collecting();
+    let [down] = crash(&mut state, 20).facts.try_into().unwrap();
+    assert_eq!((down.code, down.is_warning, down.is_resolved), (AggregatorDown::CODE, true, false));
+    assert_eq!(down.group, Some(name(GROUP)));
+
+    bring_up(&mut state, "a-1", &[], 21);
+    let [up] = plan(&mut state, GROUP, 21).facts.try_into().unwrap();
+    assert_eq!((up.code, up.is_warning, up.is_resolved), (AggregatorDown::CODE, false, true));
+}
+
+#[test]
+fn failure_of_the_last_aggregator_names_what_is_not_collected() {
+    let mut state = collecting();
+    bring_down(&mut state, "a-2", DownReason::ConnectionLost("closed".into()), 19);
+    plan(&mut state, GROUP, 19);
+    let failed: LastAggregatorFailed = event(&crash(&mut state, 20));
+    assert_eq!(*failed.producers, names(&ALL));
+    assert_eq!(failed.sources.folded(), "s-[1-4]");
+
+    bring_up(&mut state, "a-1", &[], 21);
+    let up: AggregatorUp = event(&plan(&mut state, GROUP, 21));
+    assert_eq!(up.rejoin, Rejoin::Alone { is_only_aggregator: false, is_paused: false });
+}
+
+#[test]
+fn failover_events_name_a_paused_new_owner() {
+    let mut state = collecting();
+    exempt(&mut state, &[], &["a-2"]);
+    assert_eq!(*event::<AggregatorFailed>(&crash(&mut state, 20)).paused, names(&["a-2"]));
+    assert_eq!(*event::<FailoverIncomplete>(&plan(&mut state, GROUP, 80)).paused, names(&["a-2"]));
+
+    bring_up(&mut state, "a-1", &[], 81);
+    let up: AggregatorUp = event(&plan(&mut state, GROUP, 81));
+    let Rejoin::After { paused_owners, .. } = up.rejoin else { panic!("{up:?}") };
+    assert_eq!(*paused_owners, names(&["a-2"]));
+}
+
+#[test]
+fn drain_events_announce_no_move_that_a_pause_prevents() {
+    for (paused, effect, refill) in [
+        ("a-1", DrainEffect::Paused(2), Refill::Paused),
+        ("a-2", DrainEffect::NoSuccessor(2), Refill::Returning { paused_owners: NameSet::default() }),
+    ] {
+        let mut state = collecting();
+        exempt(&mut state, &["a-1"], &[paused]);
+        assert_eq!(event::<AggregatorDrainStarted>(&plan(&mut state, GROUP, 20)).effect, effect);
+        assert_eq!(assignment(&state, "a-1").started, names(&FIRST_HALF));
+
+        exempt(&mut state, &[], &[paused]);
+        assert_eq!(event::<AggregatorDrainEnded>(&plan(&mut state, GROUP, 21)).refill, refill);
+    }
+}
+
+#[test]
+fn completed_handover_reports_a_paused_previous_owner() {
+    let mut state = handing_back();
+    exempt(&mut state, &[], &["a-2"]);
+    bring_up(&mut state, "a-2", &ALL, 27);
+    bring_up(&mut state, "a-1", &FIRST_HALF, 40);
+    let stop_at = plan(&mut state, GROUP, 40).requeue_at.unwrap();
+    assert!(event::<HandoverComplete>(&plan_with(&mut state, GROUP, stop_at, &[])).is_paused);
+}
+
+#[test]
+fn failed_handover_reports_a_paused_new_owner() {
+    let mut state = handing_back();
+    exempt(&mut state, &[], &["a-1"]);
+    bring_up(&mut state, "a-2", &ALL, 27);
+    let failed: HandoverFailed = event(&plan(&mut state, GROUP, 86));
+    assert_eq!((failed.to, failed.is_paused), (name("a-1"), true));
 }

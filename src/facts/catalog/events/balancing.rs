@@ -1,5 +1,166 @@
 //! Events about balancing and handovers.
 
-use crate::facts::catalog::declare::events;
+use std::time::Duration;
 
-events! {}
+use super::failover::UNTIL_RESUMED;
+use crate::facts::catalog::declare::events;
+use crate::facts::catalog::wording::{list, plural};
+use crate::facts::{ClusterEvent, Measured, Moving};
+use crate::notation::time::millis;
+use crate::notation::words::{lasting, many};
+use crate::notation::{Name, NameSet};
+use crate::placement::Load;
+
+/// Why producers are handed over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HandoverCause {
+    /// The old aggregator is drained.
+    Drain,
+    /// The new aggregator is back from an outage or a drain.
+    Return,
+    /// Any other cause, such as a change of the group's members or of their load.
+    Balance,
+}
+
+impl HandoverCause {
+    /// Returns the `reason` label of the metric.
+    fn label(self) -> &'static str {
+        match self {
+            HandoverCause::Drain => "drain",
+            HandoverCause::Return => "return",
+            HandoverCause::Balance => "balance",
+        }
+    }
+}
+
+/// What one aggregator of a balanced group collects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AggregatorLoad {
+    pub aggregator: Name,
+    pub producers: usize,
+    /// The number of these producers whose daemon is down.
+    pub down: usize,
+    /// `None` unless the group is balanced by metric sets.
+    pub load: Option<Load>,
+}
+
+impl AggregatorLoad {
+    fn describe(&self) -> String {
+        let aggregator = &self.aggregator;
+        let producers = many(self.producers, "producer");
+        match self.load {
+            None => format!("{aggregator} has {producers}"),
+            // The load includes samplers that are down, so it is not what the aggregator collects now.
+            Some(_) if self.down > 0 => format!("{aggregator} has {producers} ({} down)", self.down),
+            Some(load) => format!("{aggregator} has {load}"),
+        }
+    }
+}
+
+/// Returns a sentence about producers that deliver nothing, such as `2 producers (a,b) are not connected.`
+fn describe_fault(producers: &NameSet, singular: &str, several: &str) -> Option<String> {
+    let count = producers.len();
+    let fault = plural(count, singular, several);
+    (count > 0).then(|| format!("{} ({}) {fault}.", many(count, "producer"), list(producers)))
+}
+
+/// Returns an event about a move, which concerns both aggregators.
+fn move_event(what: String, moving: &Moving) -> ClusterEvent {
+    ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::info(what) }.of([&moving.from, &moving.to])
+}
+
+events! {
+    /// maestro has begun a planned move of producers. The old aggregator keeps collecting them until the new one is
+    /// ready.
+    HANDOVER_IN_PROGRESS = HandoverStarted {
+        group: Name,
+        moving: Moving,
+        cause: HandoverCause,
+        /// `None` unless the group is balanced by metric sets.
+        load: Option<Load>,
+        /// Whether the new aggregator is paused. No handover begins while the old one is.
+        is_paused: bool,
+    } => {
+        let Moving { from, to, producers } = moving;
+        let count = many(producers.len(), "producer");
+        let load = load.map(|load| format!(" with {load}")).unwrap_or_default();
+        let event = if *is_paused {
+            move_event(format!("the handover of {count}{load} from {from} to {to} is waiting"), moving)
+                .advice(format!("{to} is paused, so collection continues on {from} {UNTIL_RESUMED}."))
+        } else {
+            move_event(format!("maestro is handing over {count}{load} from {from} to {to}"), moving)
+        };
+        event.measured(Measured::Moves(cause.label())).in_group(group)
+    }
+
+    /// The new aggregator of a planned move is collecting the producers, so the old one can stop them.
+    HANDOVER_IN_PROGRESS = HandoverComplete {
+        group: Name,
+        moving: Moving,
+        /// Whether the old aggregator is paused, so that maestro cannot stop the producers there.
+        is_paused: bool,
+    } => {
+        let Moving { from, to, producers } = moving;
+        let what = format!("{to} has taken over {} from {from}", many(producers.len(), "producer"));
+        let event = ClusterEvent { is_resolved: true, ..move_event(what, moving) }.in_group(group);
+        if *is_paused {
+            event.advice(format!("{from} is paused, so both aggregators collect the same data {UNTIL_RESUMED}."))
+        } else {
+            event
+        }
+    }
+
+    /// The new aggregator of a producer was not ready in time, so the producer stays on the old one.
+    HANDOVER_FAILED = HandoverFailed {
+        group: Name,
+        producer: Name,
+        from: Name,
+        to: Name,
+        /// Whether the new aggregator is paused.
+        is_paused: bool,
+        timeout: Duration,
+        /// The time until the producer may move again.
+        retry_after: Duration,
+    } => {
+        let timeout = lasting(millis(*timeout));
+        let action = if *is_paused {
+            format!("{to} is paused, and cannot take over {UNTIL_RESUMED}.")
+        } else {
+            format!("Check the ldmsd log of {to} and its network connections.")
+        };
+        ClusterEvent::warning(format!("the handover of producer {producer} to {to} timed out after {timeout}"))
+            .advice(format!(
+                "{from} is still collecting the producer, and keeps it for at least {}. {action}",
+                lasting(millis(*retry_after))
+            ))
+            .of([from, to])
+            .in_group(group)
+    }
+
+    /// After a start or a change, no producer of a group has to move any more, and the metric sets are arriving. If
+    /// some producers deliver nothing, the event comes after 15 s without progress.
+    GROUP_BALANCED = GroupBalanced {
+        group: Name,
+        /// One entry for each aggregator that is up.
+        loads: Vec<AggregatorLoad>,
+        not_connected: NameSet,
+        without_sets: NameSet,
+    } => {
+        let basis = if loads.iter().all(|each| each.load.is_none()) {
+            ""
+        } else if loads.iter().any(|each| each.down > 0) {
+            " by metric sets, including those of samplers that are down"
+        } else {
+            " by metric sets"
+        };
+        let loads: Vec<String> = loads.iter().map(AggregatorLoad::describe).collect();
+        let faults = [
+            describe_fault(not_connected, "is not connected", "are not connected"),
+            describe_fault(without_sets, "has no metric sets", "have no metric sets"),
+        ];
+        let faults: Vec<String> = faults.into_iter().flatten().collect();
+        ClusterEvent::info(format!("group {group} is balanced{basis}: {}", loads.join(", ")))
+            .advice(faults.join(" "))
+            .in_group(group)
+    }
+}

@@ -1,11 +1,13 @@
 //! The events, by area.
 
+pub mod aggregator_drains;
 pub mod balancing;
 pub mod configuration;
 pub mod daemons;
 pub mod drains;
 pub mod failover;
 pub mod instances;
+pub mod reconfiguration;
 pub mod service;
 pub mod supervision;
 
@@ -13,12 +15,14 @@ use crate::facts::Code;
 
 pub(super) fn codes() -> impl Iterator<Item = Code> {
     let areas = [
+        aggregator_drains::CODES,
         balancing::CODES,
         configuration::CODES,
         daemons::CODES,
         drains::CODES,
         failover::CODES,
         instances::CODES,
+        reconfiguration::CODES,
         service::CODES,
         supervision::CODES,
     ];
