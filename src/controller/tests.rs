@@ -7,6 +7,7 @@ use super::fakes::{at, producer};
 use super::*;
 use crate::agent::{Message, Observed, Outcome, Report};
 use crate::desired::Change;
+use crate::facts::catalog::events::daemons::{ExternalChangeDetected, SettingUnsupported, Unsupported};
 use crate::ldmsd::observation::{ObservedProducer, ProducerState};
 use crate::ldmsd::{Attribute, Numbering, Verb};
 use crate::spec;
@@ -41,9 +42,12 @@ fn changes(action: &Action) -> &[Change] {
     }
 }
 
-fn count_events(actions: &[Action], words: &str) -> usize {
-    let has_words = |action: &&Action| matches!(action, Action::Emit(fact) if fact.line().contains(words));
-    actions.iter().filter(has_words).count()
+/// Returns the details of the emitted events of type `T`.
+fn emitted<T: 'static>(actions: &[Action]) -> impl Iterator<Item = &T> {
+    actions.iter().filter_map(|action| match action {
+        Action::Emit(event) => event.details.get(),
+        _ => None,
+    })
 }
 
 #[test]
@@ -76,7 +80,8 @@ fn push_updater_pulls_on_the_development_branch() {
         let added = added.flat_map(|change| &change.steps).filter(|step| step.command.verb == Verb::UpdtrAdd);
         let push: Vec<bool> = added.map(|step| step.command.get(Attribute::Push).is_some()).collect();
         assert_eq!(push, [pushes]);
-        assert_eq!(count_events(&actions, "where the configuration says push"), told);
+        let warnings = emitted::<SettingUnsupported>(&actions).filter(|event| event.setting == Unsupported::PushMode);
+        assert_eq!(warnings.count(), told);
     }
 }
 
@@ -101,7 +106,7 @@ fn foreign_command_events(case: &str, is_among_those_of_maestro: bool) -> usize 
         let event = Report::Observed { session, observed: observed(counted + 1) };
         actions.extend(controller.handle(Event::Daemon { daemon, event }, now));
     }
-    count_events(&actions, "somebody else has changed")
+    emitted::<ExternalChangeDetected>(&actions).count()
 }
 
 #[test]
