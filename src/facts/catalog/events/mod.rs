@@ -1,5 +1,6 @@
 //! The events, by area.
 
+pub mod aggregator_drains;
 pub mod balancing;
 pub mod configuration;
 pub mod daemons;
@@ -7,6 +8,7 @@ pub mod drains;
 pub mod failover;
 pub mod instances;
 pub mod notifier;
+pub mod reconfiguration;
 pub mod service;
 pub mod supervision;
 
@@ -14,6 +16,7 @@ use crate::facts::Code;
 
 pub(super) fn codes() -> impl Iterator<Item = Code> {
     let areas = [
+        aggregator_drains::CODES,
         balancing::CODES,
         configuration::CODES,
         daemons::CODES,
@@ -21,6 +24,7 @@ pub(super) fn codes() -> impl Iterator<Item = Code> {
         failover::CODES,
         instances::CODES,
         notifier::CODES,
+        reconfiguration::CODES,
         service::CODES,
         supervision::CODES,
     ];
