@@ -13,7 +13,7 @@ use super::name_query::ask_about;
 use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
 use crate::cli::time::parse_time_ago;
-use crate::facts::{Asked, Gap, LoggedEvent, in_ms, now_ms, select, utc};
+use crate::facts::{Asked, Code, Gap, LoggedEvent, in_ms, now_ms, select, utc};
 use crate::http::AskError;
 use crate::notation::printable::printable_lines;
 use crate::notation::words::many;
@@ -43,6 +43,11 @@ pub struct EventsArguments {
     #[arg(long)]
     warnings: bool,
 
+    /// Show only events with this code, such as `AGGREGATOR_DOWN`. For several codes, repeat the option or separate them
+    /// with commas
+    #[arg(long = "code", value_name = "CODE", value_delimiter = ',', value_parser = Code::lookup)]
+    codes: Vec<Code>,
+
     /// Keep running, and print new events as they occur
     #[arg(long, conflicts_with = "json")]
     follow: bool,
@@ -66,17 +71,24 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     };
     let mut events = match ask(maestro, arguments.since, &arguments.names).await {
         Err(error) if !matches!(error.downcast_ref(), Some(AskError::Refused(_))) => {
-            let events =
-                read(maestro, arguments).await.with_context(|| format!("{error:#}\nand etcd does not tell"))?;
-            errln!("{error:#}\nThis is what all instances of maestro have noted in etcd:");
+            let events = read(maestro, arguments)
+                .await
+                .with_context(|| format!("{error:#}\ncannot read the events from etcd either"))?;
+            errln!("{error:#}\nShowing the events that the maestro instances have saved in etcd.");
             events
         }
         answer => answer?,
     };
     let until_ms = arguments.until.map_or(u64::MAX, |ago| now_ms().saturating_sub(in_ms(ago)));
+    // The codes are not sent with the request, because earlier releases of maestro ignore them.
     let is_shown = |event: &LoggedEvent| {
-        event.at_ms < until_ms && (event.is_warning || event.gap.is_some() || !arguments.warnings)
+        event.at_ms < until_ms
+            && (event.is_warning || event.gap.is_some() || !arguments.warnings)
+            && event.matches_codes(&arguments.codes)
     };
+    if !arguments.codes.is_empty() && !events.is_empty() && events.iter().all(|event| event.code.is_empty()) {
+        errln!("warning: --code cannot match events that an earlier release of maestro recorded without codes");
+    }
     events.retain(is_shown);
     if arguments.json {
         print(&json(&events)?)?;
@@ -85,7 +97,7 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     let lines = |events: &[LoggedEvent]| events.iter().map(|event| shown(event, &utc(event.at_ms))).collect::<String>();
     if events.is_empty() && !arguments.follow {
         outln!(
-            "nothing has happened within {}",
+            "no matching events in the last {}",
             humantime::format_duration(Duration::from_secs(arguments.since.as_secs()))
         );
     }
@@ -138,7 +150,7 @@ async fn read(maestro: &Finder, arguments: &EventsArguments) -> anyhow::Result<V
 pub(super) fn shown(event: &LoggedEvent, time: &str) -> String {
     let mark = if event.is_warning { '!' } else { ' ' };
     let margin = format!("\n{:width$}", "", width = time.chars().count() + 3);
-    let mut lines = vec![format!("{time} {mark} {}", event.text.replace('\n', &margin))];
+    let mut lines = vec![format!("{time} {mark} {}{}", event.text.replace('\n', &margin), code_suffix(event))];
     for moving in &event.moves {
         lines.push(format!("  {} -> {}: {}", moving.from, moving.to, moving.producers.excerpt()));
     }
@@ -151,7 +163,7 @@ pub(super) fn shown(event: &LoggedEvent, time: &str) -> String {
     if let Some(Gap { samples, from_ms, until_ms, samplers }) = event.gap.as_deref() {
         let (from, until) = (utc(*from_ms), utc(*until_ms));
         lines.push(format!(
-            "  lost: about {} of {}, between {from} and {until}",
+            "  lost: about {} from {}, between {from} and {until}",
             many(*samples, "sample"),
             samplers.excerpt()
         ));
@@ -159,11 +171,28 @@ pub(super) fn shown(event: &LoggedEvent, time: &str) -> String {
     printable_lines(&lines.join(&margin)) + "\n"
 }
 
+/// Returns ` [CODE]` or ` [CODE resolved]`, or nothing for an event without a code.
+fn code_suffix(event: &LoggedEvent) -> String {
+    if event.code.is_empty() {
+        return String::new();
+    }
+    format!(" [{}{}]", event.code, if event.is_resolved { " resolved" } else { "" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::facts::Moving;
     use crate::notation::{Name, NameSet};
+
+    #[test]
+    fn the_first_line_ends_with_the_code() {
+        let code = Code::lookup("SAMPLER_DOWN").unwrap();
+        let down = LoggedEvent { code, ..LoggedEvent::told(true, "text".into()) };
+        assert_eq!(shown(&down, "10:00"), "10:00 ! text [SAMPLER_DOWN]\n");
+        let up = LoggedEvent { is_warning: false, is_resolved: true, ..down };
+        assert_eq!(shown(&up, "10:00"), "10:00   text [SAMPLER_DOWN resolved]\n");
+    }
 
     #[test]
     fn an_event_tells_who_is_concerned() {
@@ -181,7 +210,7 @@ mod tests {
         assert_eq!(shown(&many, "10:00:00"), "10:00:00   node-1 answers now\n             node-[1-5000]\n");
         let gap = Gap { samples: 9, from_ms: 5_000, until_ms: 9_000, samplers: names("node", 1..=3) };
         let over = LoggedEvent { gap: Some(Box::new(gap)), ..LoggedEvent::told(false, "collected again".into()) };
-        let text = "10:00:00   collected again\n             lost: about 9 samples of node-[1-3], between \
+        let text = "10:00:00   collected again\n             lost: about 9 samples from node-[1-3], between \
                     1970-01-01T00:00:05Z and 1970-01-01T00:00:09Z\n";
         assert_eq!(shown(&over, "10:00:00"), text);
     }

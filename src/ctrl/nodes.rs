@@ -9,10 +9,12 @@ use super::finder::Finder;
 use super::name_query::ask_about;
 use super::printing::{json, print};
 use crate::cli::output::errln;
-use crate::facts::{now_ms, utc};
+use crate::cluster::Exemption;
+use crate::facts::catalog::explain_down_reason;
+use crate::facts::{clock, now_ms, utc};
 use crate::notation::printable;
 use crate::notation::words::lasting;
-use crate::status::exempted::terms;
+use crate::status::nodes::describe_exemption;
 use crate::status::text::table;
 use crate::status::{DaemonState, Node, Only, Status};
 
@@ -30,6 +32,15 @@ pub struct NodesArguments {
     /// Show only samplers that are up but whose data is late or missing. With --down, show both kinds
     #[arg(long)]
     late: bool,
+
+    /// Show only drained samplers, with the author, end and reason of each drain. With --down or --late, show those
+    /// samplers too
+    #[arg(long)]
+    drained: bool,
+
+    /// Print JSON, like --output json
+    #[arg(long, conflicts_with = "output")]
+    json: bool,
 
     /// The output format: `name` prints one name per line, `json` prints JSON, and `wide` adds hosts and times to the
     /// table
@@ -49,25 +60,43 @@ enum Output {
 /// # Errors
 /// No maestro answers, or the cluster has nothing of a name.
 pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow::Result<ExitCode> {
-    let NodesArguments { names, down, late, output } = arguments;
-    let nodes = ask(&selection.finder(), names, Only { down: *down, late: *late }).await?;
+    let only = Only { down: arguments.down, late: arguments.late, drained: arguments.drained };
+    let output = if arguments.json { Some(Output::Json) } else { arguments.output };
+    let nodes = ask(&selection.finder(), &arguments.names, only).await?;
     if nodes.is_empty() && output.is_none() {
-        errln!("there are none");
+        errln!("no matching samplers");
     }
-    let text = match *output {
+    let text = match output {
         Some(Output::Name) => nodes.iter().map(|node| format!("{}\n", printable(&node.name))).collect(),
         Some(Output::Json) => json(&nodes)?,
-        output => rows(&nodes, output.is_some()),
+        None if only == (Only { drained: true, ..Only::default() }) => drain_table(&nodes, now_ms()),
+        None => node_table(&nodes, false, now_ms()),
+        Some(Output::Wide) => node_table(&nodes, true, now_ms()),
     };
     print(&text)?;
     Ok(ExitCode::SUCCESS)
 }
 
-async fn ask(maestro: &Finder, names: &[String], Only { down, late }: Only) -> anyhow::Result<Vec<Node>> {
-    let mut nodes: Vec<Node> = ask_about(maestro, &format!("/nodes?down={down}&late={late}"), names).await?;
+async fn ask(maestro: &Finder, names: &[String], only: Only) -> anyhow::Result<Vec<Node>> {
+    Ok(select(ask_about(maestro, &request_path(only), names).await?, only))
+}
+
+/// Earlier releases ignore `drained`, and omit drained samplers if `down` or `late` is set. So a request for drained
+/// samplers fetches all samplers.
+fn request_path(only: Only) -> String {
+    let Only { down, late, .. } = if only.drained { Only::default() } else { only };
+    format!("/nodes?down={down}&late={late}")
+}
+
+/// Filters and sorts the response of any release. Earlier releases send no `tone`.
+fn select(mut nodes: Vec<Node>, only: Only) -> Vec<Node> {
+    for node in &mut nodes {
+        node.tone = node.assess();
+    }
+    nodes.retain(|node| only.has(node));
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes.dedup_by(|one, other| one.name == other.name);
-    Ok(nodes)
+    nodes
 }
 
 /// Prints the names of all daemons.
@@ -83,34 +112,127 @@ pub async fn names(selection: &Selection) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn rows(nodes: &[Node], is_wide: bool) -> String {
-    let now_ms = now_ms();
+fn node_table(nodes: &[Node], is_wide: bool, now_ms: u64) -> String {
     let mut title = vec!["NODE", "STATE", "NEWEST", "AGGREGATOR"];
     title.extend(if is_wide { &["HOST", "SINCE", "REMARKS"][..] } else { &["REMARKS"] });
-    let title = title.into_iter().map(str::to_owned).collect();
-    let none = || "-".to_owned();
     let row = |node: &Node| {
-        let lasts = node.since_ms.map(|since_ms| format!(" for {}", lasting(now_ms.saturating_sub(since_ms))));
-        let (state, reason) = match &node.state {
-            DaemonState::Unknown => ("unknown", None),
-            DaemonState::Up => ("up", None),
-            DaemonState::Returning { .. } => ("back", None),
-            DaemonState::Down { reason } => ("down", Some(reason.clone())),
-        };
-        let why = Some(node.why.clone()).filter(|why| !why.is_empty());
-        let exempted = node.out_of_service.as_ref().map(|said| format!("out of service: {}", terms(said, now_ms)));
-        let unstored = (!node.not_stored.is_empty()).then(|| format!("not stored: {}", node.not_stored.join(", ")));
-        let remarks: Vec<String> = exempted.into_iter().chain(reason).chain(why).chain(unstored).collect();
         let mut cells = vec![
             node.name.to_string(),
-            format!("{state}{}", lasts.unwrap_or_default()),
-            node.newest_age_s.map_or_else(none, |age_s| lasting(age_s.saturating_mul(1_000))),
-            node.aggregator.as_ref().map_or_else(none, ToString::to_string),
+            state(node, now_ms),
+            or_dash(node.newest_age_s.map(|age_s| lasting(age_s.saturating_mul(1_000)))),
+            or_dash(node.aggregator.as_ref().map(ToString::to_string)),
         ];
-        cells.extend(is_wide.then(|| [node.host.clone(), node.since_ms.map_or_else(none, utc)]).into_iter().flatten());
-        cells.push(remarks.join("; "));
-        cells.iter().map(|cell| printable(cell).into_owned()).collect()
+        if is_wide {
+            cells.extend([node.host.clone(), or_dash(node.since_ms.map(utc))]);
+        }
+        cells.push(remarks(node, is_wide, now_ms));
+        cells
     };
-    let rows: Vec<Vec<String>> = std::iter::once(title).chain(nodes.iter().map(row)).collect();
-    table(&rows, &[2]) + "\n"
+    render(&title, nodes.iter().map(row), &[2])
+}
+
+/// The reason comes last, so that one long reason does not widen every row.
+fn drain_table(nodes: &[Node], now_ms: u64) -> String {
+    let row = |node: &Node| {
+        let drain = node.out_of_service.as_ref()?;
+        let paused = if node.paused.is_some() { ", paused" } else { "" };
+        Some(vec![
+            node.name.to_string(),
+            state(node, now_ms) + paused,
+            or_dash(drain.since_ms.map(|since_ms| format!("{} ago", lasting(now_ms.saturating_sub(since_ms))))),
+            or_dash(Some(drain.by.clone())),
+            drain_end(drain, now_ms),
+            or_dash(Some(drain.reason.clone())),
+        ])
+    };
+    render(&["NODE", "STATE", "DRAINED", "BY", "UNTIL", "REASON"], nodes.iter().filter_map(row), &[])
+}
+
+fn render(title: &[&str], rows: impl Iterator<Item = Vec<String>>, right_aligned: &[usize]) -> String {
+    let mut lines: Vec<Vec<String>> = vec![title.iter().map(ToString::to_string).collect()];
+    lines.extend(rows.map(|cells| cells.iter().map(|cell| printable(cell).into_owned()).collect()));
+    table(&lines, right_aligned) + "\n"
+}
+
+fn or_dash(cell: Option<String>) -> String {
+    cell.filter(|cell| !cell.is_empty()).unwrap_or_else(|| "-".to_owned())
+}
+
+fn state(node: &Node, now_ms: u64) -> String {
+    let state = match node.state {
+        DaemonState::Unknown => "unknown",
+        DaemonState::Up => "up",
+        DaemonState::Returning { .. } => "up again",
+        DaemonState::Down { .. } => "down",
+    };
+    match node.since_ms {
+        Some(since_ms) => format!("{state} for {}", lasting(now_ms.saturating_sub(since_ms))),
+        None => state.to_owned(),
+    }
+}
+
+fn drain_end(drain: &Exemption, now_ms: u64) -> String {
+    match (drain.until_up, drain.until_ms.map(|until_ms| clock(until_ms, now_ms))) {
+        (true, Some(time)) => format!("restart or {time} UTC"),
+        (true, None) => "restart".to_owned(),
+        (false, Some(time)) => format!("{time} UTC"),
+        (false, None) => "no end".to_owned(),
+    }
+}
+
+fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
+    let mut remarks = Vec::new();
+    if let Some(drain) = &node.out_of_service {
+        remarks.push(describe_exemption("drained", drain, now_ms));
+    }
+    // A pause of all daemons would repeat its details in every row.
+    if let Some(pause) = &node.paused {
+        remarks.push(if is_wide { describe_exemption("paused", pause, now_ms) } else { "paused".to_owned() });
+    }
+    if let DaemonState::Down { reason } = &node.state {
+        remarks.push(explain_down_reason(reason));
+    }
+    if !node.why.is_empty() {
+        remarks.push(node.why.clone());
+    }
+    if !node.not_stored.is_empty() {
+        remarks.push(format!("not stored: {}", node.not_stored.join(", ")));
+    }
+    remarks.join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::facts::Tone;
+
+    /// A response without `tone`, as from an earlier release: n1 is up, n2 is down, and n3 is drained and down.
+    fn earlier_response() -> Vec<Node> {
+        let down = serde_json::json!({ "is": "down", "reason": "gone" });
+        let drain = serde_json::json!({ "since_ms": 0, "until_ms": 7_200_000, "by": "anna", "reason": "DIMM" });
+        let nodes = serde_json::json!([
+            { "name": "n1", "host": "h1", "state": { "is": "up" } },
+            { "name": "n2", "host": "h2", "state": down },
+            { "name": "n3", "host": "h3", "state": down, "out_of_service": drain },
+        ]);
+        serde_json::from_value(nodes).unwrap()
+    }
+
+    #[test]
+    fn the_drained_filter_works_with_a_maestro_that_ignores_it() {
+        let tones = |only| select(earlier_response(), only).iter().map(|node| node.tone).collect::<Vec<_>>();
+        let drained = Only { drained: true, ..Only::default() };
+        let down_or_drained = Only { down: true, ..drained };
+        assert_eq!(request_path(down_or_drained), request_path(Only::default()));
+        assert_eq!(tones(drained), [Tone::Drained]);
+        assert_eq!(tones(down_or_drained), [Tone::Alarm, Tone::Drained]);
+    }
+
+    #[test]
+    fn the_drain_table_has_the_age_author_end_and_reason() {
+        let table = drain_table(&earlier_response(), 42_000);
+        let row = table.lines().nth(1).unwrap();
+        let cells: Vec<&str> = row.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).collect();
+        assert_eq!(cells, ["n3", "down", "42 s ago", "anna", "02:00 UTC", "DIMM"]);
+    }
 }

@@ -20,7 +20,7 @@ use crate::notation::printable::printable_lines;
 use crate::notation::words::lasting;
 use crate::notation::{hostlist, printable};
 use crate::status::nodes::concerning;
-use crate::status::one_daemon::{about, refusals, steps};
+use crate::status::one_daemon::{about, condition_lines, conditions_of, steps};
 use crate::status::text::overview;
 use crate::status::{DaemonState, Status, Story, Verdict, Way};
 
@@ -135,7 +135,7 @@ async fn picture(
     deadline: Instant,
 ) -> anyhow::Result<(String, Verdict)> {
     let Answer { said: status, address, etcd_away } = maestro.find::<Status>("/status").await?;
-    let etcd_away = etcd_away.map(|why| format!("{why}; the maestro at {address} answers without it\n"));
+    let etcd_away = etcd_away.map(|why| format!("{why}; this status comes directly from maestro at {address}\n"));
     if let Some(warning) = etcd_away.as_ref().filter(|_| arguments.json) {
         errln!("warning: {}", warning.trim_end());
     }
@@ -150,6 +150,11 @@ async fn picture(
     let mut stories: Vec<Story> = ask_about(maestro, "/story?", &arguments.names).await?;
     stories.sort_by(|one, other| one.daemon.cmp(&other.daemon));
     stories.dedup_by(|one, other| one.daemon == other.daemon);
+    // Earlier releases report conditions and pauses only in the status.
+    for story in stories.iter_mut().filter(|story| story.conditions.is_empty()) {
+        story.conditions = conditions_of(&story.daemon, &status);
+        story.paused = status.pause_of(&story.daemon).cloned();
+    }
     let verdict = verdict(&stories, &status);
     if arguments.json {
         return Ok((json(&stories)?, verdict));
@@ -172,7 +177,7 @@ async fn last_events(maestro: &Finder, names: &[String], now_ms: u64) -> String 
     let ago = |event: &LoggedEvent| format!("  {} ago", lasting(now_ms.saturating_sub(event.at_ms)));
     let line = |event: &LoggedEvent| events::shown(event, &ago(event));
     let lines: String = last.map(line).collect();
-    if lines.is_empty() { lines } else { format!("\nLAST EVENTS\n{lines}") }
+    if lines.is_empty() { lines } else { format!("\nRECENT EVENTS\n{lines}") }
 }
 
 /// Whether the samples of a daemon are collected, all the way. The last aggregator has to be up: nobody collects from
@@ -244,7 +249,7 @@ pub(super) fn told(story: &Story, status: &Status) -> String {
     for way in &story.ways {
         routes(way, &way.producer, &mut ways);
     }
-    [about(story, status), ways, refusals(story, status)].concat().join("\n  ") + "\n"
+    [about(story, status), ways, condition_lines(story, status)].concat().join("\n  ") + "\n"
 }
 
 /// Adds a line for each way from here to a store, or to the last aggregator.
@@ -278,6 +283,14 @@ mod tests {
     }
 
     #[test]
+    fn conditions_are_colored_by_severity_and_their_details_are_not() {
+        let text = "CRITICAL: a\n\nCRITICAL: b (5 s) [B]\n  WARNING: c\nWARNING: d [D]\n";
+        let colored = coloured(text, Verdict::Critical);
+        let lines: Vec<&str> = colored.lines().skip(2).collect();
+        assert_eq!(lines, ["\x1b[31mCRITICAL: b (5 s) [B]\x1b[0m", "  WARNING: c", "\x1b[33mWARNING: d [D]\x1b[0m"]);
+    }
+
+    #[test]
     fn a_story_shows_the_way_from_the_sampler_to_the_store() {
         let mut story = Story {
             daemon: "orion-3".into(),
@@ -285,22 +298,24 @@ mod tests {
             state: DaemonState::Up,
             since_ms: None,
             out_of_service: None,
+            paused: None,
             newest_age_s: Some(1),
             not_stored: vec!["vmstat".into()],
             plugins: vec!["meminfo".into()],
             intervals: [("meminfo".into(), "1s".to_owned())].into(),
             ways: vec![way("node-3-ep", "l1-agg-1", &[], vec![way("l1-agg-1-ep", "l2-agg", &["csv"], Vec::new())])],
             refusals: Vec::new(),
+            conditions: Vec::new(),
             about: Vec::new(),
         };
-        let text = "orion-3 on node-3: up\n  newest sample: 1 s ago\n  samples meminfo every 1s\n  not stored: vmstat\n  node-3-ep -> l1-agg-1 -> l2-agg [stores csv]\n";
+        let text = "orion-3 on node-3: up\n  newest sample: 1 s ago\n  plugins: meminfo every 1s\n  not stored: vmstat\n  node-3-ep -> l1-agg-1 -> l2-agg [stores csv]\n";
         assert_eq!(told(&story, &Status::default()), text);
         let line = |story: &Story| headline(std::slice::from_ref(story), &Status::default());
         assert_eq!(line(&story), "OK: orion-3 is up and collected");
         story.state = DaemonState::Unknown;
         assert_eq!(line(&story), "OK: orion-3 is collected", "maestro does not talk to each sampler");
         story.ways[0].on[0].why = Some(Why::NotConnected);
-        assert!(told(&story, &Status::default()).contains("l2-agg (not collected: the aggregator has no connection)"));
+        assert!(told(&story, &Status::default()).contains(&format!("l2-agg (not collected: {})", Why::NotConnected)));
         let bad = "CRITICAL: orion-3 is not collected";
         assert_eq!(line(&story), bad);
         story.ways[0].on[0] = Way { aggregator: None, why: None, ..story.ways[0].on[0].clone() };

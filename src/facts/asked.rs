@@ -1,12 +1,42 @@
-//! Which events an operator asks for who names daemons, producers or hosts.
+//! Which events an operator asks for who names daemons, producers, hosts or codes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::catalog::{condition_codes, event_codes};
+use super::code::Code;
 use super::logged_event::{LoggedEvent, in_ms, now_ms};
 use crate::cluster::whole_of;
 use crate::cluster::{Cluster, UnknownNames, daemons_named};
-use crate::notation::Name;
+use crate::notation::{Name, excerpt};
+
+impl Code {
+    /// Returns the code in the catalog that an operator has typed, in upper or lower case.
+    ///
+    /// # Errors
+    /// The catalog has no such code. The message suggests the most similar code.
+    pub fn lookup(word: &str) -> Result<Code, String> {
+        let wanted = Code::from(word.trim().to_ascii_uppercase());
+        let mut known = condition_codes();
+        known.extend(event_codes());
+        if known.contains(&wanted) {
+            return Ok(wanted);
+        }
+        // Unlike an edit distance, shared letter pairs also find the code for an abbreviation such as AGG_DOWN.
+        let wanted = excerpt(wanted.as_str());
+        let scored = known.iter().map(|code| (strsim::sorensen_dice(&wanted, code.as_str()), code));
+        let nearest = scored.filter(|(score, _)| *score > 0.0).max_by(|one, other| one.0.total_cmp(&other.0));
+        let hint = nearest.map(|(_, code)| format!(" (did you mean `{code}`?)")).unwrap_or_default();
+        Err(format!("unknown code `{}`{hint}", excerpt(word)))
+    }
+}
+
+impl LoggedEvent {
+    /// Returns whether the event has one of these codes. An empty list selects every event.
+    pub(crate) fn matches_codes(&self, codes: &[Code]) -> bool {
+        codes.is_empty() || codes.contains(&self.code)
+    }
+}
 
 /// The names of the daemons that an operator asks about, and of their producers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,6 +103,23 @@ mod tests {
 
     fn one(name: &str) -> NameSet {
         NameSet::from_iter([Name::from(name)])
+    }
+
+    #[test]
+    fn codes_are_found_in_any_case() {
+        assert_eq!(Code::lookup("sampler_Down").unwrap().as_str(), "SAMPLER_DOWN");
+        for code in event_codes() {
+            assert_eq!(Code::lookup(code.as_str()), Ok(code));
+        }
+    }
+
+    #[test]
+    fn an_unknown_code_gets_the_nearest_code_as_a_hint() {
+        for (word, hint) in [("SAMPLER_DOWM", "SAMPLER_DOWN"), ("agg_down", "AGGREGATOR_DOWN")] {
+            let error = Code::lookup(word).unwrap_err();
+            assert!(error.contains(word) && error.contains(hint), "{error}");
+        }
+        assert!(Code::lookup("").is_err());
     }
 
     #[test]

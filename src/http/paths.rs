@@ -23,13 +23,13 @@ use super::other_instances::{OWN, all_groups, joined};
 use super::question::{ControlLoop, Overview, Question, Unanswered};
 use super::{CLUSTER, ConfigSource, Identity, Metrics, WAITING, host, page, with_names};
 use crate::cluster::{Cluster, Relations, UnknownNames};
-use crate::facts::{Asked, Facts};
+use crate::facts::{Asked, Code, Facts};
 use crate::status::text::overview;
 use crate::status::{Only, Status, alike, stories};
 
 /// The answer to any other question.
-const PATHS: &str = "there is only / /livez /readyz /metrics /status /nodes?name=NAME /story?name=NAME /events?since_s=3600&name=NAME \
-                     /placement /identity, to be asked with GET\n";
+const PATHS: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
+                     /story?name=NAME /events?since_s=3600&name=NAME&code=CODE /placement /identity\n";
 
 struct Sources {
     config: ConfigSource,
@@ -106,7 +106,7 @@ impl IntoResponse for Unanswered {
 
 /// Whether the control loop answers.
 async fn live(State(sources): Shared) -> Result<&'static str, Unanswered> {
-    sources.control_loop.is_alive().await.map(|()| "maestro is at work\n")
+    sources.control_loop.is_alive().await.map(|()| "maestro is running\n")
 }
 
 /// Whether this instance does its part.
@@ -129,8 +129,9 @@ async fn front(State(sources): Shared, headers: HeaderMap) -> Result<Response, U
 }
 
 async fn metrics_written(State(sources): Shared) -> Result<Response, Unanswered> {
-    let overview = sources.control_loop.overview().await?;
-    Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], sources.metrics.written(&overview)).into_response())
+    let (overview, status) = sources.all().await?;
+    let text = sources.metrics.written(&overview, &status.assessment.matters);
+    Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
 }
 
 /// The status as all instances know it; with `?own`, as this one does.
@@ -152,6 +153,8 @@ struct Wanted {
     down: bool,
     #[serde(default)]
     late: bool,
+    #[serde(default)]
+    drained: bool,
     /// At a glance: only who is alike.
     #[serde(default)]
     alike: bool,
@@ -161,11 +164,11 @@ struct Wanted {
 async fn nodes(State(sources): Shared, Query(wanted): Query<Wanted>) -> Result<Response, Unanswered> {
     let (overview, status) = sources.all().await?;
     let cluster = Arc::clone(&overview.cluster);
-    let Wanted { name, down, late, alike: is_glance } = wanted;
+    let Wanted { name, down, late, drained, alike: is_glance } = wanted;
     let name = spelled(name, &cluster).await;
     let listing = move |relations: &mut RelationsCache| {
         let mut nodes = crate::status::nodes(&cluster, relations.of(&cluster), &status, name.as_deref())?;
-        nodes.retain(|node| Only { down, late }.has(node));
+        nodes.retain(|node| Only { down, late, drained }.has(node));
         Ok::<_, UnknownNames>(if is_glance { (Vec::new(), alike(&nodes)) } else { (nodes, Vec::new()) })
     };
     match sources.search(listing).await? {
@@ -199,9 +202,16 @@ async fn story(State(sources): Shared, Query(named): Query<Named>) -> Result<Res
 struct Since {
     since_s: Option<u64>,
     name: Option<String>,
+    /// Comma-separated.
+    code: Option<String>,
 }
 
-async fn events(State(sources): Shared, Query(Since { since_s, name }): Query<Since>) -> Result<Response, Unanswered> {
+async fn events(State(sources): Shared, Query(query): Query<Since>) -> Result<Response, Unanswered> {
+    let Since { since_s, name, code } = query;
+    let codes: Vec<Code> = match code.iter().flat_map(|list| list.split(',')).map(Code::lookup).collect() {
+        Ok(codes) => codes,
+        Err(reason) => return Ok(refusal(StatusCode::BAD_REQUEST, &reason)),
+    };
     let overview = sources.control_loop.overview().await?;
     if !overview.others.is_empty() {
         let renewing = async {
@@ -214,8 +224,10 @@ async fn events(State(sources): Shared, Query(Since { since_s, name }): Query<Si
     let (facts, cluster) = (sources.facts.clone(), Arc::clone(&overview.cluster));
     let name = spelled(name, &cluster).await;
     let telling = move |_: &mut RelationsCache| {
-        let asked = name.map(|name| Asked::of(&cluster, &[name])).transpose();
-        asked.map(|asked| facts.since(since, asked.as_ref()))
+        let asked = name.map(|name| Asked::of(&cluster, &[name])).transpose()?;
+        let mut events = facts.since(since, asked.as_ref());
+        events.retain(|event| event.matches_codes(&codes));
+        Ok::<_, UnknownNames>(events)
     };
     found(&overview, sources.search(telling).await?, StatusCode::NOT_FOUND).await
 }

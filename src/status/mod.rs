@@ -30,7 +30,7 @@ pub use conditions::CodeSummary;
 pub(crate) use conditions::loses_rows;
 pub use first_line::Assessment;
 pub use nodes::{Alike, Node, Only, alike, nodes};
-pub use one_daemon::{Story, Way, stories};
+pub use one_daemon::{DaemonCondition, Story, Way, stories};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Status {

@@ -4,9 +4,11 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
 use crate::cluster::{Cluster, Daemon, Exemption, Relations, UnknownNames, daemons_named, whole_of};
 use crate::facts::{Condition, Tone};
+use crate::notation::words::lasting;
 use crate::notation::{Name, NameSet, counted};
 
 /// A daemon, with what is known of its samples.
@@ -17,9 +19,15 @@ pub struct Node {
     pub state: DaemonState,
     /// Since when, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
-    /// The terms on which an operator has taken it out of service.
+    /// The result of [`Node::assess`]. Earlier releases do not send it.
+    #[serde(default)]
+    pub tone: Tone,
+    /// The drain, if an operator has drained the sampler.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub out_of_service: Option<Exemption>,
+    /// The pause, if an operator has paused this daemon or all daemons.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<Exemption>,
     /// The aggregator that collects it, or should.
     pub aggregator: Option<Name>,
     /// Why it is not collected, though it should be.
@@ -32,20 +40,22 @@ pub struct Node {
     pub not_stored: Vec<String>,
 }
 
-/// Which nodes of a list are wanted: all, or those with one of these troubles that are in service.
+/// Selects the nodes of any of these kinds, or all nodes if no kind is set. A drained node is neither down nor late.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Only {
     pub down: bool,
     /// They are up, and their data are late or missing.
     pub late: bool,
+    pub drained: bool,
 }
 
 impl Only {
     pub fn has(self, node: &Node) -> bool {
-        let is_wanted = match node.tone() {
+        let is_wanted = match node.tone {
             Tone::Alarm => self.down,
             Tone::Warning => self.late,
+            Tone::Drained => self.drained,
             _ => false,
         };
         self == Only::default() || is_wanted
@@ -61,8 +71,8 @@ pub struct Alike {
 }
 
 impl Node {
-    /// How it is, for whoever looks at thousands of them.
-    fn tone(&self) -> Tone {
+    /// Derives the severity from the other fields. A pause does not change it, because a paused node still raises alerts.
+    pub(crate) fn assess(&self) -> Tone {
         match &self.state {
             _ if self.out_of_service.is_some() => Tone::Drained,
             DaemonState::Down { .. } => Tone::Alarm,
@@ -75,9 +85,15 @@ impl Node {
 
 /// The nodes at a glance.
 pub fn alike(nodes: &[Node]) -> Vec<Alike> {
-    let runs = nodes.chunk_by(|one, next| one.tone() == next.tone());
+    let runs = nodes.chunk_by(|one, next| one.tone == next.tone);
     let names = |run: &[Node]| run.iter().map(|node| node.name.clone()).collect();
-    runs.map(|run| Alike { tone: run[0].tone(), nodes: names(run) }).collect()
+    runs.map(|run| Alike { tone: run[0].tone, nodes: names(run) }).collect()
+}
+
+/// Describes a drain or a pause: `drained 3 h ago by anna, until 15:00 UTC, reason: DIMM`.
+pub(crate) fn describe_exemption(state: &str, exemption: &Exemption, now_ms: u64) -> String {
+    let age = exemption.since_ms.map(|since_ms| format!(" {} ago", lasting(now_ms.saturating_sub(since_ms))));
+    format!("{state}{} {}", age.unwrap_or_default(), terms(exemption, now_ms))
 }
 
 /// What is wrong and concerns a daemon.
@@ -86,6 +102,12 @@ pub(crate) fn concerning<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Condi
 }
 
 impl Status {
+    /// Returns the daemon's own pause, or otherwise the pause of all daemons.
+    pub(crate) fn pause_of(&self, daemon: &Name) -> Option<&Exemption> {
+        let own = self.paused.iter().find(|pause| pause.daemons.contains(daemon));
+        own.or_else(|| self.paused.iter().find(|pause| pause.is_of_all())).map(|pause| &pause.terms)
+    }
+
     /// How a daemon is, and since when if that is known.
     pub(super) fn state_of(&self, daemon: &Name) -> (DaemonState, Option<u64>) {
         if let Some(found) = self.aggregator(daemon) {
@@ -162,13 +184,15 @@ pub fn nodes(
         }
         not_stored.extend(concerning(name, status).iter().flat_map(|fact| &fact.policies).map(Name::to_string));
         let is_down = matches!(state, DaemonState::Down { .. });
-        Node {
+        let node = Node {
             name: name.clone(),
             host: daemon.host.clone(),
             why: missing.filter(|_| !is_down).map_or_else(String::new, |missing| missing.why.to_string()),
             state,
             since_ms,
+            tone: Tone::Unknown,
             out_of_service: status.out_of_service(name).cloned(),
+            paused: status.pause_of(name).cloned(),
             aggregator: missing.and_then(|missing| missing.aggregator.as_ref()).or(aggregator).cloned(),
             // A sampler that is down has sampled until then, and its aggregator has forgotten it.
             newest_age_s: age_s.or_else(|| {
@@ -178,7 +202,8 @@ pub fn nodes(
                 )
             }),
             not_stored,
-        }
+        };
+        Node { tone: node.assess(), ..node }
     };
     Ok(daemons.into_iter().map(node).collect())
 }
@@ -203,4 +228,34 @@ fn known<'s>(status: &'s Status) -> HashMap<(&'s Name, Name), Known<'s>> {
         }
     }
     known
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::EVERY_DAEMON;
+    use crate::status::Exempted;
+
+    #[test]
+    fn filters_combine_as_a_union() {
+        let tones = [Tone::Well, Tone::Alarm, Tone::Warning, Tone::Drained];
+        let selected = |only: Only| -> Vec<Tone> {
+            tones.into_iter().filter(|&tone| only.has(&Node { tone, ..Node::default() })).collect()
+        };
+        assert_eq!(selected(Only::default()), tones);
+        assert_eq!(selected(Only { drained: true, ..Only::default() }), [Tone::Drained]);
+        assert_eq!(selected(Only { down: true, late: true, drained: false }), [Tone::Alarm, Tone::Warning]);
+        assert_eq!(selected(Only { down: true, late: false, drained: true }), [Tone::Alarm, Tone::Drained]);
+    }
+
+    #[test]
+    fn a_daemons_own_pause_takes_precedence_over_the_pause_of_all() {
+        let pause = |daemon: &str, by: &str| Exempted {
+            daemons: NameSet::from_iter([Name::from(daemon)]),
+            terms: Exemption { by: by.to_owned(), ..Exemption::default() },
+        };
+        let status = Status { paused: vec![pause(EVERY_DAEMON, "anna"), pause("n1", "ben")], ..Status::default() };
+        assert_eq!(status.pause_of(&"n1".into()).unwrap().by, "ben");
+        assert_eq!(status.pause_of(&"n2".into()).unwrap().by, "anna");
+    }
 }

@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::exempted::terms;
 use super::group::UNSEEN;
-use super::nodes::concerning;
+use super::nodes::{concerning, describe_exemption};
 use super::text::since;
-use super::{DaemonState, Group, Node, Refusal, Status, Why, nodes, work_comes_after};
+use super::{DaemonState, Group, Node, Refusal, Status, Why, loses_rows, nodes};
 use crate::cluster::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
-use crate::facts::Condition;
-use crate::notation::Name;
-use crate::notation::words::{lasting, many};
+use crate::facts::catalog::daemon_settings::CommandRejected;
+use crate::facts::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
+use crate::facts::{Code, Condition, Tone};
+use crate::notation::words::{NAMES_WIDTH, fitted, lasting, many};
+use crate::notation::{Name, printable};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Story {
@@ -22,9 +23,12 @@ pub struct Story {
     pub state: DaemonState,
     /// Since when, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
-    /// The terms on which an operator has taken it out of service.
+    /// The drain, if an operator has drained the sampler.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub out_of_service: Option<Exemption>,
+    /// The pause, if an operator has paused this daemon or all daemons.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<Exemption>,
     /// How old the newest sample is that an aggregator has of it.
     #[serde(default)]
     pub newest_age_s: Option<u64>,
@@ -39,9 +43,76 @@ pub struct Story {
     /// The ways of its samples.
     pub ways: Vec<Way>,
     pub refusals: Vec<Refusal>,
+    /// The conditions that affect the daemon, the most severe first. Earlier releases do not send them.
+    #[serde(default)]
+    pub conditions: Vec<DaemonCondition>,
     /// The same in words, for the page.
     #[serde(default)]
     pub about: Vec<String>,
+}
+
+/// A [`Condition`] without the names of its daemons, which would repeat in the story of each of them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DaemonCondition {
+    pub code: Code,
+    pub tone: Tone,
+    /// The object and the problem, without a final period.
+    pub what: String,
+    /// In milliseconds since the epoch; `None` if unknown.
+    pub since_ms: Option<u64>,
+    /// The cause, the effect and the action, as complete sentences.
+    pub doing: String,
+}
+
+impl From<&Condition> for DaemonCondition {
+    fn from(Condition { code, tone, what, since_ms, doing, .. }: &Condition) -> DaemonCondition {
+        DaemonCondition {
+            code: code.clone(),
+            tone: *tone,
+            what: what.clone(),
+            since_ms: *since_ms,
+            doing: doing.clone(),
+        }
+    }
+}
+
+impl DaemonCondition {
+    fn line(&self, now_ms: u64) -> String {
+        let mut line = self.what.clone();
+        if let Some(since_ms) = self.since_ms {
+            line += &format!(" ({})", lasting(now_ms.saturating_sub(since_ms)));
+        }
+        if !self.doing.is_empty() {
+            line += &format!(". {}", self.doing);
+        }
+        format!("{} [{}]", printable(&line), self.code)
+    }
+}
+
+/// Returns the conditions that affect a daemon, the most severe first.
+///
+/// Rejected commands and findings do not come from the assessment, which omits the problems of drained samplers.
+pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
+    let mut conditions = Vec::new();
+    for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
+        let condition = refusal.condition(loses_rows(refusal, status), status.at_ms);
+        let what = format!("{} rejected {}", fitted(&refusal.daemons, Some(NAMES_WIDTH)), refusal.subject);
+        conditions.push(DaemonCondition { what, ..DaemonCondition::from(&condition) });
+    }
+    let findings = concerning(daemon, status);
+    conditions.extend(findings.iter().copied().map(DaemonCondition::from));
+    for matter in &status.assessment.matters {
+        let is_affected = matter.code == ClusterPaused::CODE
+            || matter.names.contains(daemon)
+            || matter.cases.iter().any(|(_, names)| names.contains(daemon));
+        let is_listed = matter.code == CommandRejected::CODE || findings.iter().any(|found| found.key == matter.key);
+        // Without a code, a matter of an earlier release cannot be told from a duplicate.
+        if is_affected && !is_listed && !matter.code.is_empty() {
+            conditions.push(matter.into());
+        }
+    }
+    conditions.sort_by_key(|condition| condition.tone);
+    conditions
 }
 
 /// A way of samples to an aggregator, and on from there.
@@ -92,6 +163,7 @@ impl Teller<'_> {
             state: node.state,
             since_ms: node.since_ms,
             out_of_service: node.out_of_service,
+            paused: node.paused,
             newest_age_s: node.newest_age_s,
             not_stored: node.not_stored,
             plugins: self.plugins_of(name).map(|plugin| plugin.instance.clone()).collect(),
@@ -101,9 +173,10 @@ impl Teller<'_> {
                 .collect(),
             ways: self.ways(name, &concerning(name, self.status), &mut Vec::new()),
             refusals: self.refused_by(name).cloned().collect(),
+            conditions: conditions_of(name, self.status),
             about: Vec::new(),
         };
-        story.about = [about(&story, self.status), refusals(&story, self.status)].concat();
+        story.about = [about(&story, self.status), condition_lines(&story, self.status)].concat();
         story
     }
 
@@ -198,19 +271,21 @@ impl Teller<'_> {
 /// The state of a daemon, what it samples, and what it collects.
 pub(crate) fn about(story: &Story, status: &Status) -> Vec<String> {
     let state = match &story.state {
-        DaemonState::Unknown => "maestro has not heard of it yet, or does not configure it".to_owned(),
+        DaemonState::Unknown => "state unknown (not contacted yet, or not managed by maestro)".to_owned(),
         DaemonState::Up => format!("up{}", since(status, story.since_ms)),
-        DaemonState::Returning { in_s } => format!("back; it gets work {} more", work_comes_after(*in_s)),
-        DaemonState::Down { reason } => format!("down{}: {reason}", since(status, story.since_ms)),
+        DaemonState::Returning { in_s } => format!("up again, and gets its producers back in {in_s} s"),
+        DaemonState::Down { reason } => format!("down{} ({reason})", since(status, story.since_ms)),
     };
     let mut lines = vec![format!("{} on {}: {state}", story.daemon, story.host)];
-    lines.extend(story.out_of_service.as_ref().map(|said| format!("out of service: {}", terms(said, status.at_ms))));
+    for (code, state, exemption) in exemptions(story, status) {
+        lines.push(format!("{} [{code}]", describe_exemption(state, exemption, status.at_ms)));
+    }
     lines.extend(story.newest_age_s.map(|age_s| format!("newest sample: {} ago", lasting(age_s * 1_000))));
     if !story.plugins.is_empty() {
         let every =
             |plugin| story.intervals.get(plugin).map(|interval| format!(" every {interval}")).unwrap_or_default();
         let plugins: Vec<String> = story.plugins.iter().map(|plugin| format!("{plugin}{}", every(plugin))).collect();
-        lines.push(format!("samples {}", plugins.join(", ")));
+        lines.push(format!("plugins: {}", plugins.join(", ")));
     }
     if !story.not_stored.is_empty() {
         lines.push(format!("not stored: {}", story.not_stored.join(", ")));
@@ -222,15 +297,24 @@ pub(crate) fn about(story: &Story, status: &Status) -> Vec<String> {
     lines
 }
 
-/// The commands that a daemon refuses, and what else is wrong with it.
-pub(crate) fn refusals(story: &Story, status: &Status) -> Vec<String> {
-    let refuses = |refusal: &Refusal| refusal.begins().line();
-    story
-        .refusals
-        .iter()
-        .map(refuses)
-        .chain(concerning(&story.daemon, status).into_iter().map(Condition::line))
-        .collect()
+/// Returns the drain and the pause of a daemon, each with its code and the word for its state.
+fn exemptions<'s>(story: &'s Story, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
+    let mut exemptions = Vec::new();
+    if let Some(drain) = &story.out_of_service {
+        exemptions.push((SamplerDrained::CODE, "drained", drain));
+    }
+    if let Some(pause) = &story.paused {
+        let is_own = status.paused.iter().any(|pause| pause.daemons.contains(&story.daemon));
+        exemptions.push((if is_own { DaemonPaused::CODE } else { ClusterPaused::CODE }, "paused", pause));
+    }
+    exemptions
+}
+
+/// Returns one line for each condition of a daemon, except for the drain and the pause that [`about`] shows.
+pub(crate) fn condition_lines(story: &Story, status: &Status) -> Vec<String> {
+    let shown = exemptions(story, status);
+    let others = story.conditions.iter().filter(|condition| shown.iter().all(|(code, ..)| *code != condition.code));
+    others.map(|condition| condition.line(status.at_ms)).collect()
 }
 
 /// The aggregator that a way leads to, and what is stored there.
@@ -250,7 +334,7 @@ mod tests {
     use super::*;
     use crate::notation::NameSet;
     use crate::spec;
-    use crate::status::{Aggregator, Down, Uncollected};
+    use crate::status::{Aggregator, Down, Exempted, Uncollected};
 
     fn names(names: &[&str]) -> NameSet {
         names.iter().map(|name| Name::from(*name)).collect()
@@ -270,13 +354,11 @@ mod tests {
         let cluster = spec::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
         let down = Down { reason: "gone".into(), since_ms: 7, is_older: false, daemons: names(&["orion-2"]) };
         let missing = Uncollected {
-            cause: String::new(),
-            is_first: false,
             why: Why::DaemonDown { reason: "gone".into() },
             aggregator: Some("orion-agg-1".into()),
             since_ms: 7,
             producers: names(&["orion-2-10001"]),
-            is_out_of_service: false,
+            ..Uncollected::default()
         };
         let mut status = Status {
             groups: vec![
@@ -318,6 +400,30 @@ mod tests {
         let ways = story.ways.iter().map(|way| (way.producer.as_str(), way.aggregator.as_deref()));
         let expected = [("orion-3-10001~1", Some("orion-agg-1")), ("orion-3-10001~2", Some("orion-agg-2"))];
         assert_eq!(ways.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn each_condition_of_a_drained_and_paused_sampler_is_shown_once_with_its_code() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/config/orion.yaml");
+        let cluster = spec::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
+        let exempted = Exempted { daemons: names(&["orion-1"]), ..Exempted::default() };
+        let rejected = |daemon: &str| Refusal::by(&daemon.into(), "plugin a".into(), "load".into(), (22, "no"), 1_000);
+        let status = Status {
+            at_ms: 43_000,
+            out_of_service: vec![exempted.clone()],
+            paused: vec![exempted],
+            refusals: vec![rejected("orion-1"), rejected("orion-2")],
+            ..Status::default()
+        };
+        let status = status.join(Vec::new(), &cluster);
+        let stories = stories(&cluster, &Relations::of(&cluster), &status, "orion-[1-2]").unwrap();
+        let count = |story: &Story, code: &Code| story.conditions.iter().filter(|one| one.code == *code).count();
+        for code in [SamplerDrained::CODE, DaemonPaused::CODE, CommandRejected::CODE] {
+            assert_eq!(count(&stories[0], &code), 1, "{code}");
+            assert_eq!(stories[0].about.iter().filter(|line| line.ends_with(&format!(" [{code}]"))).count(), 1);
+            assert_eq!(count(&stories[1], &code), usize::from(code == CommandRejected::CODE), "{code}");
+        }
+        assert!(stories[0].about.iter().any(|line| line.contains("(42 s)")), "{:?}", stories[0].about);
     }
 
     #[test]

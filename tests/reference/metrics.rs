@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use maestro::facts::{Fact, Measured};
+use maestro::facts::{ClusterEvent, Measured};
 use regex::Regex;
 
 use crate::page::{assert_generated, code_spans, rows};
@@ -20,8 +20,9 @@ struct Metric {
 /// A metric without a series is not served, so this gives a value to each metric that starts empty.
 async fn scrape() -> Vec<Metric> {
     let server = Server::start(false).await;
-    server.metrics.measure(&Fact::default().measured(Measured::Refusal("prdcr_add")));
-    server.metrics.measure(&Fact::default().measured(Measured::Takeover(Duration::from_secs(1))));
+    let measuring = |measured| ClusterEvent { measured: Some(measured), ..ClusterEvent::default() };
+    server.metrics.measure(&measuring(Measured::Refusal("prdcr_add")));
+    server.metrics.measure(&measuring(Measured::Takeover(Duration::from_secs(1))));
     server.metrics.see_etcd(true, Some(1), Some(false));
     let label = Regex::new(r#"(\w+)="([^"]*)""#).unwrap();
     let text = server.get("/metrics").await.body;

@@ -2,7 +2,10 @@
 //!
 //! Each instance reports only the daemons that it manages. An instance that is cut off from etcd keeps reporting its groups
 //! while another instance manages them, so queries must take the maximum per group before they sum. Labels name groups,
-//! aggregators and commands, but never samplers, so the number of series stays small in a large cluster.
+//! aggregators, commands and codes, but never samplers, so the number of series stays small in a large cluster.
+//!
+//! `maestro_conditions` is the exception: each instance reports it for the whole cluster. Conditions derived from one
+//! instance's status would be wrong, because another instance may know that an unconnected producer's sampler is down.
 //!
 //! The help texts are also the descriptions in `src/guide/metrics.md`: `GOLDEN=write cargo test --test reference`.
 
@@ -19,7 +22,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
 use super::Overview;
-use crate::facts::{ClusterEvent, Measured};
+use crate::facts::{ClusterEvent, Condition, Measured};
 
 /// Why producers go to another aggregator.
 const REASONS: [&str; 4] = ["loss", "return", "balance", "drain"];
@@ -145,11 +148,11 @@ impl Metrics {
         }
     }
 
-    /// All metrics, in the text format.
-    pub(super) fn written(&self, overview: &Overview) -> String {
+    /// All metrics, in the text format. `conditions` are those of the whole cluster.
+    pub(super) fn written(&self, overview: &Overview, conditions: &[Condition]) -> String {
         let mut text = String::new();
         // Nothing can fail that only writes to a string.
-        let _ = encode(&mut text, &state::of(overview));
+        let _ = encode(&mut text, &state::of(overview, conditions));
         let _ = encode(&mut text, &self.registry);
         text
     }
@@ -162,6 +165,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::facts::catalog::instances::NoLeader;
     use crate::status::{Aggregator, Configuration, DaemonState, Group, Maestro, Newest, Status, Uncollected, Why};
 
     fn aggregator(name: &str, state: DaemonState, weight_percent: u32) -> Aggregator {
@@ -205,17 +209,20 @@ mod tests {
     fn prometheus_has_nothing_to_say_against_the_metrics() {
         let metrics = Metrics::default();
         metrics.moved("loss", 3);
-        metrics.measure(&ClusterEvent::default().measured(Measured::Refusal("prdcr_add")));
-        metrics.measure(&ClusterEvent::default().measured(Measured::Takeover(Duration::from_millis(900))));
+        let measuring = |measured| ClusterEvent { measured: Some(measured), ..ClusterEvent::default() };
+        metrics.measure(&measuring(Measured::Refusal("prdcr_add")));
+        metrics.measure(&measuring(Measured::Takeover(Duration::from_millis(900))));
         metrics.probes().observe(0.002);
         metrics.see_etcd(true, Some(20_480), Some(false));
-        let text = metrics.written(&overview());
+        let text = metrics.written(&overview(), &[NoLeader {}.into()]);
         for expected in [
             "maestro_build_info{version=\"",
             "maestro_uncollected_producers{group=\"agg-[1-3]\",reason=\"stale\"} 1.0\n",
             "maestro_aggregator_fair_producers{group=\"agg-[1-3]\",aggregator=\"agg-2\"} 3.0\n",
             "maestro_aggregator_fair_producers{group=\"agg-[1-3]\",aggregator=\"agg-3\"} 0.0\n",
             "maestro_newest_sample_age_seconds{group=\"agg-[1-3]\",aggregator=\"agg-1\"} 1.5\n",
+            "maestro_conditions{code=\"NO_LEADER\",severity=\"warning\"} 1.0\n",
+            "maestro_conditions{code=\"SAMPLER_DOWN\",severity=\"critical\"} 0.0\n",
             "maestro_etcd_size_bytes 20480.0\n",
             "maestro_refusals_total{command=\"prdcr_add\"} 1\n",
             "maestro_moved_producers_total{reason=\"drain\"} 0\n",
@@ -223,7 +230,7 @@ mod tests {
             assert!(text.contains(expected), "{expected:?} is not in:\n{text}");
         }
         metrics.see_etcd(true, None, None);
-        assert!(!metrics.written(&overview()).contains("\nmaestro_etcd_size_bytes "), "it is not known any more");
+        assert!(!metrics.written(&overview(), &[]).contains("\nmaestro_etcd_size_bytes "), "it is not known any more");
         let mut promtool = Command::new("promtool");
         promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut promtool = promtool.spawn().expect("install promtool (Debian: apt-get install prometheus)");

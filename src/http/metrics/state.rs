@@ -8,15 +8,17 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{Gauges, Labels, PREFIX};
-use crate::facts::Tone;
+use crate::facts::catalog::condition_codes;
+use crate::facts::{Code, Condition, Tone};
 use crate::http::Overview;
 use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why, loses_rows};
 
 /// The metrics, for one answer.
-pub(super) fn of(overview: &Overview) -> Registry {
+pub(super) fn of(overview: &Overview, cluster_conditions: &[Condition]) -> Registry {
     let mut all = All(Registry::with_prefix(PREFIX));
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
     all.0.register("build", "Always 1. The label gives the version of maestro", Info::new(version));
+    conditions(&mut all, cluster_conditions);
     instances(&mut all, overview);
     configuration(&mut all, &overview.status);
     losses(&mut all, &overview.status);
@@ -39,6 +41,34 @@ impl All {
             gauges.get_or_create(&labels).set(value);
         }
         self.0.register(name, help, gauges);
+    }
+}
+
+/// Every code has a series for every severity, so that a series drops to 0 instead of disappearing.
+fn conditions(all: &mut All, current: &[Condition]) {
+    let mut counts: BTreeMap<(Code, &str), usize> = BTreeMap::new();
+    for code in condition_codes() {
+        for tone in [Tone::Alarm, Tone::Warning, Tone::Well] {
+            counts.insert((code.clone(), severity(tone)), 0);
+        }
+    }
+    for condition in current {
+        *counts.entry((condition.code.clone(), severity(condition.tone))).or_default() += 1;
+    }
+    all.add(
+        "conditions",
+        "Current conditions of the whole cluster, as listed by `maestro_ctrl status`",
+        counts.into_iter().map(|((code, severity), count)| {
+            (vec![("code", code.to_string()), ("severity", severity.to_owned())], count as f64)
+        }),
+    );
+}
+
+fn severity(tone: Tone) -> &'static str {
+    match tone {
+        Tone::Alarm => "critical",
+        Tone::Warning => "warning",
+        Tone::Moving | Tone::Drained | Tone::Well | Tone::Unknown => "info",
     }
 }
 
