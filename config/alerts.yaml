@@ -8,10 +8,13 @@
 #
 # `severity: page` needs immediate attention, even at night. `severity: ticket` can wait until working hours.
 # Each description has two paragraphs: what the alert means, and what to do.
+# Each runbook_url points to the guide that the packages install. Browsers do not follow file: links from a web page, so
+# copy the URL, or publish /usr/share/doc/maestro on a web server and replace the start of each URL.
 #
 # The rules aggregate with `max`, because two instances report the same group while one of them is cut off from etcd.
 # They prefer maestro_missed_producers, which excludes drained samplers. If an instance does not export that metric, they
-# fall back to maestro_uncollected_producers.
+# fall back to maestro_uncollected_producers. As in `maestro_ctrl status`, percentages refer to the producers of a group
+# without the drained samplers that are not being collected.
 
 groups:
   - name: maestro
@@ -22,6 +25,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "All maestro instances of {{ $labels.job }} are down"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/alerts.md#maestrogone"
           description: >-
             Prometheus cannot scrape any maestro instance. Collection continues, but there is no failover while maestro
             is down.
@@ -35,6 +39,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "No maestro instance of {{ $labels.job }} is the leader"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#no_leader"
           description: >-
             Collection continues, but there is no failover without a leader. Usually, etcd is unreachable or too few of
             the `maestro_members` are running.
@@ -42,11 +47,14 @@ groups:
             Run `maestro_ctrl status` to see what each instance is waiting for.
 
       - alert: LdmsNoAggregator
-        expr: max by (job, group) (maestro_uncollected_producers{reason="no_aggregator"}) > 0
+        expr: >-
+          max by (job, group)
+          (maestro_missed_producers{reason="no_aggregator"} or maestro_uncollected_producers{reason="no_aggregator"}) > 0
         for: 10s
         labels: { severity: page }
         annotations:
-          summary: "All aggregators of {{ $labels.group }} are down, so {{ $value }} producers are not being collected"
+          summary: "All aggregators of {{ $labels.group }} are down (producers not being collected: {{ $value }})"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
           description: >-
             The group has no aggregator left. The samples of all its producers are being lost.
 
@@ -57,11 +65,14 @@ groups:
         expr: >-
           max by (job, group, reason)
           (maestro_missed_producers{reason!~"no_aggregator|daemon_down|not_connected"} or maestro_uncollected_producers{reason!~"no_aggregator|daemon_down|not_connected"})
-          > on (job, group) group_left 0.1 * max by (job, group) (maestro_group_producers)
+          > on (job, group) group_left 0.1 * max by (job, group)
+          (maestro_group_producers - sum without (reason) (maestro_uncollected_producers - maestro_missed_producers)
+          or maestro_group_producers)
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} producers of {{ $labels.group }} (more than 10%) are not being collected: {{ $labels.reason }}"
+          summary: "More than 10% of the producers of {{ $labels.group }} are not being collected (count: {{ $value }}, reason: {{ $labels.reason }})"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#producers_not_collected"
           description: >-
             More than 10% of the group's producers are losing samples for the same reason. Producers that are down,
             unreachable or drained are not counted.
@@ -73,11 +84,14 @@ groups:
         expr: >-
           max by (job, group, reason)
           (maestro_missed_producers{reason!~"no_aggregator|daemon_down|not_connected"} or maestro_uncollected_producers{reason!~"no_aggregator|daemon_down|not_connected"}) > 0
-          <= on (job, group) group_left 0.1 * max by (job, group) (maestro_group_producers)
+          <= on (job, group) group_left 0.1 * max by (job, group)
+          (maestro_group_producers - sum without (reason) (maestro_uncollected_producers - maestro_missed_producers)
+          or maestro_group_producers)
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} producers of {{ $labels.group }} are not being collected: {{ $labels.reason }}"
+          summary: "Some producers of {{ $labels.group }} are not being collected (count: {{ $value }}, reason: {{ $labels.reason }})"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#producers_not_collected"
           description: >-
             Up to 10% of the group's producers are losing samples for the same reason. Usually, a sampler plugin is hung
             or has rejected its configuration. Producers that are down, unreachable or drained are not counted.
@@ -91,6 +105,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Samples of {{ $labels.job }} are being lost"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/alerts.md#ldmssampleslost"
           description: >-
             The producers are being collected, but some of their data is not arriving or is not being stored. Typical
             causes are an aggregator that is out of set memory, a plugin that has stopped sampling, a rejected storage
@@ -104,11 +119,14 @@ groups:
           sum by (job, group) (max by (job, group, reason)
           (maestro_missed_producers{reason=~"daemon_down|not_connected"}
           or maestro_uncollected_producers{reason=~"daemon_down|not_connected"}))
-          > 0.1 * max by (job, group) (maestro_group_producers)
+          > 0.1 * max by (job, group)
+          (maestro_group_producers - sum without (reason) (maestro_uncollected_producers - maestro_missed_producers)
+          or maestro_group_producers)
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} producers of {{ $labels.group }} (more than 10%) are down or unreachable"
+          summary: "More than 10% of the producers of {{ $labels.group }} are down or unreachable (count: {{ $value }})"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#sampler_down"
           description: >-
             More than 10% of the group's producers are down or unreachable. Drained samplers are not counted.
 
@@ -116,17 +134,21 @@ groups:
             status` lists the producers, and `maestro_ctrl events` shows when the problem started.
 
       - alert: LdmsNoSpareAggregator
+        # maestro_aggregator_drained is also 1 for an aggregator that cannot store data, which is a failure.
         expr: >-
           sum by (job, group) (max by (job, group, aggregator)
           (maestro_aggregator_up * (1 - maestro_aggregator_drained))) == 1
-          and count by (job, group) (max by (job, group, aggregator) (maestro_aggregator_up)) > 1
+          and on (job, group) (
+          max by (job, group, aggregator) (maestro_aggregator_up + maestro_aggregator_drained) == 0
+          or (maestro_aggregator_drained == 1 and on (job) maestro_conditions{code="AGGREGATOR_CANNOT_STORE"} > 0))
         for: 5m
         labels: { severity: page }
         annotations:
           summary: "Only one aggregator of {{ $labels.group }} is left"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
           description: >-
-            All but one of the group's aggregators are down or drained. If the last aggregator fails, the group's
-            producers may no longer be collected.
+            Only one of the group's aggregators is working, and at least one is down or cannot store data. If the last
+            aggregator fails, the group's producers may no longer be collected. Draining alone does not raise this alert.
 
             Restart the aggregators that are down; `maestro_ctrl status` lists them. If maintenance on a drained
             aggregator is finished, run `maestro_ctrl undrain AGGREGATOR`.
@@ -139,6 +161,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Aggregator {{ $labels.aggregator }} is down"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
           description: >-
             The aggregator is down and has not been drained. If its group has other aggregators, they have taken over
             its producers.
@@ -147,12 +170,27 @@ groups:
             producers back automatically. If the aggregator is meant to stay down, run `maestro_ctrl drain {{
             $labels.aggregator }}`.
 
+      - alert: MaestroPaused
+        expr: max by (job) (maestro_paused) == 1
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "All daemons of {{ $labels.job }} have been paused for more than an hour"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#cluster_paused"
+          description: >-
+            maestro is sending no commands. Collection continues, but there is no failover, and restarted daemons are not
+            reconfigured.
+
+            Run `maestro_ctrl status` to see who paused the daemons and why. If the work is finished, run `maestro_ctrl
+            resume`.
+
       - alert: MaestroInstanceMissing
         expr: max by (job) (maestro_instances) > min by (job) (maestro_instances_alive)
         for: 10m
         labels: { severity: ticket }
         annotations:
           summary: "A maestro instance of {{ $labels.job }} is down"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#instance_down"
           description: >-
             Fewer maestro instances are running than `etcd.yaml` lists. The remaining instances take over as long as
             they are a majority. Without a majority, there is no failover.
@@ -165,9 +203,10 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The newest configuration of {{ $labels.job }} has not been applied"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#config_held_back"
           description: >-
-            The newest configuration has an error, or removes more than `--max-removed` allows. The previous
-            configuration remains active.
+            The newest configuration has an error (`CONFIG_INVALID`), or removes more than `--max-removed` allows
+            (`CONFIG_HELD_BACK`). The previous configuration remains active.
 
             Run `maestro_ctrl status` to see the reason. To locate an error, run `maestro_ctrl --ldms_config FILE
             --check`. If the removal is intended, load the file with `maestro_ctrl --ldms_config FILE --max-removed
@@ -178,6 +217,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "The etcd database of {{ $labels.job }} is full"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#etcd_full"
           description: >-
             etcd is rejecting all writes, so no configuration can be loaded. Failover still works. However, maestro
             cannot save its state, and an instance that starts now cannot join the other instances.
@@ -192,6 +232,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The etcd database of {{ $labels.job }} is nearly full ({{ $value | humanize1024 }}B)"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/alerts.md#etcdfullsoon"
           description: >-
             The etcd database has reached 80% of the default quota of 2 GiB. When it is full, etcd rejects all writes.
 
@@ -205,6 +246,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "A maestro instance of {{ $labels.job }} cannot reach etcd"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#etcd_unreachable"
           description: >-
             Collection continues, but the instance receives no configuration changes. A single instance still performs
             failover. With `maestro_members`, an instance that cannot reach etcd is suspended

@@ -3,7 +3,22 @@
 use regex::{Captures, Regex};
 use serde_json::Value;
 
-use crate::page::assert_generated;
+use crate::page::{assert_generated, read};
+
+/// Where the packages install the guide.
+const GUIDE_URL: &str = "file:///usr/share/doc/maestro/src/guide/";
+
+fn rules() -> Vec<Value> {
+    let file: Value = serde_yaml::from_str(include_str!("../../config/alerts.yaml")).unwrap();
+    file["groups"].as_array().unwrap().iter().flat_map(|group| group["rules"].as_array().unwrap()).cloned().collect()
+}
+
+/// Returns the page and the anchor of a rule's `runbook_url`.
+fn runbook(rule: &Value) -> (&str, &str) {
+    let url = rule["annotations"]["runbook_url"].as_str();
+    let target = url.and_then(|url| url.strip_prefix(GUIDE_URL)?.split_once('#'));
+    target.unwrap_or_else(|| panic!("{} needs a runbook_url of the form {GUIDE_URL}PAGE#ANCHOR", rule["alert"]))
+}
 
 /// An annotation with placeholders instead of templates: `GROUP` for `{{ $labels.group }}`, `N` for `{{ $value }}`.
 fn annotation(rule: &Value, name: &str) -> String {
@@ -13,19 +28,34 @@ fn annotation(rule: &Value, name: &str) -> String {
 }
 
 #[test]
+fn every_alert_links_to_a_heading_of_the_installed_guide() {
+    assert!(include_str!("../../config/package.sh").contains("put_docs $root/usr/share/doc/maestro\n"));
+    for rule in &rules() {
+        let (page, anchor) = runbook(rule);
+        let text = read(page);
+        let mut headings = text.lines().filter_map(|line| line.strip_prefix("##"));
+        let exists = headings.any(|heading| heading.trim_start_matches(['#', ' ']).to_lowercase() == anchor);
+        assert!(exists, "{}: {page} has no heading for #{anchor}", rule["alert"]);
+    }
+}
+
+#[test]
 fn the_page_describes_every_alert() {
-    let file: Value = serde_yaml::from_str(include_str!("../../config/alerts.yaml")).unwrap();
     let mut overview = "| Alert | Severity | Fires | Summary |\n|---|---|---|---|\n".to_owned();
     let mut details = String::new();
-    for rule in file["groups"].as_array().unwrap().iter().flat_map(|group| group["rules"].as_array().unwrap()) {
+    for rule in &rules() {
         let [name, severity, condition] =
             [&rule["alert"], &rule["labels"]["severity"], &rule["expr"]].map(|value| value.as_str().unwrap());
         let delay = rule["for"].as_str().map_or("immediately".to_owned(), |time| format!("after {time}"));
         let (summary, description) = (annotation(rule, "summary"), annotation(rule, "description"));
         let (meaning, action) = description.split_once('\n').unwrap_or_else(|| panic!("{name} needs two paragraphs"));
         overview += &format!("| [{name}](#{}) | `{severity}` | {delay} | {summary} |\n", name.to_lowercase());
+        let see_also = match runbook(rule) {
+            ("conditions.md", anchor) => format!(" See [`{}`](conditions.md#{anchor}).", anchor.to_uppercase()),
+            _ => String::new(),
+        };
         details += &format!(
-            "\n## {name}\n\n{meaning}\n\n**What to do:** {action}\n\n\
+            "\n## {name}\n\n{meaning}\n\n**What to do:** {action}{see_also}\n\n\
              Severity: `{severity}`. Fires {delay} on this condition:\n\n```text\n{condition}\n```\n"
         );
     }
