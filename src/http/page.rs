@@ -13,15 +13,19 @@ const CSS: &str = "text/css";
 const SCRIPT: &str = "text/javascript";
 
 /// The paths that the page loads its other files from, with their types.
-const FILES: [(&str, &str, &str); 9] = [
+const FILES: [(&str, &str, &str); 13] = [
     ("/page.css", CSS, include_str!("page/page.css")),
+    ("/conditions.js", SCRIPT, include_str!("page/conditions.js")),
     ("/data.js", SCRIPT, include_str!("page/data.js")),
     ("/dom.js", SCRIPT, include_str!("page/dom.js")),
     ("/events.js", SCRIPT, include_str!("page/events.js")),
+    ("/grid.js", SCRIPT, include_str!("page/grid.js")),
     ("/hierarchy.js", SCRIPT, include_str!("page/hierarchy.js")),
+    ("/hostlist.js", SCRIPT, include_str!("page/hostlist.js")),
     ("/nodes.js", SCRIPT, include_str!("page/nodes.js")),
     ("/page.js", SCRIPT, include_str!("page/page.js")),
     ("/story.js", SCRIPT, include_str!("page/story.js")),
+    ("/table.js", SCRIPT, include_str!("page/table.js")),
     ("/words.js", SCRIPT, include_str!("page/words.js")),
 ];
 

@@ -40,7 +40,7 @@ export function fill(parent, items, key, create, update) {
 }
 
 /** Shows a text. One of more than `most` characters is cut, and opens with a click. */
-export function sayLong(parent, text, most, ending = "") {
+export function sayLong(parent, text, most) {
   const isLong = text.length > most;
   fill(parent, text ? [isLong ? "details" : "span"] : [], (tag) => tag, (tag) => {
     const element = document.createElement(tag);
@@ -48,10 +48,7 @@ export function sayLong(parent, text, most, ending = "") {
     return element;
   }, (element) => {
     if (!isLong) return say(element, text);
-    say(part(element, "summary"), `${text.slice(0, most - 20)}…${ending}`);
+    say(part(element, "summary"), `${text.slice(0, most - 20)}…`);
     say(part(element, "p"), text);
   });
 }
-
-/** Shows names as maestro tells them. */
-export const sayNames = (parent, { count, names }) => sayLong(parent, names, 70, ` (${count})`);

@@ -1,6 +1,6 @@
 // Shows what has happened lately, the newest first.
 
-import { fill, make, part, say, sayLong } from "./dom.js";
+import { fill, make, part, say, sayLong, sign } from "./dom.js";
 import { moment } from "./words.js";
 
 const MOST = 12;
@@ -18,13 +18,17 @@ export function drawEvents(events, now_ms, name) {
   since_s = newest.length < MOST ? DAY_S : Math.ceil((now_ms - newest[MOST - 1].at_ms) / 1000) + 60;
   const section = document.getElementById("events");
   section.hidden = false;
-  say(part(section, "h2"), name ? `Last events of ${name}` : "Last events");
+  say(part(section, "h2"), name ? `Recent events for ${name}` : "Recent events");
   part(section, "table").hidden = !newest.length;
-  say(part(section, "p"), newest.length ? "" : "Nothing has happened in the last 24 hours.");
+  say(part(section, "p"), newest.length ? "" : `No ${onlyWarnings() ? "warnings" : "events"} in the last 24 hours.`);
   const key = ({ at_ms, text }) => `${at_ms} ${text}`;
   fill(part(section, "tbody"), newest, key, () => make("event"), (row, event) => {
-    part(row, ".sign").toggleAttribute("hidden", !event.is_warning);
+    row.dataset.code = event.code;
+    part(row, ".sign").toggleAttribute("hidden", !event.is_warning && !event.is_resolved);
+    sign(row, event.is_warning ? "warning" : "well");
+    say(part(row, ".code"), event.code);
+    part(row, ".resolved").hidden = !event.is_resolved;
     say(part(row, "time"), moment(event.at_ms, now_ms, "medium"));
-    sayLong(part(row, "span"), event.text, 160);
+    sayLong(part(row, ".text"), event.text, 160);
   });
 }

@@ -2,6 +2,7 @@
 
 import { countOf, groupBy, missed, total } from "./data.js";
 import { fill, make, part, say, sign } from "./dom.js";
+import { expandHostlist } from "./hostlist.js";
 import { figure, many, spaced } from "./words.js";
 
 /** From this many aggregators on, the first level gets most of the room. */
@@ -34,44 +35,46 @@ function drawGroup(box, group, status, found) {
   const carried = (one) => (by_weight ? (one.load_bytes_per_s ?? 0) : one.producers.count);
   const all = total(group.aggregators, carried);
   const share = (one) => (weights ? (all * one.weight_percent) / weights : 0);
-  const told = (load) => amount(by_weight ? load / 1e3 : load);
+  const told = (load) => (by_weight ? `${amount(load / 1e3)}\u00a0kB/s` : many(load, "producer"));
+  const paused = new Set((status.paused ?? []).flatMap(({ daemons }) => expandHostlist(daemons.names)));
 
   say(part(box, "h3"), group.name);
   const storing = status.groups.filter(({ stores }) => stores.count).flatMap(({ aggregators }) => aggregators);
   const is_store_lost = group.stores.count && storing.every((one) => one.state.is === "down");
   const [present, wanted] = [at_work.length, group.aggregators.length];
-  const at_work_text = present < wanted ? `, ${present} of ${wanted} at work` : "";
+  const at_work_text = present < wanted ? `, ${present} of ${wanted} aggregators active` : "";
   say(part(box, ".state"), many(group.producers, "producer") + at_work_text);
   fill(part(box, "ul"), group.aggregators, ({ name }) => name, () => make("aggregator"), (tile, one) => {
     const missing = countOf(missed(group).filter(({ aggregator }) => aggregator === one.name));
     const words = status.words.aggregators[one.name];
-    const load = told(carried(one)) + (by_weight ? "\u00a0kB/s" : "");
+    const load = told(carried(one));
     const matter = status.assessment.matters.find(({ key }) => key === `down ${group.name}`);
     const grave = matter?.is_harmless ? "noted" : is_store_lost ? "alarm" : "warning";
     drawAggregator(tile, one, missing, share(one) ? carried(one) / share(one) : 0, words, load, grave);
+    part(tile, ".paused").hidden = !paused.has(one.name) && !paused.has("*");
     // One that is alone has all there is.
-    say(part(tile, ".even"), present > 1 && all ? `even ${told(share(one))}` : "");
+    part(tile, ".load").hidden = present < 2 || !all;
     tile.classList.toggle("found", found.has(one.name));
   });
+  part(box, ".key").hidden = present < 2 || !all;
   const stores = part(box, ".stores");
   stores.hidden = !group.stores.count;
-  say(stores, `Stores: ${group.stores.names.replaceAll(",", ", ")}`);
+  say(stores, `Storage policies: ${group.stores.names.replaceAll(",", ", ")}`);
 }
 
 /** A figure with one decimal where that matters. */
 const amount = (number) => (number < 10 ? String(Math.round(number * 10) / 10) : figure(number));
 
-/** `words` say how the aggregator is; the first one has to do where there is little room. */
+/** `words` say how the aggregator is, for its tooltip and for screen readers. */
 function drawAggregator(tile, one, missing, of_share, words, load, grave) {
-  const [first] = words.split(/[ ,]/);
   const { tone, word } = one.drained ? drained(one.drained) : {
     up: missing
-      ? { tone: "warning", word: `\u2212${figure(missing)}` }
+      ? { tone: "warning", word: `${many(missing, "producer")} not collected` }
       : { tone: "well", word: load },
     // As grave as the matter that tells of it.
-    down: { tone: grave, word: first },
-    returning: { tone: "moving", word: first },
-    unknown: { tone: "unknown", word: "?" },
+    down: { tone: grave, word: "down" },
+    returning: { tone: "moving", word: "up again" },
+    unknown: { tone: "unknown", word: "state unknown" },
   }[one.state.is];
   tile.dataset.tone = tone;
   sign(tile, tone);
@@ -79,10 +82,10 @@ function drawAggregator(tile, one, missing, of_share, words, load, grave) {
   say(part(tile, "b"), one.name);
   say(part(tile, ".state"), word);
   part(tile, ".load").style.setProperty("--load", Math.min(of_share, 2));
-  const more = `${words}, ${many(one.producers.count, "producer")}, ${Math.round(of_share * 100)} % of its fair share`;
+  const more = `${words}, ${many(one.producers.count, "producer")}, ${Math.round(of_share * 100)}% of its fair share`;
   say(part(tile, ".more"), more);
   part(tile, "a").title = `${one.name}: ${more}`;
 }
 
 const drained = ({ left }) =>
-  left ? { tone: "moving", word: figure(left) } : { tone: "drained", word: "drained" };
+  left ? { tone: "moving", word: `${many(left, "producer")} to hand over` } : { tone: "drained", word: "drained" };

@@ -1,11 +1,14 @@
 // Follows a running maestro: asks it for its status every few seconds, and shows what it says.
 
-import { fill, make, part, say, sayNames, sign } from "./dom.js";
+import { drawConditions } from "./conditions.js";
+import { part, say, sign } from "./dom.js";
 import { drawEvents, eventsSince_s } from "./events.js";
+import { drawGrid, selectSquares } from "./grid.js";
 import { drawHierarchy } from "./hierarchy.js";
-import { drawGlance, drawNodes, listed, question } from "./nodes.js";
+import { listed, question } from "./nodes.js";
 import { drawStories, onTheWay } from "./story.js";
-import { clock, since, spaced } from "./words.js";
+import { drawTable } from "./table.js";
+import { clock, spaced } from "./words.js";
 
 const PAUSE_MS = 2000;
 /** maestro may be restarted without an alarm on the wall. */
@@ -42,8 +45,8 @@ async function refresh() {
     const status = await ask("status");
     last = { status, at: performance.now() };
     drawStatus(status);
+    drawGrid(await ask("nodes?alike=true"));
     await find();
-    drawGlance(await ask("nodes?alike=true"));
     await showEvents();
   } catch (error) {
     if (!last || performance.now() - last.at > SILENCE_MS) drawSilence(error);
@@ -56,48 +59,46 @@ async function showEvents() {
   drawEvents(events, last.status.at_ms, name && found.name);
 }
 
-function drawSummary(verdict, { sentence, matters }, subtitle, now_ms) {
+function drawSummary(verdict, assessment, subtitle, now_ms) {
+  const { matters } = assessment;
+  // The first line of `maestro_ctrl status` keeps this term for scripts.
+  const sentence = spaced(assessment.sentence.replace("out of service", "drained"));
   // What harms nothing has a sign of its own: all is well, and there is something to know.
   const isNoted = verdict === "OK" && matters.some(({ tone }) => tone === "warning");
   document.body.dataset.tone = TONES[verdict];
   document.body.classList.toggle("noted", isNoted);
   sign(part(document, "header"), isNoted ? "noted" : TONES[verdict]);
-  say(element("sentence"), `${verdict}: ${spaced(sentence)}`);
+  say(element("verdict"), `${verdict}:`);
+  say(element("sentence"), sentence);
   say(element("subtitle"), subtitle);
-  element("matters").hidden = !matters.length;
-  fill(part(element("matters"), "ul"), matters, ({ key }) => key, () => make("matter"), (item, matter) => {
-    const tone = matter.is_harmless && matter.tone === "warning" ? "noted" : matter.tone;
-    item.dataset.tone = tone;
-    sign(item, tone);
-    say(part(item, "strong"), `${spaced(matter.what)}${since(matter.since_ms, now_ms)}.`);
-    say(part(item, ".doing"), spaced(matter.doing));
-    sayNames(part(item, ".names"), matter.names);
-  });
+  document.title = `${verdict}: ${sentence}`;
+  drawConditions(assessment, now_ms);
 }
 
 function drawStatus(status) {
   document.body.classList.remove("old");
   const { assessment, cluster, at_ms, words } = status;
   drawSummary(words.verdict, assessment, `${cluster}, ${clock(new Date(at_ms))}`, at_ms);
-  document.title = `${words.verdict}: ${assessment.sentence} – ${cluster}`;
+  document.title += ` – ${cluster}`;
   drawFound(status);
-  say(element("maestros"), spaced(words.service.join("; ")));
+  say(element("maestros"), words.service.join("; "));
 }
 
 function drawSilence(error) {
-  const doing = `${error.message}. The daemons go on as they are.`;
-  const matter = { key: "silence", tone: "alarm", what: "No answer", doing, names: { count: 0, names: "" } };
-  const sentence = "maestro does not answer";
-  const subtitle = last ? `What follows is as of ${clock(new Date(last.status.at_ms))}` : "";
+  const what = `the request to ${location.host} failed (${error.message})`;
+  const doing = "Collection continues without maestro, but failover does not. Check maestro and your connection to it.";
+  const matter = { code: "", key: "silence", tone: "alarm", what, doing, names: { count: 0, names: "" } };
+  const sentence = "maestro is not responding";
+  const subtitle = last ? `Showing the last known status, from ${clock(new Date(last.status.at_ms))}` : "";
   document.body.classList.add("old");
-  drawSummary("CRITICAL", { sentence, matters: [matter] }, subtitle);
-  document.title = sentence;
+  drawSummary("CRITICAL", { sentence, matters: [matter], by_code: [matter] }, subtitle);
 }
 
 function drawFound(status) {
-  drawStories(found);
-  const title = drawNodes(listed(found.name), found.nodes, status.at_ms);
-  if (title && !found.trouble) say(element("found-title"), title);
+  const list = listed(found.name);
+  drawStories(list ? { name: "" } : found);
+  drawTable(list, found.nodes, found.trouble, status.at_ms);
+  selectSquares(found.stories.map(({ daemon }) => daemon));
   drawHierarchy(status, onTheWay(found.stories));
 }
 
@@ -131,10 +132,15 @@ part(document, "form").addEventListener("submit", (event) => {
 
 addEventListener("hashchange", async () => {
   element("name").value = listed(searched()) ? "" : searched();
+  const isFiltering = listed(searched()) && document.activeElement.closest("#nodes");
   await find();
-  if (last) await showEvents();
   // What was found may be out of sight, and a screen reader is to read it.
-  element(found.name ? "found-title" : "name").focus();
+  if (!isFiltering) {
+    const target = element(listed(found.name) ? "nodes-title" : found.name ? "found-title" : "name");
+    target.focus({ preventScroll: true });
+    target.closest("section, header").scrollIntoView({ block: "nearest" });
+  }
+  if (last) await showEvents();
 });
 
 element("only-warnings").addEventListener("change", showEvents);

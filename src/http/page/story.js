@@ -31,17 +31,17 @@ export function drawStories({ name, stories, trouble }) {
 
 function title(name, stories, trouble) {
   if (trouble) return trouble;
-  if (!stories.length) return `Nothing is called ${name}`;
-  if (stories.length > MOST) return `${name}: the first ${MOST} of ${figure(stories.length)}`;
+  if (!stories.length) return `No daemon, producer or host matches ${name}`;
+  if (stories.length > MOST) return `${name} (first ${MOST} of ${figure(stories.length)} daemons)`;
   return stories.length === 1 ? stories[0].about[0] : name;
 }
 
-function drawStory(item, { daemon, about, ways }) {
+function drawStory(item, { daemon, state, about, ways }) {
   const [heading, ...more] = about;
   say(part(item, "h3"), heading);
   say(part(item, ".about"), more.join("; "));
   fill(part(item, ".ways"), [...routes(ways).entries()], ([number]) => number, () => make("way"), (list, [, way]) => {
-    const steps = [{ text: daemon }, ...way.flatMap(inSteps)];
+    const steps = [{ text: daemon, broken: state.is === "down" }, ...way.flatMap(inSteps)];
     fill(list, [...steps.entries()], ([number]) => number, () => document.createElement("li"), (element, [, one]) => {
       element.classList.toggle("broken", Boolean(one.broken));
       say(element, one.text);
@@ -49,6 +49,9 @@ function drawStory(item, { daemon, about, ways }) {
   });
 }
 
-/** The aggregator that a way leads to, and what is stored there. */
-const inSteps = ({ steps: [aggregator, ...stores], why }) =>
-  [{ text: aggregator, broken: why }, ...stores.map((text) => ({ text }))];
+/** The aggregator that a way leads to, and what is stored there. A daemon that is down is marked, not its collector. */
+function inSteps({ steps: [aggregator, ...stores], why, on }) {
+  const isDown = on.some((next) => next.why?.is === "daemon_down");
+  const broken = isDown || (why && why.is !== "daemon_down");
+  return [{ text: aggregator, broken }, ...stores.map((text) => ({ text }))];
+}

@@ -1,7 +1,7 @@
 // Numbers and times as people read them.
 
-/** 30000 as `30 000`, with a space that does not break. */
-export const figure = (number) => String(Math.round(number)).replace(/\B(?=(\d{3})+$)/g, "\u00a0");
+/** 30000 as `30,000`. */
+export const figure = (number) => String(Math.round(number)).replace(/\B(?=(\d{3})+$)/g, ",");
 
 /** `1 producer`, `3 producers`. */
 export const many = (number, thing) => `${figure(number)}\u00a0${thing}${number === 1 ? "" : "s"}`;
@@ -35,6 +35,3 @@ export function moment(ms, now_ms, timeStyle = "short") {
   if (at.toDateString() === now.toDateString()) return time;
   return `${at.toLocaleDateString("en-GB", { day: "numeric", month: "short" }).replace(" ", "\u00a0")} ${time}`;
 }
-
-/** ` since 02:13 CET (5 min)`, or nothing where nobody knows. */
-export const since = (ms, now_ms) => (ms ? ` since ${moment(ms, now_ms)} (${duration(now_ms - ms)})` : "");
