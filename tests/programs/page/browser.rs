@@ -98,6 +98,45 @@ impl Browser {
         .await;
     }
 
+    /// Returns the visible text of every element that matches a selector.
+    pub(crate) async fn texts(&mut self, selector: &str) -> Vec<String> {
+        let expression = format!("[...document.querySelectorAll({selector:?})].map((element) => element.innerText)");
+        serde_json::from_value(self.value(&expression).await).unwrap()
+    }
+
+    /// Returns the number of visible elements that match a selector.
+    pub(crate) async fn count(&mut self, selector: &str) -> u64 {
+        let all = format!("[...document.querySelectorAll({selector:?})]");
+        self.value(&format!("{all}.filter((element) => element.checkVisibility()).length")).await.as_u64().unwrap()
+    }
+
+    /// Waits until an element that matches a selector is visible.
+    pub(crate) async fn until_visible(&mut self, selector: &str) {
+        let what = format!("{selector} is visible");
+        eventually(&what, PATIENCE, async || (self.count(selector).await > 0).then_some(())).await;
+    }
+
+    /// Clicks the center of an element with the mouse, as soon as the element is visible.
+    pub(crate) async fn click(&mut self, selector: &str) {
+        self.until_visible(selector).await;
+        let element = format!("document.querySelector({selector:?})");
+        self.value(&format!("{element}.scrollIntoView({{ block: 'center' }})")).await;
+        let bounds = self.value(&format!("{element}.getBoundingClientRect().toJSON()")).await;
+        let center = |start: &str, size: &str| bounds[start].as_f64().unwrap() + bounds[size].as_f64().unwrap() / 2.0;
+        let x = center("x", "width");
+        let y = center("y", "height");
+        for kind in ["mousePressed", "mouseReleased"] {
+            let event = json!({ "type": kind, "x": x, "y": y, "button": "left", "clickCount": 1 });
+            self.order("Input.dispatchMouseEvent", event).await;
+        }
+    }
+
+    /// Sets the size of the page, which can be narrower than Chromium's smallest window.
+    pub(crate) async fn resize(&mut self, width: u32, height: u32) {
+        let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.order("Emulation.setDeviceMetricsOverride", metrics).await;
+    }
+
     /// Types a text where the focus is, and then a key such as `Enter`.
     pub(crate) async fn type_text(&mut self, text: &str, key: &str) {
         self.order("Input.insertText", json!({ "text": text })).await;

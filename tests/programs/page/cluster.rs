@@ -1,7 +1,9 @@
 //! Made-up statuses of clusters, for the page to show.
 
+use maestro::cluster::{Cluster, Exemption};
 use maestro::notation::{Name, NameSet};
-use maestro::status::{Aggregator, Configuration, DaemonState, Down, Group, Maestro, Samplers, Status};
+use maestro::spec::read_cluster;
+use maestro::status::{Aggregator, Configuration, DaemonState, Down, Exempted, Group, Maestro, Samplers, Status};
 
 /// So many samplers below so many aggregators, and `top` above them, which stores. All is well.
 pub(crate) fn cluster(samplers: usize, aggregators: usize) -> Status {
@@ -23,16 +25,43 @@ pub(crate) fn cluster(samplers: usize, aggregators: usize) -> Status {
         }],
         configuration: Configuration { daemons: samplers + aggregators + 1, ..Configuration::default() },
         groups: vec![
-            group(1, samplers, first.collect(), NameSet::default()),
-            group(2, aggregators, vec![top], ["memory".into()].into_iter().collect()),
+            group(&format!("agg-[1-{aggregators}]"), 1, samplers, first.collect(), NameSet::default()),
+            group("top", 2, aggregators, vec![top], ["memory".into()].into_iter().collect()),
         ],
         samplers: Samplers { up: names("sampler", 1..=samplers), ..Samplers::default() },
         ..Status::default()
     }
 }
 
-fn group(level: u32, producers: usize, aggregators: Vec<Aggregator>, stores: NameSet) -> Group {
-    Group { producers, stores, ..Group::new(Name::from(format!("level-{level}")), level, aggregators) }
+/// Returns the configuration that matches [`cluster`]. The node grid and the node table need one.
+pub(crate) fn configuration(samplers: usize, aggregators: usize) -> Cluster {
+    let yaml = format!(
+        r#"
+daemons:
+  - names: &samplers "sampler-[1-{samplers}]"
+    hosts: "sampler-[1-{samplers}]"
+    endpoints: [ {{ names: *samplers, ports: 10001, maestro_comm: true }} ]
+  - names: &first "agg-[1-{aggregators}]"
+    hosts: "agg-[1-{aggregators}]"
+    endpoints: [ {{ names: *first, ports: 10001, maestro_comm: true }} ]
+  - {{ names: top, hosts: top, endpoints: [ {{ ports: 10001, maestro_comm: true }} ] }}
+aggregators:
+  - {{ daemons: *first, peers: [ {{ daemons: *samplers, updaters: [ {{ interval: 1s }} ] }} ] }}
+  - {{ daemons: top, peers: [ {{ daemons: *first, updaters: [ {{ interval: 1s }} ] }} ] }}
+"#
+    );
+    let (cluster, diagnostics) = read_cluster("orion.yaml", &yaml);
+    cluster.unwrap_or_else(|| panic!("{diagnostics:?}"))
+}
+
+/// Returns a drain or a pause of one daemon.
+pub(crate) fn exempted(daemon: &str, since_ms: u64) -> Exempted {
+    let terms = Exemption { since_ms: Some(since_ms), ..Exemption::default() };
+    Exempted { daemons: [Name::from(daemon)].into_iter().collect(), terms }
+}
+
+fn group(name: &str, level: u32, producers: usize, aggregators: Vec<Aggregator>, stores: NameSet) -> Group {
+    Group { producers, stores, ..Group::new(Name::from(name), level, aggregators) }
 }
 
 fn aggregator(name: String, producers: NameSet) -> Aggregator {

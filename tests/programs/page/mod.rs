@@ -2,6 +2,7 @@
 
 mod browser;
 mod cluster;
+mod large_cluster;
 mod running;
 
 use std::time::Duration;
@@ -12,7 +13,7 @@ use maestro::http::{ConfigSource, Overview, Port};
 use maestro::simulation::site::{FreePort, eventually};
 use maestro::status::{DaemonState, Drained, Status, Uncollected, Why};
 
-use cluster::{cluster, down, names, samplers_down};
+use cluster::{cluster, down, exempted, names, samplers_down};
 
 /// The screen of an operations room.
 const WALL: (u32, u32) = (1920, 1080);
@@ -41,7 +42,7 @@ async fn a_page_that_stays_open_shows_what_fails_and_what_maestro_does() {
     let looking = async {
         page.until("h1", "All 8 producers are collected").await;
         assert_eq!(page.text("#matters").await, "", "all is well");
-        page.until("#levels li:nth-child(3)", "agg-3 2 even 2.7").await;
+        page.until("#levels li:nth-child(3)", "agg-3 2").await;
         let zone =
             page.value("/ \\d\\d:\\d\\d:\\d\\d\\s[A-Z]/.test(document.getElementById('subtitle').innerText)").await;
         assert_eq!(zone, true, "{}", page.text("#subtitle").await);
@@ -56,7 +57,8 @@ async fn a_page_that_stays_open_shows_what_fails_and_what_maestro_does() {
         vec![Uncollected { why: Why::NotConnected, since_ms: status.at_ms, producers, ..Uncollected::default() }];
     let looking = async {
         page.until("h1", "3 of 8 producers are not collected").await;
-        page.until("#matters", "agg-2 is down. Connection lost. The others take over its producers.").await;
+        page.until("#matters [data-code=AGGREGATOR_DOWN] .names", "agg-2").await;
+        assert_eq!(page.text("#matters [data-code=AGGREGATOR_DOWN] .code").await, "AGGREGATOR_DOWN");
         page.until("#levels li:nth-child(2)", "agg-2 down").await;
         let focused = page.value("document.activeElement.querySelector('b').innerText").await;
         assert_eq!(focused, "agg-3", "the focus stays");
@@ -67,13 +69,14 @@ async fn a_page_that_stays_open_shows_what_fails_and_what_maestro_does() {
     let looking = async {
         // As `maestro_ctrl status` says it.
         page.until("body[data-tone=well] h1", "OK: All 8 producers are collected, 1 aggregator is down").await;
-        page.until("#matters", "The others collect its producers.").await;
+        page.until("#matters [data-code=AGGREGATOR_DOWN][data-tone=noted] .names", "agg-2").await;
+        assert_eq!(page.count("#matters li").await, 1);
     };
     port.answering(|| knowing(status.clone()), looking).await;
 
     drop(port);
-    page.until("h1", "maestro does not answer").await;
-    page.until("#subtitle", "What follows is as of").await;
+    page.until("body.old[data-tone=alarm] h1", "CRITICAL").await;
+    assert_ne!(page.text("#subtitle").await, "", "the page says how old the status is");
     page.until("#levels", "agg-1").await;
 }
 
@@ -95,12 +98,22 @@ async fn a_cluster_without_a_store_is_red() {
 async fn a_drain_is_shown_from_its_first_hand_over_to_its_end() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
-    for (left, what) in [(2, "2 producers yet to be handed over."), (0, "The others have its work.")] {
+    for (left, tone) in [(2, "moving"), (0, "drained")] {
         status.groups[0].aggregators[0].drained = Some(Drained { left, ..Drained::default() });
-        let what = format!("agg-1 is drained. {what}");
-        port.answering(|| knowing(status.clone()), page.until("#matters", &what)).await;
+        let names = format!("#matters [data-code=AGGREGATOR_DRAINED][data-tone={tone}] .names");
+        port.answering(|| knowing(status.clone()), page.until(&names, "agg-1")).await;
+        assert_eq!(page.text(&format!("#levels [data-tone={tone}] b")).await, "agg-1");
     }
     port.answering(|| knowing(status.clone()), page.until("h1", "All 8 producers are collected")).await;
+}
+
+#[tokio::test]
+async fn a_paused_aggregator_is_marked_on_its_tile() {
+    let (mut port, _free, mut page) = open().await;
+    let mut status = cluster(8, 3);
+    status.paused = vec![exempted("agg-2", status.at_ms)];
+    port.answering(|| knowing(status.clone()), page.until_visible("#levels [data-key=agg-2] .paused")).await;
+    assert_eq!(page.count("#levels .paused").await, 1);
 }
 
 #[tokio::test]

@@ -11,10 +11,12 @@ async fn the_page_shows_a_killed_aggregator_until_it_has_its_work_again_and_find
     page.until("h1", "All 8 producers are collected").await;
     page.press("Tab").await;
     page.type_text("sampler-5", "Enter").await;
-    page.until("#found .way", "sampler-5 agg-2 top stores load, memory").await;
+    page.until("#found .way", "sampler-5 agg-2 top").await;
+    page.until("#found .way li:last-child", "load, memory").await;
     site.order("kill", &["agg-2"]);
-    page.until("#matters", "agg-2 is down").await;
-    page.until("#matters", "The others collect its producers.").await;
+    page.until("#matters [data-code=AGGREGATOR_DOWN] .names", "agg-2").await;
+    page.until("h1", "All 8 producers are collected, 1 aggregator is down").await;
+    page.until("#events", "AGGREGATOR_DOWN").await;
     page.until("#events", "agg-2").await;
     site.order("start", &["agg-2"]);
     page.until("#levels", "agg-2 3").await;
@@ -22,8 +24,8 @@ async fn the_page_shows_a_killed_aggregator_until_it_has_its_work_again_and_find
 
     // A dead node is seen among all, and stands in the list of those that are down.
     site.order("kill", &["sampler-3"]);
-    page.until("#glance [data-tone=alarm]", "\u{25a0}").await;
-    page.value("location.hash = '?down'").await;
-    page.until("#found-title", "1 node down").await;
-    page.until("#found .nodes", "sampler-3").await;
+    page.until_visible("#glance [data-name=sampler-3][data-tone=alarm]").await;
+    page.click(".legend [data-tone=alarm] a").await;
+    page.until_visible("#nodes tbody tr").await;
+    assert_eq!(page.texts("#nodes tbody a").await, ["sampler-3"]);
 }

@@ -1,0 +1,151 @@
+//! The web UI with 5,000 nodes, of which 100 were drained by separate commands.
+
+use std::sync::Arc;
+
+use maestro::http::Overview;
+use maestro::status::{Uncollected, Why};
+
+use super::browser::Browser;
+use super::cluster::{cluster, configuration, exempted, names, samplers_down};
+use super::{knowing, open};
+
+const NODES: usize = 5_000;
+const AGGREGATORS: usize = 10;
+const DRAINS: &str = "#matters > ul > [data-code=SAMPLER_DRAINED]";
+const ROWS: &str = "#nodes tbody a";
+
+/// Runs `check` on the page. Every 50th sampler is drained, `sampler-[9-11]` are down, `sampler-21` is late, and
+/// `sampler-22` is paused.
+async fn with_large_cluster(check: impl AsyncFnOnce(&mut Browser)) {
+    let mut status = cluster(NODES, AGGREGATORS);
+    let since_ms = status.at_ms - 600_000;
+    status.out_of_service = (1..=100).map(|n: u64| exempted(&format!("sampler-{}", n * 50), since_ms + n)).collect();
+    status.paused = vec![exempted("sampler-22", since_ms)];
+    status.samplers.up = names("sampler", (1..=NODES).filter(|n| !(9..=11).contains(n)));
+    status.samplers.down = vec![samplers_down(names("sampler", 9..=11))];
+    let producers = names("sampler", 21..=21);
+    status.groups[0].uncollected = vec![Uncollected { why: Why::Stale, since_ms, producers, ..Uncollected::default() }];
+    let configuration = Arc::new(configuration(NODES, AGGREGATORS));
+
+    let (mut port, _free, mut page) = open().await;
+    let overview = || Overview { cluster: Arc::clone(&configuration), ..knowing(status.clone()) };
+    let looking = async {
+        page.until_visible("#events").await;
+        check(&mut page).await;
+    };
+    port.answering(overview, looking).await;
+}
+
+async fn open_table(page: &mut Browser) {
+    page.click("#glance a[href='#?all']").await;
+    page.until_visible(ROWS).await;
+}
+
+/// Clicks a filter, and returns the names in the table.
+async fn filter(page: &mut Browser, list: &str) -> Vec<String> {
+    let link = format!(".filters [href='#?{list}']");
+    page.click(&link).await;
+    page.until_visible(&format!("{link}[aria-current=true]")).await;
+    page.texts(ROWS).await
+}
+
+/// Clicks a column header, checks that only this header has `aria-sort`, and returns the names in the table.
+async fn sort(page: &mut Browser, column: &str, direction: &str) -> Vec<String> {
+    page.click(&format!("th[data-column={column}] button")).await;
+    page.until_visible(&format!("th[data-column={column}][aria-sort={direction}]")).await;
+    assert_eq!(page.count("[aria-sort]").await, 1);
+    page.texts(ROWS).await
+}
+
+#[tokio::test]
+async fn conditions_with_one_code_fold_into_a_line_that_expands() {
+    with_large_cluster(async |page| {
+        assert_eq!(page.count(DRAINS).await, 1);
+        assert_eq!(page.count(&format!("{DRAINS} li")).await, 0);
+        assert!(page.text(&format!("{DRAINS} .count")).await.starts_with("100 "));
+        assert_eq!(page.text("#matters [data-code=SAMPLER_DOWN] .message > :first-child").await, "sampler-[9-11]");
+        let grid_is_in_view = "document.getElementById('glance').offsetTop < innerHeight";
+        assert_eq!(page.value(grid_is_in_view).await, true);
+
+        page.click(&format!("{DRAINS} summary")).await;
+        page.until_visible(&format!("{DRAINS} li")).await;
+        let drained: Vec<String> = (1..=100).map(|n| format!("sampler-{}", n * 50)).collect();
+        assert_eq!(page.texts(&format!("{DRAINS} li .names")).await, drained);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_legend_counts_the_squares_and_a_square_selects_one_node() {
+    with_large_cluster(async |page| {
+        for (tone, count) in [("well", 4_896), ("alarm", 3), ("warning", 1), ("drained", 100), ("unknown", 0)] {
+            assert_eq!(page.count(&format!(".squares [data-tone={tone}]")).await, count, "{tone}");
+            let shown = page.text(&format!(".legend [data-tone={tone}] b")).await;
+            assert_eq!(shown.replace(',', ""), count.to_string(), "{tone}");
+        }
+
+        page.click(".squares [data-name=sampler-10]").await;
+        page.until_visible(".squares .selected[data-name=sampler-10]").await;
+        assert_eq!(page.count(".squares .selected").await, 1);
+        assert_eq!(page.texts("#found .way li:first-child").await, ["sampler-10"]);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_node_table_sorts_by_column_and_reaches_the_last_row() {
+    with_large_cluster(async |page| {
+        open_table(page).await;
+        assert_eq!(page.texts(ROWS).await[8..10], ["sampler-9", "sampler-10"]);
+        page.click("#nodes .next").await;
+        page.until(ROWS, "sampler-101").await;
+        let last_page = "{ const pages = document.querySelector('#nodes select'); \
+                         pages.selectedIndex = pages.length - 1; pages.dispatchEvent(new Event('change')); }";
+        page.value(last_page).await;
+        assert_eq!(page.texts(ROWS).await.last().unwrap(), "sampler-5000");
+
+        assert_eq!(sort(page, "name", "descending").await[..2], ["sampler-5000", "sampler-4999"]);
+        let most_severe = ["sampler-9", "sampler-10", "sampler-11", "sampler-21", "sampler-50"];
+        assert_eq!(sort(page, "state", "ascending").await[..5], most_severe);
+        sort(page, "aggregator", "ascending").await;
+        assert_eq!(sort(page, "aggregator", "descending").await[0], "sampler-4501");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_node_table_filters_by_state_and_by_name() {
+    with_large_cluster(async |page| {
+        open_table(page).await;
+        assert_eq!(filter(page, "down").await, ["sampler-9", "sampler-10", "sampler-11"]);
+        assert_eq!(filter(page, "late").await, ["sampler-21"]);
+        assert_eq!(filter(page, "paused").await, ["sampler-22"]);
+        assert_eq!(filter(page, "drained").await.len(), 100);
+        assert_eq!(page.count("#nodes tr[data-tone=drained]").await, 100);
+
+        page.click("#nodes input").await;
+        page.type_text("-49", "Enter").await;
+        assert_eq!(page.texts(ROWS).await, ["sampler-4900", "sampler-4950"]);
+        page.value("document.activeElement.select()").await;
+        page.type_text("sampler-[99-100,4999]", "Enter").await;
+        assert_eq!(page.texts(ROWS).await, ["sampler-100"]);
+        assert_eq!(filter(page, "all").await, ["sampler-99", "sampler-100", "sampler-4999"]);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_node_table_fits_a_phone_without_breaking_names() {
+    with_large_cluster(async |page| {
+        page.resize(390, 844).await;
+        open_table(page).await;
+        filter(page, "drained").await;
+        assert_eq!(page.count("#nodes th button").await, 5);
+        let fits = "document.documentElement.scrollWidth <= document.documentElement.clientWidth";
+        assert_eq!(page.value(fits).await, true);
+        let broken = "[...document.querySelectorAll('#nodes td > :is(a, span)')] \
+                      .filter((word) => word.getClientRects().length > 1).length";
+        assert_eq!(page.value(broken).await, 0);
+    })
+    .await;
+}
