@@ -6,9 +6,13 @@ use super::daemons::Shard;
 use super::state::ClusterState;
 use crate::cluster::{EVERY_DAEMON, Exemption, Exemptions};
 use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::drains::{
+    ClusterPauseEnded, ClusterPauseStarted, DaemonPauseEnded, DaemonPauseStarted, SamplerDrainEnded,
+    SamplerDrainStarted,
+};
 use crate::notation::{Name, NameSet, WallTime};
 use crate::status::Exempted;
-use crate::status::exempted::terms;
+use crate::status::exempted::terms_as_sentences;
 
 /// Returns the shard on which this instance acts. A pause of all daemons suspends the instance.
 pub(super) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
@@ -52,12 +56,34 @@ fn is_configured(state: &ClusterState, daemon: &Name) -> bool {
 /// group reports that aggregator's drain.
 pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<ClusterEvent> {
     let current = state.drains.commanded();
-    let is_managed = |daemon: &Name| *daemon == *EVERY_DAEMON || state.daemons.manages(daemon);
+    let is_managed = |daemon: &Name| state.daemons.manages(daemon);
     let is_managed_sampler = |daemon: &Name| is_managed(daemon) && !state.is_aggregator(daemon);
+    let describe = |verb: &str, terms: &Exemption| terms_as_sentences(verb, terms, now.as_millis());
+    let mut events = Vec::new();
+
     let drains = Difference::between(&previous.drained, &current.drained, is_managed_sampler);
+    for Exempted { daemons, terms } in drains.started {
+        events.push(SamplerDrainStarted { samplers: daemons, terms: describe("Drained", &terms) }.into());
+    }
+    if !drains.ended.is_empty() {
+        events.push(SamplerDrainEnded { samplers: drains.ended }.into());
+    }
+
     let pauses = Difference::between(&previous.paused, &current.paused, is_managed);
-    let mut events = drains.into_events("out of service", "in service again", now);
-    events.extend(pauses.into_events("paused", "no longer paused", now));
+    for Exempted { daemons, terms } in pauses.started {
+        events.push(DaemonPauseStarted { daemons, terms: describe("Paused", &terms) }.into());
+    }
+    if !pauses.ended.is_empty() {
+        events.push(DaemonPauseEnded { daemons: pauses.ended }.into());
+    }
+
+    if current.pause_of_all() != previous.pause_of_all() {
+        let event: ClusterEvent = match current.pause_of_all() {
+            Some(terms) => ClusterPauseStarted { terms: describe("Paused", terms) }.into(),
+            None => ClusterPauseEnded {}.into(),
+        };
+        events.push(event.of([&Name::from(EVERY_DAEMON)]));
+    }
     events
 }
 
@@ -78,19 +104,6 @@ impl Difference {
         let ended = previous.keys().filter(|daemon| !current.contains_key(*daemon) && is_reported(daemon));
         Difference { started: group_by_terms(started), ended: ended.cloned().collect() }
     }
-
-    fn into_events(self, started_text: &str, ended_text: &str, now: WallTime) -> Vec<ClusterEvent> {
-        let mut events = Vec::new();
-        for started in self.started {
-            let event = ClusterEvent::info(format!("{} {started_text}", started.subject()));
-            events.push(event.advice(terms(&started.terms, now.as_millis())).of(&started.daemons));
-        }
-        if !self.ended.is_empty() {
-            let ended = Exempted { daemons: self.ended, ..Exempted::default() };
-            events.push(ClusterEvent::info(format!("{} {ended_text}", ended.subject())).of(&ended.daemons));
-        }
-        events
-    }
 }
 
 fn group_by_terms<'a>(exemptions: impl Iterator<Item = (&'a Name, &'a Exemption)>) -> Vec<Exempted> {
@@ -99,4 +112,27 @@ fn group_by_terms<'a>(exemptions: impl Iterator<Item = (&'a Name, &'a Exemption)
         by_terms.entry(terms).or_default().insert(daemon.clone());
     }
     by_terms.into_iter().map(|(terms, daemons)| Exempted { daemons, terms: terms.clone() }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, name};
+
+    #[test]
+    fn end_of_a_drain_or_pause_resolves_the_code_of_its_start() {
+        let entries = |daemons: [&str; 2]| daemons.map(|daemon| (name(daemon), Exemption::default())).into();
+        let exemptions = Exemptions { drained: entries(["s-1", "a-1"]), paused: entries(["a-2", EVERY_DAEMON]) };
+        let none = Exemptions::default();
+        let mut state = collecting();
+        for (previous, current, is_resolved) in [(&none, &exemptions, false), (&exemptions, &none, true)] {
+            state.drains.set_commanded(current.clone());
+            let events = events(&state, previous, at(2).wall);
+            let codes: Vec<&str> = events.iter().map(|event| event.code.as_str()).collect();
+            assert_eq!(codes, ["SAMPLER_DRAINED", "DAEMON_PAUSED", "CLUSTER_PAUSED"]);
+            let daemons: Vec<String> = events.iter().map(|event| event.daemons.folded()).collect();
+            assert_eq!(daemons, ["s-1", "a-2", EVERY_DAEMON]);
+            assert!(events.iter().all(|event| event.is_resolved == is_resolved && !event.is_warning));
+        }
+    }
 }

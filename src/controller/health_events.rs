@@ -1,9 +1,14 @@
 //! Decides which events about a daemon are reported, so that operators see each problem once.
 
+use super::daemon::HealthChange;
 use super::group::GroupPlanner;
 use super::state::ClusterState;
 use crate::agent::{DownReason, FailureKind};
 use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::daemons::{
+    AggregatorReachable, AggregatorRestarted, AggregatorUnreachable, PausedAggregatorRestarted, Reconfiguration,
+    SamplerRestarted, SamplerReturned, SamplerWentDown,
+};
 use crate::notation::Name;
 
 #[derive(Debug, Default)]
@@ -32,27 +37,70 @@ impl HealthEvents {
     }
 }
 
-/// Returns the events to report about a daemon. `health_event` says that the daemon has come up or gone down.
+/// Returns the events to report about a daemon: the one for a change of its health, and then `others`.
 pub(super) fn to_report(
     state: &ClusterState,
     daemon: &Name,
-    health_event: Option<ClusterEvent>,
+    change: Option<HealthChange>,
     others: Vec<ClusterEvent>,
 ) -> Vec<ClusterEvent> {
-    let mut events = others;
-    if let Some(event) = health_event
-        && !is_reported_by_planner(state, daemon)
-    {
-        events.insert(0, event);
-    }
+    let health_event = match change {
+        Some(change) if state.is_aggregator(daemon) => aggregator_event(state, daemon.clone(), change),
+        Some(change) => Some(sampler_event(state, daemon.clone(), change)),
+        None => None,
+    };
+    let mut events: Vec<ClusterEvent> = health_event.into_iter().chain(others).collect();
     for event in &mut events {
-        event.daemons = [daemon.clone()].into_iter().collect();
         // A drained sampler is expected to fail.
         if state.is_drained_sampler(daemon) {
             event.is_warning = false;
         }
     }
     events
+}
+
+fn sampler_event(state: &ClusterState, sampler: Name, change: HealthChange) -> ClusterEvent {
+    match change {
+        HealthChange::Down(reason, kind) | HealthChange::Rejecting(reason, kind) => {
+            let is_drained = state.is_drained_sampler(&sampler);
+            SamplerWentDown { sampler, reason: reason.to_string(), is_local_fault: kind.is_local_fault(), is_drained }
+                .into()
+        }
+        HealthChange::Returned => SamplerReturned { sampler }.into(),
+        HealthChange::Restarted => {
+            SamplerRestarted { reconfiguration: reconfiguration(state, &sampler), sampler }.into()
+        }
+    }
+}
+
+/// Returns `None` for a change that the planner of the aggregator's group reports.
+fn aggregator_event(state: &ClusterState, aggregator: Name, change: HealthChange) -> Option<ClusterEvent> {
+    let is_planned = is_reported_by_planner(state, &aggregator);
+    let event = match change {
+        HealthChange::Restarted if is_planned && state.drains.is_paused(&aggregator) => {
+            PausedAggregatorRestarted { aggregator }.into()
+        }
+        HealthChange::Down(..) | HealthChange::Returned | HealthChange::Restarted if is_planned => return None,
+        HealthChange::Down(reason, kind) | HealthChange::Rejecting(reason, kind) => {
+            AggregatorUnreachable { aggregator, reason: reason.to_string(), is_local_fault: kind.is_local_fault() }
+                .into()
+        }
+        HealthChange::Returned => AggregatorReachable { aggregator }.into(),
+        HealthChange::Restarted => {
+            AggregatorRestarted { reconfiguration: reconfiguration(state, &aggregator), aggregator }.into()
+        }
+    };
+    Some(event)
+}
+
+fn reconfiguration(state: &ClusterState, daemon: &Name) -> Reconfiguration {
+    if state.drains.is_paused(daemon) {
+        Reconfiguration::AfterPause
+    } else if state.shard.is_suspended {
+        Reconfiguration::AfterSuspension
+    } else {
+        Reconfiguration::Immediate
+    }
 }
 
 /// Once a group has a plan, its planner reports the health of its aggregators, together with the effect on the
@@ -64,6 +112,7 @@ fn is_reported_by_planner(state: &ClusterState, daemon: &Name) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::{Exemption, Exemptions};
     use crate::controller::fakes::{collecting, name};
 
     #[test]
@@ -77,11 +126,48 @@ mod tests {
         assert!(events.on_down(&reason, FailureKind::LocalFault));
     }
 
+    fn down() -> HealthChange {
+        HealthChange::Down(DownReason::Refused("refused".into()), FailureKind::Other)
+    }
+
+    fn reported(state: &ClusterState, daemon: &str, change: HealthChange) -> Option<ClusterEvent> {
+        to_report(state, &name(daemon), Some(change), Vec::new()).pop()
+    }
+
     #[test]
     fn health_of_a_planned_aggregator_is_left_to_its_planner() {
         let state = collecting();
-        let reported = |daemon| to_report(&state, &name(daemon), Some(ClusterEvent::warning("down")), Vec::new()).len();
-        assert_eq!(reported("a-1"), 0);
-        assert_eq!(reported("s-1"), 1);
+        for change in [down(), HealthChange::Returned, HealthChange::Restarted] {
+            assert_eq!(reported(&state, "a-1", change), None);
+        }
+        let rejecting = HealthChange::Rejecting(DownReason::Refused("wrong secret".into()), FailureKind::Rejected);
+        assert_eq!(reported(&state, "a-1", rejecting).unwrap().code, AggregatorUnreachable::CODE);
+    }
+
+    #[test]
+    fn return_of_a_daemon_resolves_the_code_of_its_role() {
+        let mut state = collecting();
+        state.shard.is_suspended = true;
+        for (daemon, code) in [("s-1", "SAMPLER_DOWN"), ("a-1", "AGGREGATOR_DOWN")] {
+            let start = reported(&state, daemon, down()).unwrap();
+            assert_eq!((start.code.as_str(), start.is_warning, start.is_resolved), (code, true, false));
+            for change in [HealthChange::Returned, HealthChange::Restarted] {
+                let end = reported(&state, daemon, change).unwrap();
+                assert_eq!((end.code.as_str(), end.is_warning, end.is_resolved), (code, false, true));
+            }
+        }
+    }
+
+    #[test]
+    fn restart_of_a_paused_daemon_reports_the_pause() {
+        let mut state = collecting();
+        let paused = ["s-1", "a-1"].map(|daemon| (name(daemon), Exemption::default())).into();
+        state.drains.set_commanded(Exemptions { paused, ..Exemptions::default() });
+        for (sampler, expected) in [("s-1", Reconfiguration::AfterPause), ("s-2", Reconfiguration::Immediate)] {
+            let event = reported(&state, sampler, HealthChange::Restarted).unwrap();
+            assert_eq!(event.details.get::<SamplerRestarted>().unwrap().reconfiguration, expected);
+        }
+        let event = reported(&state, "a-1", HealthChange::Restarted).unwrap();
+        assert!(event.details.get::<PausedAggregatorRestarted>().is_some());
     }
 }

@@ -10,6 +10,7 @@ use crate::desired::{
     Advertising, Assignment, DaemonConfig, Inventory, PluginWanted, Roles, Schedule, Site, has_levels_of_logs,
     is_shared, needing_restart, review,
 };
+use crate::facts::catalog::events::daemons::Unsupported;
 use crate::ldmsd::Numbering;
 use crate::notation::{Name, Now};
 
@@ -78,26 +79,24 @@ impl Reconciler {
 
     /// Avoids what the daemon's LDMS version cannot do, and warns of each deviation from the configuration.
     fn adapt_to_version(&mut self, config: &mut DaemonConfig, outcome: &mut ReconcileOutcome) {
-        let mut warn = |what: &'static str, why: &str| {
-            outcome.facts.extend(self.warnings.report_deviation(&self.target.daemon, what, why));
+        let mut warn = |setting: Unsupported| {
+            outcome.facts.extend(self.warnings.report_deviation(&self.target.daemon, setting));
         };
         if self.observed.development_line {
             for wanted in &mut config.updaters {
                 if matches!(wanted.mode, UpdaterMode::Push | UpdaterMode::OnChange) {
                     wanted.updater.mode = UpdaterMode::Pull;
-                    let what = "pulls at the same interval where the configuration says push";
-                    warn(what, "its line of ldmsd dies of the first push");
+                    warn(Unsupported::PushMode);
                 }
             }
         }
         if self.numbering == Numbering::V44 {
             let has_negative_offset = |wanted: &PluginWanted| wanted.schedule.as_ref().is_some_and(Schedule::is_early);
             if config.plugins.values().any(has_negative_offset) {
-                let what = "samples at half of the interval where the configuration has a negative offset";
-                warn(what, "ldmsd 4.4 would sample without pause");
+                warn(Unsupported::NegativeOffset);
             }
             if has_levels_of_logs(config) {
-                warn("does not get its `log_levels`", "ldmsd 4.4 has one level for all of its logs: set `log_level`");
+                warn(Unsupported::LogLevels);
             }
         }
     }

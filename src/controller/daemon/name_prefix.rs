@@ -10,6 +10,7 @@ use super::Reconciler;
 use crate::agent::{Collected, Observed, Order, Report};
 use crate::desired::{Change, Site, is_made_by_maestro};
 use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::daemons::AggregatorShared;
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 use crate::notation::Name;
 
@@ -29,12 +30,9 @@ impl Reconciler {
             && self.identity.is_unknown()
             && site.comes_second(self.name(), producers, updaters)
         {
-            let name = self.name();
-            let prefix = prefix_of(cluster);
-            let what = format!("{name} has the updaters of another cluster, too");
-            let effect = format!("the names of those of this cluster begin with `{prefix}` there");
-            event = Some(ClusterEvent::info(what).advice(effect).of([name]));
-            self.identity.set_name_prefix(prefix.into());
+            let prefix = Name::from(prefix_of(cluster));
+            event = Some(AggregatorShared { aggregator: self.name().clone(), prefix: prefix.clone() }.into());
+            self.identity.set_name_prefix(prefix);
         }
         let prefix = self.identity.name_prefix()?;
         match report {

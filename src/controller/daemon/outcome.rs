@@ -1,6 +1,6 @@
 //! The results of a reconciler, which the controller applies.
 
-use crate::agent::Order;
+use crate::agent::{DownReason, FailureKind, Order};
 use crate::arrival::NewSample;
 use crate::controller::finding::Finding;
 use crate::facts::ClusterEvent;
@@ -32,11 +32,21 @@ pub(in crate::controller) struct ObserveOutcome {
     /// The daemon went down with changes in flight. The checkpoint must record which of them may have been applied,
     /// because the daemon does not report everything.
     pub(in crate::controller) order_interrupted: bool,
-    /// The event that the daemon has come up or gone down. Once an aggregator's group has a plan, the planner's event
-    /// is more informative.
-    pub(in crate::controller) health_event: Option<ClusterEvent>,
+    /// Set if the daemon has come up or gone down.
+    pub(in crate::controller) health_change: Option<HealthChange>,
     /// Other events for operators.
     pub(in crate::controller) facts: Vec<ClusterEvent>,
+}
+
+/// A change of a daemon's health that operators may need to know ([`crate::controller::health_events`]).
+#[derive(Debug, Clone)]
+pub(in crate::controller) enum HealthChange {
+    Down(DownReason, FailureKind),
+    /// The daemon was down already, and has begun to fail the handshake.
+    Rejecting(DownReason, FailureKind),
+    /// The daemon is up again, with no sign of a restart.
+    Returned,
+    Restarted,
 }
 
 /// The result of comparing a daemon with its desired state.

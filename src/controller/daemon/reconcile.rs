@@ -10,7 +10,7 @@ use crate::agent::Order;
 use crate::arrival::{PluginStats, Restart};
 use crate::controller::update_schedule::DELETION_WINDOW;
 use crate::desired::{Assignment, Change, DaemonConfig, Site, Subject, changes, doubt_messages, revival, samplers};
-use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved, WriterConflictEnded};
 use crate::notation::Now;
 
 impl Reconciler {
@@ -76,8 +76,7 @@ impl Reconciler {
             // The daemon also counts subscriptions as commands, which is no news. A conflict has been reported already.
             let is_subscribed_to = site.relations.subscriptions(&site.cluster, name).next().is_some();
             if !is_subscribed_to && !self.conflicts.is_active() {
-                let what = format!("somebody else has changed {name}: making sure that it is as configured");
-                outcome.facts.push(ClusterEvent::info(what));
+                outcome.facts.push(ExternalChangeDetected { daemon: name.clone() }.into());
             }
         }
         outcome.requeue_by(self.resync.next_deadline());
@@ -86,9 +85,7 @@ impl Reconciler {
     /// Reports the end of a conflict with another writer.
     fn expire_conflict(&mut self, outcome: &mut ReconcileOutcome, now: Now) {
         if self.conflicts.expire(now.mono) {
-            outcome
-                .facts
-                .push(ClusterEvent::info(format!("nobody undoes any more what maestro does to {}", self.name())));
+            outcome.facts.push(WriterConflictEnded { daemon: self.name().clone() }.into());
         }
         outcome.requeue_by(self.conflicts.next_deadline());
     }
@@ -139,9 +136,7 @@ impl Reconciler {
                 && !self.last_applied.has_updaters()
                 && let Some(updater) = removed_updater(change)
             {
-                let what = format!("removing updater {updater} of {}", self.name());
-                let why = "it is called like those of maestro, and the configuration has no such updater";
-                outcome.facts.push(ClusterEvent::info(what).advice(why));
+                outcome.facts.push(UnknownUpdaterRemoved { aggregator: self.name().clone(), updater }.into());
             }
         }
     }

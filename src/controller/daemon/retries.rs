@@ -9,6 +9,7 @@ use litemap::LiteMap;
 use super::drift::stops_something;
 use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
+use crate::facts::catalog::events::daemons::{CommandAccepted, LogRotationIneffective};
 use crate::facts::{ClusterEvent, Measured};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::notation::{MonoTime, Name, Now};
@@ -249,7 +250,8 @@ impl Retries {
                     last_applied.enter(entry);
                 }
                 let was_refused = attempt.reported.take().is_some();
-                was_refused.then(|| ClusterEvent::info(format!("{daemon} has accepted {}", change.subject)))
+                was_refused
+                    .then(|| CommandAccepted { daemon: daemon.clone(), subject: change.subject.to_string() }.into())
             }
             Outcome::Refused { step, code, text } => {
                 last_applied.refuse(change, step);
@@ -277,9 +279,7 @@ impl Retries {
         now: Now,
     ) -> Option<ClusterEvent> {
         if refused.lacks_log_file() {
-            return Some(ClusterEvent::info(format!(
-                "{daemon} writes no log file: `log_rotation` has no effect there"
-            )));
+            return Some(LogRotationIneffective { daemon: daemon.clone() }.into());
         }
         let command = refused.command?;
         let is_repeated = attempt.reported.as_ref().is_some_and(|reported| refused.repeats(reported));
@@ -365,6 +365,20 @@ mod tests {
             retries.record_result(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
             retries.set_needed(&[], later.mono);
         }
+    }
+
+    #[test]
+    fn accepted_change_resolves_its_rejection() {
+        let mut retries = Retries::default();
+        let change = change(Verb::PrdcrAdd, "node-1");
+        let mut record =
+            |result| retries.record_result(&"agg-1".into(), &change, result, &mut LastApplied::default(), at(0));
+        let rejected = record(Outcome::Refused { step: 0, code: EINVAL, text: String::new() }).unwrap();
+        let accepted = record(Outcome::Applied).unwrap();
+        assert_eq!(accepted.code, rejected.code);
+        assert!(accepted.is_resolved);
+        assert_eq!(accepted.details.get::<CommandAccepted>().unwrap().subject, "producer node-1");
+        assert_eq!(record(Outcome::Applied), None);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::daemons::{RemovalNeedsRestart, SettingUnsupported, Unsupported};
 use crate::notation::Name;
 
 #[derive(Debug, Default)]
@@ -10,22 +11,21 @@ pub(super) struct ReportedWarnings {
     /// The objects that have left the configuration, and that the daemon keeps until it restarts.
     kept_until_restart: BTreeSet<String>,
     /// The ways in which the daemon deviates from the configuration because of its LDMS version.
-    deviations: BTreeSet<&'static str>,
+    deviations: BTreeSet<Unsupported>,
 }
 
 impl ReportedWarnings {
     /// Returns a warning that the daemon deviates from the configuration, unless this deviation has been reported.
-    pub(super) fn report_deviation(&mut self, daemon: &Name, what: &'static str, why: &str) -> Option<ClusterEvent> {
-        let is_new = self.deviations.insert(what);
-        is_new.then(|| ClusterEvent::warning(format!("{daemon} {what}")).advice(why))
+    pub(super) fn report_deviation(&mut self, daemon: &Name, setting: Unsupported) -> Option<ClusterEvent> {
+        let is_new = self.deviations.insert(setting);
+        is_new.then(|| SettingUnsupported { daemon: daemon.clone(), setting }.into())
     }
 
     /// Sets the objects that only a restart removes. Returns a warning for each new one.
     pub(super) fn report_kept_until_restart(&mut self, daemon: &Name, objects: BTreeSet<String>) -> Vec<ClusterEvent> {
         let mut warnings = Vec::new();
         for kept in objects.difference(&self.kept_until_restart) {
-            let what = format!("{kept} has left the configuration of {daemon}, which keeps it until it restarts");
-            warnings.push(ClusterEvent::warning(what));
+            warnings.push(RemovalNeedsRestart { daemon: daemon.clone(), subject: kept.clone() }.into());
         }
         self.kept_until_restart = objects;
         warnings

@@ -20,6 +20,7 @@
 use super::effects::Urgency;
 use crate::agent::{DownReason, FailureKind, Silence};
 use crate::controller::Controller;
+use crate::controller::daemon::HealthChange;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::state::Connection;
 use crate::notation::{Name, Now};
@@ -67,8 +68,8 @@ impl Controller {
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         let is_reported = self.health_events.on_down(&reason, kind);
         let mut outcome = reconciler.on_down(reason, kind, now);
-        if !is_reported {
-            outcome.health_event = None;
+        if !is_reported && matches!(outcome.health_change, Some(HealthChange::Down(..))) {
+            outcome.health_change = None;
         }
         let copies = reconciler.take_copies();
         self.gap_tracker.on_down(&self.state, daemon, copies, failure.since, now);

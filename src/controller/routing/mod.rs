@@ -26,6 +26,7 @@ use super::Controller;
 use super::event::Action;
 use super::plan_context::PlanInputs;
 use crate::facts::ClusterEvent;
+use crate::notation::Name;
 
 /// Borrows the [`PlanInputs`] from their components. Unlike a method, this leaves the other fields free to be changed.
 macro_rules! plan_inputs {
@@ -44,6 +45,14 @@ impl Controller {
     /// Reports events to operators.
     fn emit(&mut self, events: impl IntoIterator<Item = ClusterEvent>) {
         self.actions.extend(events.into_iter().map(Action::Emit));
+    }
+
+    /// Reports events about one daemon, and about its group if the daemon is an aggregator.
+    fn emit_about(&mut self, daemon: &Name, events: impl IntoIterator<Item = ClusterEvent>) {
+        for event in events {
+            let group = self.state.site.relations.group_of(daemon).cloned();
+            self.actions.push(Action::Emit(ClusterEvent { group, ..event.of([daemon]) }));
+        }
     }
 
     pub(super) fn plan_inputs(&self) -> PlanInputs<'_> {

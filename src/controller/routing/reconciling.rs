@@ -43,7 +43,7 @@ impl Controller {
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {
-        self.emit(outcome.facts.into_iter().map(|fact| fact.of([daemon])));
+        self.emit_about(daemon, outcome.facts);
         if let Some(order) = outcome.order
             && let Some(reconciler) = self.state.daemons.get_mut(daemon)
         {

@@ -13,7 +13,7 @@ impl Controller {
     pub(in crate::controller) fn on_agent_report(&mut self, daemon: &Name, mut report: Report, now: Now) {
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         let event = reconciler.strip_name_prefix(&mut report, &self.state.site, &self.state.settings.cluster);
-        self.emit(event);
+        self.emit_about(daemon, event);
         match report {
             Report::Up { session, pid, addresses, numbering, observed } => {
                 self.on_up(daemon, AgentSession { id: session, pid, numbering }, addresses, *observed, now);
