@@ -8,14 +8,18 @@
 //! of changes. The record does not list producers, so a failover changes only its command counter, and that is written
 //! once the failover is over. The producers of a group are listed once, by home. A producer that has been removed from
 //! the configuration stays listed, as *retired*, until no aggregator has it.
+//!
+//! The start of a daemon's outage is stored with its record, so that operators still see it after a restart. That takes
+//! one write when the daemon goes down, and one when it is up again.
 
 mod entries;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use self::entries::{CheckpointEntries, CheckpointWrite, HomeAssignment};
+pub use self::entries::{CheckpointEntries, CheckpointWrite, DaemonEntry, HomeAssignment};
 use super::daemon::{Activity, Reconciler};
 use super::daemons::Daemons;
+use super::view::{Health, Outage};
 use crate::cluster::{Cluster, Daemon};
 use crate::desired::{DaemonRecord, Inventory, Site};
 use crate::notation::{Name, Shared};
@@ -33,6 +37,7 @@ type Parts = BTreeMap<u16, HomeAssignment>;
 #[derive(Debug, Default)]
 pub(super) struct Checkpoint {
     daemons: BTreeMap<Name, DaemonRecord>,
+    outages: BTreeMap<Name, Outage>,
     groups: BTreeMap<Name, Parts>,
     pending_writes: Vec<CheckpointWrite>,
     /// The inventory that was recorded last. Thousands of samplers have the same one, and share it.
@@ -69,7 +74,42 @@ impl Checkpoint {
         for ((group, part), producers) in entries.producers {
             self.groups.entry(group).or_default().insert(part, producers);
         }
-        self.daemons.extend(entries.daemons);
+        for (name, DaemonEntry { record, down }) in entries.daemons {
+            self.set_outage(&name, down);
+            // An entry that exists only for an outage says nothing about the daemon's objects.
+            if record != DaemonRecord::default() {
+                self.daemons.insert(name, record);
+            }
+        }
+    }
+
+    /// Returns the recorded outage of a daemon, unless it was another daemon of this name at another address.
+    pub(super) fn outage_of(&self, daemon: &Name, address: &str) -> Option<Outage> {
+        let has_moved = |record: &DaemonRecord| !record.address.is_empty() && record.address != address;
+        if self.record_of(daemon).is_some_and(has_moved) { None } else { self.outages.get(daemon).copied() }
+    }
+
+    /// Records that a daemon is down, or that it is up again. Writes nothing if that is recorded already.
+    pub(super) fn record_outage(&mut self, daemons: &Daemons, name: &Name) {
+        let Some(view) = daemons.get(name).map(Reconciler::view) else { return };
+        if view.health != Health::Unknown && view.outage != self.outages.get(name).copied() {
+            self.set_outage(name, view.outage);
+            self.write_daemon(name);
+        }
+    }
+
+    fn set_outage(&mut self, daemon: &Name, outage: Option<Outage>) {
+        match outage {
+            Some(outage) => self.outages.insert(daemon.clone(), outage),
+            None => self.outages.remove(daemon),
+        };
+    }
+
+    /// Writes even an empty entry, because only an entry replaces what other instances have read earlier.
+    fn write_daemon(&mut self, daemon: &Name) {
+        let record = self.daemons.get(daemon).cloned().unwrap_or_default();
+        let entry = DaemonEntry { record, down: self.outages.get(daemon).copied() };
+        self.pending_writes.push(CheckpointWrite::Daemon { daemon: daemon.clone(), record: Some(Box::new(entry)) });
     }
 
     pub(super) fn record_of(&self, daemon: &Name) -> Option<&DaemonRecord> {
@@ -107,8 +147,9 @@ impl Checkpoint {
         leftovers
     }
 
-    /// Forgets what a daemon was sent, because another instance manages it from now on and will send other commands.
-    pub(super) fn forget_sent_commands(&mut self, daemon: &Name) {
+    /// Forgets what a daemon was sent and whether it is down, because another instance manages it from now on.
+    pub(super) fn release(&mut self, daemon: &Name) {
+        self.outages.remove(daemon);
         if let Some(record) = self.daemons.get_mut(daemon) {
             *record = DaemonRecord { groups: std::mem::take(&mut record.groups), ..DaemonRecord::default() };
         }
@@ -128,6 +169,7 @@ impl Checkpoint {
         let addresses: BTreeSet<String> = cluster.daemons.values().filter_map(control_address).collect();
         let mut removed = RemovedDaemons::default();
         for (name, record) in records {
+            self.outages.remove(&name);
             self.pending_writes.push(CheckpointWrite::Daemon { daemon: name.clone(), record: None });
             if is_own(&name) && !addresses.contains(&record.address) {
                 removed.labels.insert(if cluster.daemons.contains_key(&name) {
@@ -137,6 +179,9 @@ impl Checkpoint {
                 });
                 removed.names.insert(name);
             }
+        }
+        for (name, _) in self.outages.extract_if(.., |name, _| !cluster.daemons.contains_key(name)) {
+            self.pending_writes.push(CheckpointWrite::Daemon { daemon: name, record: None });
         }
         removed
     }
@@ -154,8 +199,8 @@ impl Checkpoint {
         let mut groups = record.groups.clone();
         groups.extend(previous.into_iter().flat_map(|previous| &previous.groups).cloned());
         if previous.is_none_or(|previous| is_worth_writing(previous, &record, activity)) {
-            self.daemons.insert(name.clone(), record.clone());
-            self.pending_writes.push(CheckpointWrite::Daemon { daemon: name.clone(), record: Some(Box::new(record)) });
+            self.daemons.insert(name.clone(), record);
+            self.write_daemon(name);
         }
         // The daemon may have been the last one that had a retired producer.
         for group in &groups {
@@ -278,7 +323,53 @@ fn add_parts(parts: &mut Parts, first_number: u16, home: Option<&Name>, producer
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::fakes::{bring_up, collecting, name};
+    use crate::agent::DownReason;
+    use crate::controller::fakes::{bring_down, bring_up, collecting, name, two_levels};
+    use crate::controller::state::ClusterState;
+
+    /// Records the outage of `s-1`, and returns the entries that are written.
+    fn record(checkpoint: &mut Checkpoint, state: &ClusterState) -> Vec<DaemonEntry> {
+        checkpoint.record_outage(&state.daemons, &name("s-1"));
+        let entries = checkpoint.take_writes().map(|write| match write {
+            CheckpointWrite::Daemon { record: Some(entry), .. } => *entry,
+            other => panic!("{other:?}"),
+        });
+        entries.collect()
+    }
+
+    fn refused() -> DownReason {
+        DownReason::Refused("refused".into())
+    }
+
+    #[test]
+    fn outage_is_written_once_and_cleared_when_the_daemon_is_up() {
+        let mut state = collecting();
+        let mut checkpoint = Checkpoint::default();
+        assert_eq!(record(&mut checkpoint, &state), []);
+        bring_down(&mut state, "s-1", refused(), 10);
+        let down = Some(Outage { since_ms: 10_000, is_older: false });
+        assert_eq!(record(&mut checkpoint, &state), [DaemonEntry { down, ..DaemonEntry::default() }]);
+        bring_down(&mut state, "s-1", DownReason::Silent("timeout".into()), 20);
+        assert_eq!(record(&mut checkpoint, &state), []);
+        bring_up(&mut state, "s-1", &[], 30);
+        assert_eq!(record(&mut checkpoint, &state), [DaemonEntry::default()]);
+    }
+
+    #[test]
+    fn daemon_that_was_never_up_has_an_outage_but_no_record() {
+        let mut state = two_levels();
+        bring_down(&mut state, "s-1", refused(), 10);
+        let entry = record(&mut Checkpoint::default(), &state).remove(0);
+        let entries = CheckpointEntries { daemons: [(name("s-1"), entry)].into(), ..CheckpointEntries::default() };
+        let mut checkpoint = Checkpoint::default();
+        checkpoint.restore(entries, |_| false, |_| false);
+        assert_eq!(checkpoint.outage_of(&name("s-1"), "n-1:1"), Some(Outage { since_ms: 10_000, is_older: true }));
+        assert_eq!(checkpoint.record_of(&name("s-1")), None);
+
+        assert!(checkpoint.forget_removed(&Cluster::default(), |_| true).names.is_empty());
+        let deletion = CheckpointWrite::Daemon { daemon: name("s-1"), record: None };
+        assert_eq!(checkpoint.take_writes().collect::<Vec<_>>(), [deletion]);
+    }
 
     #[test]
     fn removed_producer_stays_retired_until_no_aggregator_has_it() {

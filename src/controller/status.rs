@@ -7,7 +7,7 @@ use super::exemptions::{drained_samplers, paused_daemons};
 use super::failure_detector::FailureDetector;
 use super::plan_context::{self, PlanInputs};
 use super::state::ClusterState;
-use super::view::Health;
+use super::view::{Health, Outage};
 use crate::facts::TOGETHER_MS;
 use crate::notation::{NameSet, Now};
 use crate::status::{self, Down, Group, Refusal, Samplers, Status};
@@ -30,7 +30,7 @@ pub(super) fn status(
             ..status::Configuration::default()
         },
         groups: groups(state, inputs, failure_detector, now),
-        samplers: samplers(state, now),
+        samplers: samplers(state),
         refusals: Refusal::together(&refusals),
         ..Status::default()
     }
@@ -58,20 +58,16 @@ struct DownKey {
     period: u64,
 }
 
-fn samplers(state: &ClusterState, now: Now) -> Samplers {
+fn samplers(state: &ClusterState) -> Samplers {
     let mut samplers = Samplers::default();
     let mut down: BTreeMap<DownKey, Down> = BTreeMap::new();
     for (name, daemon) in state.daemons.iter().filter(|(name, _)| !state.is_aggregator(name)) {
         let view = daemon.view();
-        let list = match (view.health, &view.source.down) {
-            (Health::Up, _) => &mut samplers.up,
-            (Health::Down, Some(reason)) => {
-                let since_ms = view.since.map_or(0, |since| now.wall_at(since).as_millis());
-                let key = DownKey {
-                    reason: reason.to_string(),
-                    is_since_unknown: view.is_since_unknown,
-                    period: since_ms / TOGETHER_MS,
-                };
+        let list = match (view.health, &view.source.down, view.outage) {
+            (Health::Up, _, _) => &mut samplers.up,
+            (Health::Down, Some(reason), Some(Outage { since_ms, is_older })) => {
+                let key =
+                    DownKey { reason: reason.to_string(), is_since_unknown: is_older, period: since_ms / TOGETHER_MS };
                 let entry = down.entry(key).or_insert_with_key(|key| Down {
                     reason: key.reason.clone(),
                     since_ms,

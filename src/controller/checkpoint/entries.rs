@@ -1,20 +1,40 @@
 //! The entries of the checkpoint, as they are read from and written to etcd or the state directory.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
+use crate::controller::view::Outage;
 use crate::desired::DaemonRecord;
 use crate::notation::{Name, NameSet};
 
 /// The whole checkpoint, or a part of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CheckpointEntries {
-    pub daemons: BTreeMap<Name, DaemonRecord>,
+    pub daemons: BTreeMap<Name, DaemonEntry>,
     /// The producers of each group, by group name and part number.
     pub producers: BTreeMap<(Name, u16), HomeAssignment>,
     /// The notifications that have been sent, in the form of [`crate::facts::Facts::told`].
     pub told: Option<String>,
+}
+
+/// The record of a daemon, and its current outage. Releases that know no outages read the entry as a plain record.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DaemonEntry {
+    /// Empty if the daemon has never been configured.
+    #[serde(flatten)]
+    pub record: DaemonRecord,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub down: Option<Outage>,
+}
+
+impl Deref for DaemonEntry {
+    type Target = DaemonRecord;
+
+    fn deref(&self) -> &DaemonRecord {
+        &self.record
+    }
 }
 
 /// Producers that have the same preferred aggregator.
@@ -50,8 +70,8 @@ impl From<StoredAssignment> for HomeAssignment {
 /// A change to one entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CheckpointWrite {
-    /// Replaces the record of a daemon. `None` deletes it.
-    Daemon { daemon: Name, record: Option<Box<DaemonRecord>> },
+    /// Replaces the entry of a daemon. `None` deletes it.
+    Daemon { daemon: Name, record: Option<Box<DaemonEntry>> },
     /// Replaces one part of a group's list of producers. `None` deletes it.
     Producers { group: Name, part: u16, producers: Option<HomeAssignment> },
     /// Deletes the `--until-up` drain of a sampler that has started.
@@ -61,6 +81,27 @@ pub enum CheckpointWrite {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn daemon_entry_is_compatible_with_the_records_of_earlier_releases() {
+        let stored = [
+            include_str!("../../../tests/fixtures/checkpoints/8abc112.json"),
+            include_str!("../../../tests/fixtures/checkpoints/d606c81.json"),
+        ];
+        for text in stored {
+            let values: BTreeMap<String, serde_json::Value> = serde_json::from_str(text).unwrap();
+            for (_, value) in values.iter().filter(|(key, _)| key.starts_with("daemons/")) {
+                let record: DaemonRecord = serde_json::from_str(&value.to_string()).unwrap();
+                let mut entry: DaemonEntry = serde_json::from_str(&value.to_string()).unwrap();
+                assert_eq!(entry, DaemonEntry { record: record.clone(), down: None });
+
+                entry.down = Some(Outage { since_ms: 7, is_older: true });
+                let written = serde_json::to_string(&entry).unwrap();
+                assert_eq!(serde_json::from_str::<DaemonEntry>(&written).unwrap(), entry);
+                assert_eq!(serde_json::from_str::<DaemonRecord>(&written).unwrap(), record);
+            }
+        }
+    }
 
     #[test]
     fn list_from_an_earlier_release_is_read_without_a_home() {

@@ -67,7 +67,9 @@ impl Reconciler {
 
     /// Records that the daemon responds, but keeps counting as down because it is in a crash loop.
     pub(in crate::controller) fn on_crash_backoff(&mut self) {
-        self.view.is_since_unknown = true;
+        if let Some(outage) = &mut self.view.outage {
+            outage.is_older = true;
+        }
     }
 
     /// Records that an aggregator has closed a dead connection from this daemon's advertiser.

@@ -13,7 +13,7 @@ use crate::controller::plan::PlanContext;
 use crate::controller::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
 use crate::facts::Moving;
 use crate::notation::time::{micros, millis};
-use crate::notation::{Name, NameSet};
+use crate::notation::{Name, NameSet, Now};
 use crate::status::{Aged, Aggregator, DaemonState, Drained, Group, Newest};
 
 impl GroupPlanner {
@@ -55,18 +55,15 @@ impl GroupPlanner {
     ) -> Aggregator {
         let view = context.views.of(name);
         // The view of an unresponsive aggregator says that it is up until other aggregators take over from it.
-        let (state, since) = match failure_detector.reported_outage(name) {
-            Some((reason, since)) => (DaemonState::Down { reason }, Some(since)),
-            None => {
-                let since = view.filter(|view| !view.is_since_unknown).and_then(|view| view.since);
-                (self.daemon_state(context, name), since)
-            }
+        let (state, since_ms) = match failure_detector.reported_outage(name) {
+            Some((reason, since)) => (DaemonState::Down { reason }, Some(context.now.wall_at(since).as_millis())),
+            None => (self.daemon_state(context, name), view.and_then(|view| health_since_ms(view, context.now))),
         };
         let to_status = |(age, producer): (Duration, &Name)| Newest { producer: producer.clone(), age_ms: millis(age) };
         Aggregator {
             name: name.clone(),
             state,
-            since_ms: since.map(|since| context.now.wall_at(since).as_millis()),
+            since_ms,
             drained: self.drain_status(context, name),
             weight_percent: context.site.cluster.workload_of(name).weight.percent(),
             sets: view.map_or(0, |view| count_sets(context, view)),
@@ -129,6 +126,14 @@ impl GroupPlanner {
             }
         }
         moves.into_grouped().collect()
+    }
+}
+
+/// Returns when a daemon went down or came back up; `None` if that is unknown.
+fn health_since_ms(view: &DaemonView, now: Now) -> Option<u64> {
+    match view.outage {
+        Some(outage) if view.health == Health::Down => (!outage.is_older).then_some(outage.since_ms),
+        _ => view.since.map(|since| now.wall_at(since).as_millis()),
     }
 }
 

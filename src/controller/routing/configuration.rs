@@ -158,9 +158,12 @@ impl Controller {
             {
                 planner.forget(name);
             }
-        } else if let Some(record) = self.checkpoint.record_of(name) {
-            reconciler.to_prune_mut().add(self.checkpoint.leftovers(&self.state.site, name));
-            reconciler.restore(record);
+        } else {
+            if let Some(record) = self.checkpoint.record_of(name) {
+                reconciler.to_prune_mut().add(self.checkpoint.leftovers(&self.state.site, name));
+                reconciler.restore(record);
+            }
+            reconciler.restore_outage(self.checkpoint.outage_of(name, &reconciler.address()));
         }
         self.state.daemons.insert(name.clone(), reconciler);
         self.actions.push(Action::Connect(target));
@@ -169,6 +172,11 @@ impl Controller {
     pub(in crate::controller) fn on_sharded(&mut self, shard: Shard, now: Now) {
         self.assigned_shard = shard;
         self.apply_shard(now);
+        // Daemons may have gone down or come up while this instance was suspended.
+        let daemons: Vec<Name> = self.state.daemons.names().cloned().collect();
+        for daemon in &daemons {
+            self.record_outage(daemon);
+        }
     }
 
     fn apply_shard(&mut self, now: Now) {
@@ -179,7 +187,7 @@ impl Controller {
         let is_resuming = self.state.shard.is_suspended && !shard.is_suspended;
         self.state.shard = shard;
         for name in self.state.daemons.names().filter(|name| !targets::is_in_shard(&self.state, name)) {
-            self.checkpoint.forget_sent_commands(name);
+            self.checkpoint.release(name);
         }
         self.sync_planners(&Arc::clone(&self.state.site.cluster), now);
         if is_resuming {

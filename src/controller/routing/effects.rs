@@ -27,6 +27,14 @@ impl Controller {
         }
     }
 
+    /// Updates the checkpoint after a daemon has gone down or come up. A suspended instance writes nothing, because
+    /// another instance may have the daemon by now. A pause of all daemons does not have that effect.
+    pub(super) fn record_outage(&mut self, daemon: &Name) {
+        if !self.assigned_shard.is_suspended {
+            self.checkpoint.record_outage(&self.state.daemons, daemon);
+        }
+    }
+
     /// Queries an aggregator for the newest samples of some producers. The response arrives at
     /// [`Self::on_sets_listed`].
     pub(super) fn probe_samples(&mut self, aggregator: &Name, producers: &[Name], urgency: Urgency) {

@@ -79,6 +79,7 @@ impl Controller {
             self.crash_loops.on_member_lost(&self.state, daemon, now.mono);
             self.scheduler.plan_group_now(&self.state, daemon, "is down", now.mono);
         }
+        self.record_outage(daemon);
         self.apply_observation(daemon, outcome, now);
         // The agent would otherwise keep waiting on the unresponsive connection.
         if is_connected {

@@ -46,6 +46,7 @@ impl Controller {
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         if let Some(warning) = crash_loop {
             reconciler.on_crash_backoff();
+            self.record_outage(daemon);
             self.emit([warning]);
             return;
         }
@@ -54,6 +55,7 @@ impl Controller {
         let has_moved = reconciler.update_addresses(addresses, now);
         let outcome = reconciler.on_up(session, observed, &self.state.site, now);
 
+        self.record_outage(daemon);
         self.scheduler.plan_group_now(&self.state, daemon, "is up", now.mono);
         self.apply_observation(daemon, outcome, now);
         if exemptions::ends_drain(&self.state, daemon, has_restarted, down_since) {
