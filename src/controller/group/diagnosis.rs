@@ -31,6 +31,14 @@ pub(super) struct Problem<'a> {
     pub(super) since: MonoTime,
 }
 
+/// The daemons that should advertise themselves to a group, and for which no producer has been identified.
+#[derive(Default)]
+pub(super) struct AbsentAdvertisers<'a> {
+    pub(super) daemons: Vec<&'a Name>,
+    /// The unidentified producers that these daemons have left behind. The daemons are reported instead.
+    pub(super) producers: BTreeSet<&'a Name>,
+}
+
 /// Everything that is needed to diagnose the producers of one group at one moment.
 pub(super) struct Diagnosis<'a> {
     planner: &'a GroupPlanner,
@@ -173,18 +181,49 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns the daemons that should advertise themselves to the group, but have not been seen. Returns none if there
-    /// are enough unidentified producers to account for all of them.
-    pub(super) fn absent_advertisers(&self) -> Vec<&'a Name> {
+    /// Returns the daemons that should advertise themselves to the group, but have not been seen. Daemons for which
+    /// unidentified producers can account are left out, unless those producers are abandoned.
+    ///
+    /// An abandoned producer has no metric sets that could identify its daemon. It need not be matched to one daemon
+    /// either: if there are enough missing daemons for all abandoned producers, these daemons are reported by name.
+    pub(super) fn absent_advertisers(&self) -> AbsentAdvertisers<'a> {
         let context = self.context;
         if context.group.listeners.is_empty() {
-            return Vec::new();
+            return AbsentAdvertisers::default();
         }
         let identified: BTreeSet<&Name> = self.daemon_by_producer.values().copied().collect();
         let is_absent = |daemon: &&Name| !identified.contains(*daemon) && self.producers_of(daemon).next().is_none();
         let absent: Vec<&Name> = context.site.relations.advertising_to(context.name).filter(is_absent).collect();
-        let unidentified = self.planner.state.advertised.len() - identified.len();
-        if unidentified >= absent.len() { Vec::new() } else { absent }
+        let advertised = self.planner.state.advertised.keys();
+        let unidentified: Vec<&Name> = advertised.filter(|name| !self.daemon_by_producer.contains_key(name)).collect();
+        let abandoned: BTreeSet<&Name> = unidentified.iter().copied().filter(|name| self.is_abandoned(name)).collect();
+        // Any daemon that is running may be behind an unidentified producer that is not abandoned.
+        let is_missing = |daemon: &&Name| abandoned.len() == unidentified.len() || self.is_off(daemon);
+        let missing: Vec<&Name> = absent.iter().copied().filter(is_missing).collect();
+
+        let producers = if abandoned.len() <= missing.len() { abandoned } else { BTreeSet::new() };
+        let daemons = if unidentified.len() < absent.len() {
+            absent
+        } else if producers.is_empty() {
+            Vec::new()
+        } else {
+            missing
+        };
+        AbsentAdvertisers { daemons, producers }
+    }
+
+    /// Returns whether aggregators list an advertised producer that this instance has never seen connected. Its daemon
+    /// went off before this instance began to manage the group.
+    fn is_abandoned(&self, producer: &Name) -> bool {
+        let mut views = self.context.up().filter_map(|(_, daemon)| daemon.producers.get(producer)).peekable();
+        views.peek().is_some()
+            && views.all(|view| !view.is_connected && !view.is_waiting && view.connection_since.is_none())
+    }
+
+    /// Returns whether a daemon is down. A drained daemon counts as down if its health is unknown, as it usually is for
+    /// a sampler of another instance.
+    fn is_off(&self, daemon: &Name) -> bool {
+        self.down_reason(daemon).is_some() || (self.is_drained(daemon) && !self.context.views.is_up(daemon))
     }
 
     /// Returns the problem of a daemon that has not advertised itself.
