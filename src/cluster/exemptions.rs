@@ -1,14 +1,19 @@
 //! What operators say of daemons by command: who is out of service, and who is to be left alone.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::notation::Name;
+use crate::notation::time::millis;
+
+/// How long a drain with `--until-up` lasts if it has no other end, so that a node that never returns raises an alert.
+pub const UNTIL_UP_LIMIT: Duration = Duration::from_secs(24 * 3_600);
 
 /// The word of an operator about a daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(from = "StoredExemption")]
 pub struct Exemption {
     /// In milliseconds since the epoch; `None` if nobody knows.
     pub since_ms: Option<u64>,
@@ -22,6 +27,27 @@ pub struct Exemption {
     pub by: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
+}
+
+/// An [`Exemption`] as any release may have stored it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct StoredExemption {
+    since_ms: Option<u64>,
+    until_ms: Option<u64>,
+    until_up: bool,
+    by: String,
+    reason: String,
+}
+
+/// Gives an `--until-up` drain without an end the default one. It depends only on the stored start, so all instances
+/// agree on it, even after a restart. Such a drain without a start is over.
+impl From<StoredExemption> for Exemption {
+    fn from(stored: StoredExemption) -> Exemption {
+        let StoredExemption { since_ms, until_ms, until_up, by, reason } = stored;
+        let limit_ms = until_up.then(|| since_ms.unwrap_or_default().saturating_add(millis(UNTIL_UP_LIMIT)));
+        Exemption { since_ms, until_ms: until_ms.or(limit_ms), until_up, by, reason }
+    }
 }
 
 impl Exemption {
@@ -59,5 +85,23 @@ impl Exemptions {
     /// Why nothing is sent to anybody, if so.
     pub fn pause_of_all(&self) -> Option<&Exemption> {
         self.paused.get(&Name::from(EVERY_DAEMON))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_until_up_drain_without_an_end_gets_the_limit() {
+        for (stored, until_ms) in [
+            (r#"{"since_ms":7,"until_up":true}"#, Some(86_400_007)),
+            (r#"{"until_up":true}"#, Some(86_400_000)),
+            (r#"{"since_ms":18446744073709551615,"until_up":true}"#, Some(u64::MAX)),
+            (r#"{"since_ms":7,"until_ms":900000000,"until_up":true}"#, Some(900_000_000)),
+            (r#"{"since_ms":7}"#, None),
+        ] {
+            assert_eq!(serde_json::from_str::<Exemption>(stored).unwrap().until_ms, until_ms, "{stored}");
+        }
     }
 }
