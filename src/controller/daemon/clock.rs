@@ -108,26 +108,28 @@ impl HostClock {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::controller::finding::Extent;
 
     const SECOND_US: u64 = 1_000_000;
 
-    /// Returns the finding after some polls, 5 s apart. `sampled_s` maps the time of a poll to the timestamp of the
-    /// newest sample, both in seconds.
-    fn finding_for(sampled_s: impl Fn(u64) -> u64) -> Option<FindingKind> {
+    /// Returns whether the clock is reported as ahead or as behind after some polls, 5 s apart. `sampled_s` maps the
+    /// time of a poll to the timestamp of the newest sample, both in seconds.
+    fn is_ahead(sampled_s: impl Fn(u64) -> u64) -> Option<bool> {
         let mut clock = HostClock::default();
         for second in (10_000..10_030).step_by(5) {
             let now = Now::from_micros(second * SECOND_US - 7, second * SECOND_US);
             clock.record_newest_sample(WallTime::from_timestamp(sampled_s(second) * SECOND_US), now);
         }
-        clock.finding(&"node-2".into()).map(|finding| finding.kind)
+        let condition = clock.finding(&"node-2".into())?.condition(Extent::default());
+        Some(condition.details.get::<ClockSkew>().unwrap().is_ahead)
     }
 
     #[test]
     fn clock_is_wrong_if_new_samples_consistently_have_other_times() {
-        assert_eq!(finding_for(|second| second + 3_600), Some(FindingKind::ClockAhead));
-        assert_eq!(finding_for(|second| second - 49), Some(FindingKind::ClockBehind));
-        assert_eq!([finding_for(|second| second + 2), finding_for(|second| second - 4)], [None, None]);
-        assert_eq!(finding_for(|_| 9_000), None, "nothing is sampled any more");
-        assert_eq!(finding_for(|second| if second == 10_020 { 9_500 } else { second }), None, "an answer came late");
+        assert_eq!(is_ahead(|second| second + 3_600), Some(true));
+        assert_eq!(is_ahead(|second| second - 49), Some(false));
+        assert_eq!([is_ahead(|second| second + 2), is_ahead(|second| second - 4)], [None, None]);
+        assert_eq!(is_ahead(|_| 9_000), None, "nothing is sampled any more");
+        assert_eq!(is_ahead(|second| if second == 10_020 { 9_500 } else { second }), None, "an answer came late");
     }
 }
