@@ -7,14 +7,11 @@ use clap::Args;
 
 use crate::cli;
 use crate::cli::time::parse_time_left;
-use crate::cluster::{Exemption, ExemptionMap};
+use crate::cluster::{Exemption, ExemptionMap, UNTIL_UP_LIMIT};
 use crate::facts::{in_ms, now_ms};
 use crate::notation::Name;
 
 const MAX_REASON_CHARACTERS: usize = 200;
-
-/// The longest `--until-up` drain without `--for`. A node that never boots again must raise an alert eventually.
-const UNTIL_UP_LIMIT: Duration = Duration::from_hours(24);
 
 #[derive(Debug, Clone, Args)]
 pub(super) struct Terms {

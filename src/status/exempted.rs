@@ -9,7 +9,6 @@ use crate::cluster::{EVERY_DAEMON, Exemption};
 use crate::facts::catalog::collection::Obstacle;
 use crate::facts::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
 use crate::facts::{Condition, clock};
-use crate::notation::words::{NAMES_WIDTH, are, fitted};
 use crate::notation::{Name, NameSet, counted, printable};
 
 /// Daemons that one command has drained or paused.
@@ -24,14 +23,6 @@ pub struct Exempted {
 impl Exempted {
     pub(super) fn is_of_all(&self) -> bool {
         self.daemons.iter().any(|name| *name == *EVERY_DAEMON)
-    }
-
-    /// `n[06-12] are`
-    pub(crate) fn subject(&self) -> String {
-        match self.is_of_all() {
-            true => "all daemons are".to_owned(),
-            false => format!("{} {}", fitted(&self.daemons, Some(NAMES_WIDTH)), are(self.daemons.len())),
-        }
     }
 }
 

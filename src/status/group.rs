@@ -164,16 +164,6 @@ pub struct Drained {
     pub left: usize,
 }
 
-impl Drained {
-    /// Said of an aggregator that has nothing left.
-    pub const DONE: &str = "handed over everything, and may be taken out of service";
-}
-
-/// When an aggregator that is back gets its work.
-pub fn work_comes_after(seconds: u64) -> String {
-    format!("when it has stayed up for {seconds} s")
-}
-
 /// Producers that are not collected.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Uncollected {

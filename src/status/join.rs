@@ -114,6 +114,7 @@ impl Status {
     fn name_daemons(&mut self, cluster: &Cluster) {
         let mut daemons: BTreeMap<Name, Name> = BTreeMap::new();
         for group in &self.groups {
+            daemons.extend(group.advertised.iter().map(|(daemon, producer)| (producer.clone(), daemon.clone())));
             let Some(configured) = cluster.groups.get(&group.name) else { continue };
             let moving = group.moving.iter().flat_map(|moving| &moving.producers);
             let concerned = group.uncollected.iter().flat_map(|these| &these.producers).chain(moving);
@@ -189,8 +190,12 @@ impl Samplers {
 /// An aggregator has no connection to producers whose daemons are down, as another instance may know.
 fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
     let producers = cluster.groups.get(&group.name).map(|group| &group.producers);
+    let advertisers: BTreeMap<&Name, &Name> =
+        group.advertised.iter().map(|(daemon, producer)| (producer, daemon)).collect();
     let why = |producer: &Name| {
-        let daemon = &producers?.get(producer)?.daemon;
+        let configured = producers.and_then(|producers| producers.get(producer)).map(|producer| &producer.daemon);
+        // A daemon that has not advertised itself is listed under its own name.
+        let daemon = configured.or(advertisers.get(producer).copied()).unwrap_or(producer);
         down.get(daemon).map(|reason| Why::DaemonDown { reason: reason.clone() })
     };
     for uncollected in std::mem::take(&mut group.uncollected) {
@@ -203,7 +208,12 @@ fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, 
             by_reason.entry(why(producer).unwrap_or(Why::NotConnected)).or_default().insert(producer.clone());
         }
         for (why, producers) in by_reason {
-            group.uncollected.push(Uncollected { why, producers, ..uncollected.clone() });
+            let mut entry = Uncollected { why, producers, ..uncollected.clone() };
+            if entry.why != Why::NotConnected {
+                entry.cause.clear();
+                entry.cause_key.clear();
+            }
+            group.uncollected.push(entry);
         }
     }
 }

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 pub use exempted::Exempted;
-pub use group::{Aged, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, Why, work_comes_after};
+pub use group::{Aged, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, Why};
 pub use join::Answer;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};

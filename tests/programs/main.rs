@@ -13,6 +13,7 @@ mod draining;
 mod etcd_access;
 mod etcd_away;
 mod failing_daemons;
+mod filters;
 mod following;
 mod following_events;
 mod full_disk;

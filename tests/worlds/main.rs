@@ -7,6 +7,7 @@
 
 mod addresses;
 mod agent;
+mod alert_state;
 mod arrival;
 mod as_configured;
 mod by_sets;

@@ -159,7 +159,7 @@ impl<'a> Diagnosis<'a> {
             && view_on_owner().is_some_and(|view| view.flow.age.is_none() && !view.is_idle)
     }
 
-    /// Returns the likely cause of a problem and its fix, as a sentence; empty if nothing more is known.
+    /// Returns the likely cause of a problem, if more is known than its [`Why`].
     pub(super) fn explain(&self, name: &Name, problem: &Problem<'_>) -> Option<Obstacle> {
         let context = self.context;
         let is_collected = |daemon: &Name| self.producers_of(daemon).any(|producer| self.collected.contains(producer));
@@ -235,7 +235,7 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns the likely cause for which a daemon that is not down has not advertised itself, as a sentence.
+    /// Returns the likely cause for which a daemon that is not down has not advertised itself.
     pub(super) fn explain_absent(&self, daemon: &Name) -> Obstacle {
         let group = self.context.name;
         let daemon = self.context.site.cluster.daemons.get(daemon);
