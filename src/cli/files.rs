@@ -6,10 +6,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 use nix::unistd::geteuid;
 use tokio::signal::unix::Signal;
-use tracing::{Level, info, warn};
+use tracing::Level;
 
 use super::log::say;
 use crate::cluster::Cluster;
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::configuration::{
+    EtcdSettingsInvalid, EtcdSettingsReloaded, MembersChanged, NoEtcdSettings,
+};
 use crate::notation::input::{self, SizeLimit};
 use crate::notation::printable::shell_quoted;
 use crate::notation::secrets;
@@ -64,10 +68,10 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
         say(Level::WARN, warning);
     }
     if config.password.is_some() {
-        warn_if_exposed(path, "the password of etcd");
+        warn_if_exposed(path, "the etcd password");
     }
     if let Some(key) = &config.key {
-        warn_if_exposed(key.as_ref(), "the key with which etcd is reached");
+        warn_if_exposed(key.as_ref(), "the private key for etcd");
     }
     let identity = config.cert.zip(config.key).map(|(cert, key)| (cert.into(), key.into()));
     let options = EtcdOptions {
@@ -94,7 +98,7 @@ fn warn_if_exposed(path: &Path, secret: &str) {
     if let Some(command) = closing_command(path) {
         say(
             Level::WARN,
-            format_args!("warning: other users can read {}, which holds {secret}: {command}", path.display()),
+            format_args!("warning: other users can read {}, which contains {secret}. Run `{command}`", path.display()),
         );
     }
 }
@@ -121,7 +125,8 @@ fn closing_command(path: &Path) -> Option<String> {
 pub fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
     let directory = match directory {
         Some(directory) => directory.to_owned(),
-        None => std::env::home_dir().context("this user has no home directory: give one with --local_path DIR")?,
+        None => std::env::home_dir()
+            .context("the current user has no home directory. Specify a directory with --local_path DIR")?,
     };
     // In a directory with the sticky bit, such as /tmp, nobody can remove the files of others.
     let is_open = |metadata: std::fs::Metadata| metadata.mode() & 0o1002 == 0o002;
@@ -130,7 +135,7 @@ pub fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
         say(
             Level::WARN,
             format_args!(
-                "warning: any user can exchange the files of your daemons in {directory}: chmod o-w {directory}"
+                "warning: any user can replace the daemons' files in {directory}. Run `chmod o-w {directory}`"
             ),
         );
     }
@@ -153,7 +158,7 @@ pub async fn follow_etcd_file(
 ) {
     while hangups.recv().await.is_some() {
         let Some(path) = &path else {
-            info!("there is no file to read again: maestro was started without --cluster");
+            ClusterEvent::from(NoEtcdSettings {}).log();
             continue;
         };
         let read = etcd_file(Some(path)).and_then(|(options, members)| {
@@ -163,12 +168,14 @@ pub async fn follow_etcd_file(
         });
         match read {
             Ok(now) => {
-                info!("{} is read again, for every new connection to etcd", path.display());
+                ClusterEvent::from(EtcdSettingsReloaded { path: path.clone() }).log();
                 if now != members {
-                    warn!("{} has other maestro_members: restart maestro to have them counted", path.display());
+                    ClusterEvent::from(MembersChanged { path: path.clone() }).log();
                 }
             }
-            Err(error) => warn!("going on with the former way to etcd:\n{error:#}"),
+            Err(error) => {
+                ClusterEvent::from(EtcdSettingsInvalid { path: path.clone(), error: format!("{error:#}") }).log()
+            }
         }
     }
 }

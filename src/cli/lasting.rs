@@ -9,7 +9,8 @@ use tracing::Level;
 
 use super::log;
 use super::log::Logging;
-use crate::facts::Facts;
+use crate::facts::catalog::events::service::Panicked;
+use crate::facts::{ClusterEvent, Facts};
 
 /// The exit status after a panic, as Rust programs have it.
 const PANICKED: i32 = 101;
@@ -31,12 +32,11 @@ pub fn run_daemon(logging: Logging, facts: Option<Facts>, daemon: impl FnOnce() 
 /// Ends the process at once, so that a supervisor restarts it. Otherwise the other tasks would go on without the one that
 /// panicked.
 fn end(panic: &PanicHookInfo<'_>) {
-    let place = panic.location().map(ToString::to_string).unwrap_or_default();
-    let message = panic.payload_as_str().unwrap_or("no message");
-    tracing::error!(
-        "ending because of a defect in this program, at {place}: {message}; every ldmsd stays as it is. Start it again, \
-         and report this line"
-    );
+    let location = panic.location().map(ToString::to_string).unwrap_or_default();
+    let message = panic.payload_as_str().unwrap_or("no message").to_owned();
+    let event = ClusterEvent::from(Panicked { location, message });
+    // `ClusterEvent::log` has no level above warning.
+    tracing::error!(code = event.code.as_str(), "{}", event.line());
     log::finish();
     process::exit(PANICKED);
 }

@@ -9,14 +9,14 @@ use anyhow::{Context, bail};
 use sd_notify::NotifyState;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
-use tracing::{info, warn};
 
 use super::Selection;
 use super::target::read_cluster;
 use crate::cli;
 use crate::cluster::Cluster;
 use crate::desired::startup::StartupFiles;
-use crate::facts::Facts;
+use crate::facts::catalog::events::supervision::{SupervisionStarted, SupervisionStopped};
+use crate::facts::{ClusterEvent, Facts};
 use crate::local::{self, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
 use crate::notation::Name;
 use crate::notation::words::many;
@@ -39,7 +39,7 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     let machine = ThisHost::ask()?;
     let residents = local::residents(cluster.daemons.values().collect(), &machine).await;
     if residents.is_empty() {
-        bail!("no daemon lives here: this machine is {machine}, and {}", hosts_of(cluster));
+        bail!("no daemon is configured for this host, {machine}; {}", hosts_of(cluster));
     }
     let directory = cli::directory_or_home(directory)?;
     // Shells set HOSTNAME, but seldom export it.
@@ -50,12 +50,12 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
         let conf = files.file(&daemon.name)?;
         daemons.push(LocalDaemon::with_file(program, &directory, daemon, host_name, conf));
     }
-    fs::create_dir_all(&directory).with_context(|| format!("cannot make {}", directory.display()))?;
+    fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
     if let Some(withheld) = withheld_variables(residents.iter().copied()) {
-        warn!("{withheld}");
+        withheld.log();
     }
-    let kept = format!("keeping {} of {}", daemons.len(), many(cluster.daemons.len(), "daemon"));
-    info!("{kept}, with files in {}", directory.display());
+    let kept = format!("supervising {} of {}", daemons.len(), many(cluster.daemons.len(), "daemon"));
+    ClusterEvent::from(SupervisionStarted { local: daemons.len(), all: cluster.daemons.len(), directory }).log();
     let tell_systemd = || {
         // Without systemd there is nobody to tell.
         let _ = sd_notify::notify(&[NotifyState::Ready, NotifyState::Status(&kept)]);
@@ -66,7 +66,7 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     let (_configured, clusters) = watch::channel(Arc::new(Cluster { daemons: here.collect(), ..cluster.clone() }));
     tokio::spawn(local::watch_disks(clusters, facts.clone()));
     local::keep(daemons, stops()?, &facts, tell_systemd).await?;
-    info!("all daemons of this machine are stopped");
+    ClusterEvent::from(SupervisionStopped {}).log();
     Ok(())
 }
 
@@ -78,8 +78,8 @@ fn hosts_of(cluster: &Cluster) -> String {
     let shown: Vec<&str> = hosts.iter().take(HOSTS_SHOWN).map(Name::as_str).collect();
     match hosts.len() {
         0 => "the configuration has no hosts".to_owned(),
-        1..=HOSTS_SHOWN => format!("the hosts of the configuration are {}", shown.join(", ")),
-        count => format!("the {count} hosts of the configuration are {}, …", shown.join(", ")),
+        1..=HOSTS_SHOWN => format!("the configuration lists only {}", shown.join(", ")),
+        count => format!("the configuration lists {count} other hosts ({}, …)", shown.join(", ")),
     }
 }
 
@@ -92,7 +92,7 @@ fn stops() -> anyhow::Result<watch::Receiver<u32>> {
         kinds.push(SignalKind::hangup());
     }
     for kind in kinds {
-        let signals = signal(kind).context("cannot wait for signals")?;
+        let signals = signal(kind).context("cannot install signal handlers")?;
         tokio::spawn(forward(signals, sender.clone()));
     }
     Ok(receiver)

@@ -7,20 +7,18 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use tracing::info;
 
 use super::connections::serve;
 use super::question::{ControlLoop, Overview, Question};
 use super::{ConfigSource, Metrics, Notify, notify_command, paths, systemd};
-use crate::facts::{Condition, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::events::service::HttpListening;
+use crate::facts::catalog::host::{ListenFailed, ListenLoopbackOnly};
 use crate::notation::Name;
 use crate::notation::address::is_loopback;
 
 /// How many questions wait for the control loop; the clients of others wait to ask.
 const QUESTIONS: usize = 8;
-
-const CLOSED: &str = "port closed";
-const LOOPBACK: &str = "port for this machine only";
 
 /// The pause between two attempts to listen at an address that is taken.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -59,8 +57,8 @@ impl Port {
             tasks.spawn(async move {
                 let router = paths::router(&[&address, &me], source, sender, counted, facts);
                 let listener = listen(&address, &told).await;
-                told.forget(CLOSED);
-                info!("tells status and metrics at http://{address}/");
+                told.clear(ListenFailed::CODE);
+                told.emit(HttpListening { address });
                 serve(listener, router).await;
             });
         }
@@ -99,20 +97,11 @@ async fn listen(address: &str, facts: &Facts) -> TcpListener {
             Ok(listener) => {
                 let is_for_here = listener.local_addr().is_ok_and(|bound| bound.ip().is_loopback());
                 if is_for_here && !is_loopback(address) {
-                    let what = format!("only programs on its own machine can ask maestro at {address} for its status");
-                    let doing = "the address is a loopback address there, see /etc/hosts. With --listen 0.0.0.0:PORT, \
-                                 others can";
-                    facts.begin(LOOPBACK, Condition::advisory(what).advice(doing));
+                    facts.raise(ListenLoopbackOnly { address: address.to_owned() });
                 }
                 return listener;
             }
-            Err(error) => {
-                let doing = format!(
-                    "{error}; all else works, but nobody can ask this maestro for status and metrics. Trying again; \
-                     another address can be given with --listen HOST:PORT"
-                );
-                facts.begin(CLOSED, Condition::advisory(format!("cannot listen at {address}")).advice(doing));
-            }
+            Err(error) => facts.raise(ListenFailed { address: address.to_owned(), error: error.to_string() }),
         }
         sleep(PAUSE).await;
     }

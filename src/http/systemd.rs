@@ -45,7 +45,7 @@ pub(super) async fn tell(control_loop: ControlLoop) {
 async fn say(news: String) {
     let told = spawn_blocking(move || sd_notify::notify(&[NotifyState::Custom(&news)])).await;
     if let Ok(Err(error)) = told {
-        debug!("systemd cannot be told that maestro is alive: {error}");
+        debug!("cannot notify systemd: {error}");
     }
 }
 
@@ -53,7 +53,10 @@ async fn say(news: String) {
 /// know it.
 async fn sentence(overview: Arc<Overview>) -> String {
     let own = overview.status.maestros.iter().find(|maestro| maestro.name == overview.me);
-    match own.and_then(|own| own.suspended.as_ref()).or(overview.unready.as_ref()) {
+    if let Some(reason) = own.and_then(|own| own.suspended.as_ref()) {
+        return format!("suspended: {reason}");
+    }
+    match &overview.unready {
         Some(reason) => reason.clone(),
         None => {
             joined(overview).await.map_or_else(|error| error.to_string(), |status| status.assessment.sentence.clone())

@@ -10,16 +10,15 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tracing::{info, warn};
 
 use super::{LocalDaemon, ThisHost, keep, residents, withheld_variables};
 use crate::cluster::{Cluster, Daemon};
-use crate::facts::{Condition, Facts};
+use crate::facts::catalog::events::supervision::{LdmsdStartedElsewhere, LdmsdWithoutEndpoint, NothingToSupervise};
+use crate::facts::catalog::host::AggregatorsNotStarted;
+use crate::facts::{ClusterEvent, Facts};
 
 /// How long to wait for a connection to the address of an aggregator.
 const ANSWER: Duration = Duration::from_secs(2);
-
-const NOT_STARTED: &str = "aggregators not started";
 
 /// Starts the aggregators whose host is this machine, follows each new configuration, and restarts aggregators that
 /// end. Their log and pid files are in `directory`, an absolute path.
@@ -34,20 +33,20 @@ pub async fn keep_aggregators(
 ) {
     let machine = match ThisHost::ask() {
         Ok(machine) => machine,
-        Err(error) => return facts.begin(NOT_STARTED, not_started(&error)),
+        Err(error) => return facts.raise(not_started(&error)),
     };
     if let Err(error) = fs::create_dir_all(&directory) {
-        let error = anyhow::Error::from(error).context(format!("cannot make {} on {machine}", directory.display()));
-        return facts.begin(NOT_STARTED, not_started(&error));
+        let error = anyhow::Error::from(error).context(format!("cannot create {} on {machine}", directory.display()));
+        return facts.raise(not_started(&error));
     }
     let cluster = Arc::clone(&clusters.borrow_and_update());
     let mut withheld = None;
     let mut wanted = aggregators_here(&cluster, &machine, &directory, &program, &mut withheld).await;
     if wanted.is_empty() {
-        info!("no aggregator is to be started on this machine, {machine}");
+        facts.emit(NothingToSupervise { host: machine.to_string() });
     }
     loop {
-        facts.forget(NOT_STARTED);
+        facts.withdraw(AggregatorsNotStarted::CODE);
         // The aggregators are never told to stop.
         let kept = keep(wanted.clone(), watch::channel(0).1, &facts, || ());
         tokio::pin!(kept);
@@ -55,7 +54,7 @@ pub async fn keep_aggregators(
             tokio::select! {
                 outcome = &mut kept, if !wanted.is_empty() => {
                     if let Err(error) = outcome {
-                        facts.begin(NOT_STARTED, not_started(&error));
+                        facts.raise(not_started(&error));
                     }
                     wanted.clear();
                 }
@@ -81,7 +80,7 @@ async fn aggregators_here(
     machine: &ThisHost,
     directory: &Path,
     program: &Path,
-    withheld: &mut Option<String>,
+    withheld: &mut Option<ClusterEvent>,
 ) -> Vec<LocalDaemon> {
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
     let is_aggregator =
@@ -90,16 +89,16 @@ async fn aggregators_here(
     let residents = residents(cluster.daemons.values().filter(is_aggregator).collect(), machine).await;
     let told = std::mem::replace(withheld, withheld_variables(residents.iter().copied()));
     if let Some(withheld) = withheld.as_ref().filter(|withheld| told.as_ref() != Some(withheld)) {
-        warn!("{withheld}");
+        withheld.log();
     }
     let mut wanted = Vec::new();
     for daemon in residents {
         let Some(local) = LocalDaemon::bare(program, directory, daemon, host_name) else {
-            warn!("{} is not started: it has no endpoint with maestro_comm", daemon.name);
+            ClusterEvent::from(LdmsdWithoutEndpoint { daemon: daemon.name.clone() }).log();
             continue;
         };
         if local.earlier_process().is_none() && somebody_listens(daemon).await {
-            info!("{} runs already, and was not started by maestro: it is left to whoever did", daemon.name);
+            ClusterEvent::from(LdmsdStartedElsewhere { daemon: daemon.name.clone() }).log();
             continue;
         }
         wanted.push(local);
@@ -113,6 +112,6 @@ async fn somebody_listens(daemon: &Daemon) -> bool {
     matches!(timeout(ANSWER, connecting).await, Ok(Ok(_)))
 }
 
-fn not_started(error: &anyhow::Error) -> Condition {
-    Condition::advisory("the aggregators whose host is this machine are not started").advice(format!("{error:#}"))
+fn not_started(error: &anyhow::Error) -> AggregatorsNotStarted {
+    AggregatorsNotStarted { error: format!("{error:#}") }
 }

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::facts::{Condition, Tone};
+use crate::facts::Condition;
+use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive};
 use crate::notation::NameSet;
 
 /// The disk is expected to take as much in the coming time as it has taken in the last.
@@ -97,61 +98,23 @@ impl Disk {
 }
 
 impl Trouble {
-    /// The fact for operators, where these `daemons` store below `path`.
-    pub(super) fn fact(self, daemons: &NameSet, path: &Path) -> Condition {
-        let (disk, path) = (disk_of(daemons), path.display());
-        let (tone, what, doing) = match self {
-            Trouble::Full => (
-                Tone::Alarm,
-                format!("{disk} is full, {path} has no room left"),
-                "make room; storing then goes on by itself, and the rows until then are lost",
-            ),
-            Trouble::NearlyFull => (
-                Tone::Warning,
-                format!("{disk} is nearly full, {path} has less room left than the last hours have taken"),
-                "make room before rows are lost",
-            ),
-            Trouble::ReadOnly => (
-                Tone::Alarm,
-                format!("{disk} is read-only, {path} cannot be written"),
-                "an ldmsd dies of that when it begins to store; make the disk writable, or correct `path` of the store",
-            ),
-            Trouble::Hangs => (
-                Tone::Warning,
-                format!("{disk} does not answer, {path} cannot be looked at"),
-                "rows wait in the memory of ldmsd meanwhile; look at the disk or its file server",
-            ),
-        };
-        // Nobody counts the rows.
-        let lost = (tone == Tone::Alarm).then_some(0);
-        Condition {
-            tone,
-            lost,
-            names: daemons.clone(),
-            is_harmless: lost.is_none(),
-            ..Condition::advisory(what).advice(doing)
+    /// Returns the condition for the disk on which `aggregators` store below `path`.
+    pub(super) fn condition(self, aggregators: &NameSet, path: &Path) -> Condition {
+        let aggregators = aggregators.clone();
+        let path = path.to_owned();
+        match self {
+            Trouble::Full => DiskFull { aggregators, path }.into(),
+            Trouble::NearlyFull => DiskNearlyFull { aggregators, path }.into(),
+            Trouble::ReadOnly => DiskReadOnly { aggregators, path }.into(),
+            Trouble::Hangs => DiskUnresponsive { aggregators, path }.into(),
         }
     }
-
-    /// Told to operators when it is over.
-    pub(super) fn over(self, daemons: &NameSet) -> String {
-        let how = match self {
-            Trouble::Full => "has room again, and takes new rows",
-            Trouble::NearlyFull => "has room for the next hours again",
-            Trouble::ReadOnly => "can be written again",
-            Trouble::Hangs => "answers again",
-        };
-        format!("{} {how}", disk_of(daemons))
-    }
-}
-
-fn disk_of(daemons: &NameSet) -> String {
-    format!("the disk of {}", daemons.folded())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::Tone;
     use crate::notation::Name;
 
     const GB: u64 = 1_000_000_000;
@@ -210,9 +173,9 @@ mod tests {
     #[test]
     fn what_rows_are_lost_of_is_an_alarm() {
         let daemons: NameSet = ["top-1", "top-2"].into_iter().map(Name::from).collect();
-        let fact = |trouble: Trouble| trouble.fact(&daemons, Path::new("/data/csv"));
-        let what = "the disk of top-[1-2] is full, /data/csv has no room left";
-        assert_eq!((fact(Trouble::Full).tone, &*fact(Trouble::Full).what), (Tone::Alarm, what));
+        let fact = |trouble: Trouble| trouble.condition(&daemons, Path::new("/data/csv"));
+        let key = "found the disk of top-[1-2] is full, /data/csv has no room left";
+        assert_eq!((fact(Trouble::Full).tone, &*fact(Trouble::Full).key), (Tone::Alarm, key));
         assert_eq!(fact(Trouble::ReadOnly).tone, Tone::Alarm);
         assert_eq!([fact(Trouble::NearlyFull).tone, fact(Trouble::Hangs).tone], [Tone::Warning; 2]);
     }

@@ -10,7 +10,6 @@ use futures_util::future::join_all;
 use nix::sys::signal::Signal;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use tracing::warn;
 
 use super::Launch;
 use super::failures::Failures;
@@ -20,9 +19,12 @@ use super::private_file::{self, replace_private};
 use super::process::{Process, allow_open_files};
 use crate::cluster::Daemon;
 use crate::desired::startup::enough_memory;
+use crate::facts::catalog::events::supervision::{
+    Exit, LdmsdAdopted, LdmsdRecovered, LdmsdStarted, LogRotationFailed, PidFileNotWritten, SigkillIgnored,
+    SigtermIgnored, SupervisionStopping,
+};
 use crate::facts::{ClusterEvent, Facts};
 use crate::notation::Name;
-use crate::notation::words::many;
 
 /// A daemon that has run for this long is well: if it fails later, its failures are counted from one again.
 const WELL_AFTER: Duration = Duration::from_secs(10);
@@ -113,7 +115,7 @@ pub async fn keep(
 ) -> anyhow::Result<()> {
     let mut keepers = Vec::new();
     for daemon in &daemons {
-        let pid_file = PidFile::take(&daemon.paths.pid).with_context(|| format!("cannot keep {}", daemon.name))?;
+        let pid_file = PidFile::take(&daemon.paths.pid).with_context(|| format!("cannot supervise {}", daemon.name))?;
         keepers.push(Keeper { daemon, pid_file, stops: &stops, facts, failures: Failures::default(), log_start: 0 });
     }
     allow_open_files();
@@ -124,7 +126,7 @@ pub async fn keep(
     started();
     let stopping = async {
         stopped(&stops, 1).await;
-        facts.emit(ClusterEvent::info(format!("stopping {}", many(daemons.len(), "daemon"))));
+        facts.emit(SupervisionStopping { daemons: daemons.len() });
     };
     tokio::select! {
         _ = async { tokio::join!(stopping, running) } => {}
@@ -146,7 +148,7 @@ async fn shorten_logs(daemons: &[LocalDaemon]) {
         tokio::task::spawn_blocking(move || {
             for log in logs {
                 if let Err(error) = shorten_log(&log, LONGEST_LOG_BYTES) {
-                    warn!("{} grows: it cannot be begun anew: {error}", log.display());
+                    ClusterEvent::from(LogRotationFailed { path: log, error: error.to_string() }).log();
                 }
             }
         });
@@ -174,7 +176,7 @@ impl Keeper<'_> {
                     pause = self.watch(&mut process) => pause,
                     () = stopped(stops, 1) => return self.end(&mut process).await,
                 },
-                Err(error) => self.fail(format!("cannot be started: {error}"), None),
+                Err(error) => self.fail(Exit::NotStarted(error.to_string()), None),
             };
             if timeout(pause, stopped(stops, 1)).await.is_ok() {
                 return;
@@ -187,12 +189,7 @@ impl Keeper<'_> {
     fn adopt(&mut self) -> Option<Process> {
         let process = self.daemon.earlier_process()?;
         self.log_start = fs::metadata(&self.daemon.paths.log).map_or(0, |metadata| metadata.len());
-        self.tell(&match process {
-            Process { pid, is_outdated: false, .. } => format!("runs already as it should (pid {pid}); it is kept"),
-            Process { pid, .. } => {
-                format!("runs with another configuration (pid {pid}); it is stopped and started anew")
-            }
-        });
+        self.facts.emit(LdmsdAdopted { daemon: self.name(), pid: process.pid, is_outdated: process.is_outdated });
         Some(process)
     }
 
@@ -208,11 +205,13 @@ impl Keeper<'_> {
         self.log_start = log.metadata().map_or(0, |metadata| metadata.len());
         let process = Process::start(launch, log).map_err(|error| cannot("run", &launch.program, error))?;
         self.write_pid(Some(process.pid));
-        match self.failures.count {
-            0 => self.tell(&format!("is started (pid {})", process.pid)),
-            1 => self.tell(&format!("is started again (pid {})", process.pid)),
-            // While a daemon fails again and again, the operator is not told of each start.
-            _ => {}
+        // While a daemon fails repeatedly, its starts are not reported.
+        if self.failures.count <= 1 {
+            self.facts.emit(LdmsdStarted {
+                daemon: self.name(),
+                pid: process.pid,
+                is_restart: self.failures.count == 1,
+            });
         }
         Ok(process)
     }
@@ -226,14 +225,14 @@ impl Keeper<'_> {
         }
         let since = Instant::now();
         if timeout(WELL_AFTER, process.ending()).await.is_err() && std::mem::take(&mut self.failures).count > 1 {
-            self.tell("stays up now");
+            self.facts.emit(LdmsdRecovered { daemon: self.name() });
         }
         let ending = process.ending().await;
         self.fail(ending, Some(since.elapsed()))
     }
 
     /// Takes note that there is no process any more. Returns the pause until the next start.
-    fn fail(&mut self, ending: String, ran: Option<Duration>) -> Duration {
+    fn fail(&mut self, ending: Exit, ran: Option<Duration>) -> Duration {
         let LocalDaemon { name, paths, .. } = self.daemon;
         self.write_pid(None);
         // The log of a daemon that was well for long says nothing of its end.
@@ -246,29 +245,28 @@ impl Keeper<'_> {
 
     /// Ends a process, by force if it takes long or the operator asks a second time.
     async fn end(&mut self, process: &mut Process) {
-        let warn =
-            |what, doing| self.facts.emit(ClusterEvent::warning(format!("{} {what}", self.daemon.name)).advice(doing));
         process.send(Signal::SIGTERM);
         tokio::select! {
             _ = process.ending() => {}
             () = stopped(self.stops, 2) => {}
-            () = sleep(STOP_PATIENCE) => warn("has not ended within 10 s of SIGTERM", "it is killed"),
+            () = sleep(STOP_PATIENCE) => self.facts.emit(SigtermIgnored { daemon: self.name(), waited: STOP_PATIENCE }),
         }
         process.send(Signal::SIGKILL);
         match timeout(STOP_PATIENCE, process.ending()).await {
             Ok(_) => self.write_pid(None),
             // For example on a file server that does not answer.
-            Err(_) => warn("does not end by SIGKILL either", "it hangs in the kernel, and is left behind"),
+            Err(_) => self.facts.emit(SigkillIgnored { daemon: self.name() }),
         }
     }
 
-    fn tell(&self, what: &str) {
-        self.facts.emit(ClusterEvent::info(format!("{} {what}", self.daemon.name)));
+    fn name(&self) -> Name {
+        self.daemon.name.clone()
     }
 
     fn write_pid(&mut self, pid: Option<u32>) {
         if let Err(error) = self.pid_file.set(pid) {
-            warn!("cannot write {}: {error}; a later run would not know the daemon", self.daemon.paths.pid.display());
+            let path = self.daemon.paths.pid.clone();
+            self.facts.emit(PidFileNotWritten { daemon: self.name(), path, error: error.to_string() });
         }
     }
 }

@@ -10,7 +10,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 
 use crate::cluster::Daemon;
-use crate::notation::{Name, hostlist};
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::supervision::VariablesIgnored;
+use crate::notation::NameSet;
 
 /// How the process of a daemon is started.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,22 +75,14 @@ fn environment(daemon: &Daemon) -> BTreeMap<String, String> {
 }
 
 /// Tells of variables of the configuration that the processes of these daemons do not get; `None` if they get all.
-pub fn withheld_variables<'d>(daemons: impl IntoIterator<Item = &'d Daemon>) -> Option<String> {
-    let mut withheld: BTreeMap<&str, Vec<&Name>> = BTreeMap::new();
+pub fn withheld_variables<'d>(daemons: impl IntoIterator<Item = &'d Daemon>) -> Option<ClusterEvent> {
+    let mut withheld: BTreeMap<&str, NameSet> = BTreeMap::new();
     for daemon in daemons {
         for variable in INJECTING.into_iter().filter(|variable| daemon.environment.contains_key(*variable)) {
-            withheld.entry(variable).or_default().push(&daemon.name);
+            withheld.entry(variable).or_default().insert(daemon.name.clone());
         }
     }
-    let told: Vec<String> =
-        withheld.iter().map(|(variable, daemons)| format!("{variable} of {}", hostlist::fold(daemons))).collect();
-    (!told.is_empty()).then(|| {
-        format!(
-            "the configuration sets {}: daemons are started without it, since it runs foreign code in them; \
-             if you want it, set it in the environment of this program",
-            told.join(" and ")
-        )
-    })
+    (!withheld.is_empty()).then(|| VariablesIgnored { daemons_by_variable: withheld }.into())
 }
 
 /// The ldmsd to be started, an absolute path: `given`, or the first in `search_path`, the value of `PATH`.
@@ -104,13 +98,13 @@ pub fn find_ldmsd(given: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::
         }
         None => find_program(Path::new("ldmsd"), search_path.unwrap_or_default()).with_context(|| {
             format!(
-                "ldmsd was not found in PATH ({}): add the directory that holds it, often PREFIX/sbin, or name it with \
+                "ldmsd was not found in PATH ({}). Add its directory, often PREFIX/sbin, to PATH, or specify \
                  --ldmsd FILE",
                 search_path.unwrap_or_default().display()
             )
         })?,
     };
-    std::path::absolute(found).context("cannot tell the working directory")
+    std::path::absolute(found).context("cannot determine the working directory")
 }
 
 /// The program that a name alone, or a path, stands for.
@@ -128,6 +122,7 @@ fn is_program(metadata: &fs::Metadata) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::notation::Name;
 
     const YAML: &str = r#"
 daemons:
@@ -187,7 +182,9 @@ daemons:
         let launch = Launch::bare("/bin/ldmsd".as_ref(), &agg, "/d/l".as_ref()).unwrap();
         assert!(launch.environment.keys().eq(["LDMS_COMPONENT_ID", "LD_LIBRARY_PATH"]), "{:?}", launch.environment);
         let told = withheld_variables([&agg, &other]).unwrap();
-        assert!(told.contains("sets LD_AUDIT of agg-[1-2] and LD_PRELOAD of agg-[1-2]: "), "{told}");
+        let ignored = &told.details.get::<VariablesIgnored>().unwrap().daemons_by_variable;
+        assert!(ignored.keys().eq(&["LD_AUDIT", "LD_PRELOAD"]), "{ignored:?}");
+        assert!(ignored.values().all(|daemons| daemons.folded() == "agg-[1-2]"), "{ignored:?}");
     }
 
     #[test]

@@ -48,7 +48,7 @@ impl PidFile {
                     continue;
                 }
                 Err(TryLockError::WouldBlock) => {
-                    bail!("{} is locked: another maestro keeps this daemon", path.display())
+                    bail!("{} is locked by another maestro or maestro_ctrl process", path.display())
                 }
             }
             // The maestro that had the file before may have removed it after we opened it and before we locked it.

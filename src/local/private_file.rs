@@ -42,11 +42,11 @@ fn check_ours(metadata: &Metadata) -> io::Result<()> {
     } else if metadata.uid() != geteuid().as_raw() {
         format!("it belongs to another user (uid {})", metadata.uid())
     } else if kind.is_file() && metadata.nlink() > 1 {
-        "it is a hard link to a file that has another name as well".to_owned()
+        "it is a hard link to another file".to_owned()
     } else {
         return Ok(());
     };
-    Err(io::Error::other(format!("{fault}: remove it, or use a directory where no other user may write")))
+    Err(io::Error::other(format!("{fault}. Remove the file, or use a directory that other users cannot write to")))
 }
 
 /// Writes a file that only its owner can read, whole or not at all, and returns whether it did. A file of ours that
@@ -143,7 +143,7 @@ mod tests {
         // Only root can give a file away.
         if std::os::unix::fs::chown(&path, Some(65534), None).is_ok() {
             let error = append(&path).unwrap_err().to_string();
-            assert!(error.starts_with("it belongs to another user (uid 65534): remove it"), "{error}");
+            assert!(error.contains("uid 65534"), "{error}");
         }
     }
 

@@ -16,6 +16,8 @@ use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
 use super::Launch;
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::supervision::{Exit, SignalFailed};
 
 /// How often we check whether a process that is not our child has ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
@@ -57,7 +59,7 @@ impl Process {
         // daemons.
         command.process_group(0);
         let child = command.spawn()?;
-        let pid = child.id().ok_or_else(|| io::Error::other("it ended at once"))?;
+        let pid = child.id().ok_or_else(|| io::Error::other("the process exited immediately"))?;
         Ok(Process { pid, kind: Kind::Child(Box::new(child)), is_outdated: false })
     }
 
@@ -75,21 +77,17 @@ impl Process {
         writes_to_the_log.then_some(Process { pid, kind: Kind::Adopted(line), is_outdated })
     }
 
-    /// Waits for the end, and says how it came: `exited with status 2`.
-    pub(super) async fn ending(&mut self) -> String {
+    /// Waits until the process exits.
+    pub(super) async fn ending(&mut self) -> Exit {
         if let Kind::Child(child) = &mut self.kind
             && let Ok(status) = child.wait().await
         {
-            return match status.signal().map(|number| Signal::try_from(number).map_err(|_| number)) {
-                None => format!("exited with status {}", status.code().unwrap_or_default()),
-                Some(Ok(signal)) => format!("was killed by {signal}"),
-                Some(Err(number)) => format!("was killed by signal {number}"),
-            };
+            return status.signal().map_or_else(|| Exit::Status(status.code().unwrap_or_default()), Exit::Signal);
         }
         while self.runs() {
             sleep(LOOK_INTERVAL).await;
         }
-        "has ended".to_owned()
+        Exit::Unknown
     }
 
     /// Sends a signal, unless the process has ended: the system may have given its pid to another one.
@@ -97,7 +95,7 @@ impl Process {
         if self.runs()
             && let Err(error) = kill(Pid::from_raw(self.pid.cast_signed()), signal)
         {
-            tracing::warn!("cannot send {signal} to process {}: {error}", self.pid);
+            ClusterEvent::from(SignalFailed { pid: self.pid, signal, error: error.to_string() }).log();
         }
     }
 

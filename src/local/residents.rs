@@ -10,9 +10,10 @@ use nix::ifaddrs::getifaddrs;
 use nix::unistd::gethostname;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use tracing::warn;
 
 use crate::cluster::Daemon;
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::service::HostLookupTimeout;
 
 /// The hosts of a configuration, as seen from one machine. Each is in one of the lists, or known to be elsewhere.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -162,10 +163,7 @@ where
             Ok(Some(Err(_))) => {}
             Ok(None) => return here,
             Err(_) => {
-                warn!(
-                    "{} of the hosts could not be looked up in time: they count as other machines",
-                    hosts.len() - answered
-                );
+                ClusterEvent::from(HostLookupTimeout { hosts: hosts.len() - answered }).log();
                 return here;
             }
         }
@@ -187,10 +185,10 @@ impl ThisHost {
     /// # Errors
     /// The system does not tell, or the host name is not text.
     pub fn ask() -> anyhow::Result<ThisHost> {
-        let name = gethostname().context("cannot ask for the name of this machine")?;
-        let name = name.into_string().ok().context("the name of this machine is not text")?;
+        let name = gethostname().context("cannot get the name of this host")?;
+        let name = name.into_string().ok().context("the name of this host is not valid UTF-8")?;
         let addresses = getifaddrs()
-            .context("cannot ask for the addresses of this machine")?
+            .context("cannot get the network addresses of this host")?
             .filter_map(|interface| {
                 let address = interface.address?;
                 let v4 = address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip()));

@@ -14,10 +14,11 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::full_disk::{Disk, Seen};
+use super::full_disk::{Disk, Seen, Trouble};
 use super::{ThisHost, hosts_here};
 use crate::cluster::Cluster;
-use crate::facts::{Condition, Facts, Tone};
+use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive};
+use crate::facts::{Code, Condition, Facts};
 use crate::notation::{Name, NameSet};
 
 const LOOK_PAUSE: Duration = Duration::from_secs(5);
@@ -28,8 +29,8 @@ const MOST_FILES: usize = 10_000;
 /// So many blocks ext4 keeps even from root.
 const KEPT_FROM_ROOT: u64 = 4096;
 
-/// The facts about disks have keys that begin so.
-const DISK: &str = "disk ";
+/// The codes of all conditions about disks.
+const DISK_CODES: [Code; 4] = [DiskFull::CODE, DiskNearlyFull::CODE, DiskReadOnly::CODE, DiskUnresponsive::CODE];
 
 /// Who stores below a directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -52,8 +53,9 @@ pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Fac
         let directories = directories(&cluster, &hosts_here(storing_hosts(&cluster), &machine).await);
         if watched.as_ref() != Some(&directories) {
             watching.shutdown().await;
-            let stated = facts.lasting().into_iter().filter(|fact| fact.key.starts_with(DISK));
-            stated.for_each(|fact| facts.forget(&fact.key));
+            for condition in facts.lasting().iter().filter(|condition| DISK_CODES.contains(&condition.code)) {
+                facts.withdraw(condition.id());
+            }
             for (path, storing) in &directories {
                 watching.spawn(watch_disk(path.clone(), storing.clone(), facts.clone()));
             }
@@ -67,7 +69,7 @@ pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Fac
 
 /// The aggregators whose disks are known to take nothing.
 pub fn storing_nothing(facts: &Facts) -> NameSet {
-    let is_lost = |fact: &&Condition| fact.key.starts_with(DISK) && fact.tone == Tone::Alarm;
+    let is_lost = |condition: &&Condition| [DiskFull::CODE, DiskReadOnly::CODE].contains(&condition.code);
     facts.lasting().iter().filter(is_lost).flat_map(|fact| &fact.names).cloned().collect()
 }
 
@@ -103,19 +105,24 @@ fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf,
 
 /// States what is wrong with the disk of a directory. Never ends.
 async fn watch_disk(path: PathBuf, storing: Storing, facts: Facts) {
-    let key = format!("{DISK}{}", path.display());
+    let condition = |trouble: Trouble| trouble.condition(&storing.aggregators, &path);
     let start = Instant::now();
     let (mut disk, mut known) = (Disk::default(), None);
     let mut tell = |seen: Seen| {
         let trouble = disk.look(start.elapsed(), seen);
-        match (std::mem::replace(&mut known, trouble), trouble) {
-            (before, now) if before == now => {}
-            (_, Some(trouble)) => {
-                facts.forget(&key);
-                facts.begin(&key, trouble.fact(&storing.aggregators, &path));
+        let before = std::mem::replace(&mut known, trouble);
+        if before == trouble {
+            return;
+        }
+        if let Some(before) = before {
+            if trouble.is_none() && seen != Seen::Nothing {
+                facts.clear(condition(before).id());
+            } else {
+                facts.withdraw(condition(before).id());
             }
-            (Some(before), None) if seen != Seen::Nothing => facts.end(&key, before.over(&storing.aggregators)),
-            _ => facts.forget(&key),
+        }
+        if let Some(trouble) = trouble {
+            facts.raise(condition(trouble));
         }
     };
     loop {

@@ -2,11 +2,13 @@
 //!
 //! An outage of etcd stops nothing: whoever manages the cluster goes on, until etcd says that another one does.
 
-use crate::facts::{ClusterEvent, Condition, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::events::instances::{ClusterInUse, ClusterTakenOver, TakingOver};
+use crate::facts::catalog::instances::InstanceNotRegistered;
 use crate::store::{Absence, Presence};
 
-/// etcd does not show the claim to others.
-const HIDDEN: &str = "hidden claim";
+/// The reason when a request to etcd has neither succeeded nor failed yet.
+pub const NO_ANSWER: &str = "etcd has not responded in time";
 
 /// A step that a maestro takes that works alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,40 +47,29 @@ impl Claim {
         let hidden_because = match seen {
             Presence::Absent(Absence::Occupied(other)) => {
                 match self.standing {
-                    Standing::Starting => {
-                        self.facts.emit(ClusterEvent::warning(other.clone()).advice("waiting to take over"));
-                    }
-                    Standing::Managing => {
-                        let what = format!("{other}, and has taken over while this one could not reach etcd");
-                        let doing = "nothing is sent any more, waiting to take over again";
-                        self.facts.emit(ClusterEvent::warning(what).advice(doing));
-                    }
+                    Standing::Starting => self.facts.emit(ClusterInUse { holder: other.clone() }),
+                    Standing::Managing => self.facts.emit(ClusterTakenOver { holder: other.clone() }),
                     Standing::Waiting => {}
                 }
                 self.standing = Standing::Waiting;
-                self.facts.forget(HIDDEN);
+                self.facts.withdraw(InstanceNotRegistered::CODE);
                 return;
             }
             Presence::Present { .. } => None,
             Presence::Absent(Absence::Refused(reason)) => Some(reason.as_str()),
             Presence::Absent(Absence::Unknown(reason)) if may_begin => Some(reason.as_str()),
-            Presence::Absent(Absence::Starting) if may_begin => Some("etcd has not answered in time"),
+            Presence::Absent(Absence::Starting) if may_begin => Some(NO_ANSWER),
             Presence::Absent(Absence::Unknown(_) | Absence::Starting) => return,
         };
         if self.standing == Standing::Waiting {
-            self.facts.emit(ClusterEvent::info(format!("the other maestro of {cluster} has ended: taking over")));
+            self.facts.emit(TakingOver { cluster: cluster.clone() });
         }
         self.standing = Standing::Managing;
         match hidden_because {
             Some(reason) => {
-                let what = format!("cannot tell other maestros through etcd that this one manages {cluster}");
-                let doing = format!("{reason}; going on, make sure that no other maestro is started for {cluster}");
-                self.facts.begin(HIDDEN, Condition::advisory(what).advice(doing));
+                self.facts.raise(InstanceNotRegistered { cluster: cluster.clone(), reason: reason.to_owned() })
             }
-            None => {
-                let over = format!("other maestros can see in etcd again that this one manages {cluster}");
-                self.facts.end(HIDDEN, over);
-            }
+            None => self.facts.clear(InstanceNotRegistered::CODE),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Decides what this instance does among its peers: its role, its daemons, and what it tells the peers about itself.
 
 use std::collections::BTreeSet;
+use std::mem::Discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,8 +14,9 @@ use crate::agent;
 use crate::cluster::{Cluster, Relations};
 use crate::controller::{CheckpointEntries, Event, Shard, SourceView};
 use crate::facts::Facts;
+use crate::facts::catalog::instances::mismatch_id;
 use crate::notation::Name;
-use crate::store::LiveMember;
+use crate::store::{Absence, LiveMember};
 
 /// The members as etcd has them at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,7 +25,7 @@ pub struct Liveness {
     pub since_revision: i64,
     pub live: Vec<LiveMember>,
     /// Why another member may have taken the place of this one meanwhile; `None` as long as that cannot be.
-    pub doubt: Option<String>,
+    pub doubt: Option<Absence>,
 }
 
 /// The statement of a member about itself, for the others.
@@ -91,7 +93,8 @@ pub(super) struct Told {
     /// `None` before the operator was told anything.
     pub(super) role: Option<Role>,
     pub(super) live: BTreeSet<Name>,
-    pub(super) reason: String,
+    /// The kind of [`Liveness::doubt`]. Its text may differ with each attempt to reach etcd.
+    pub(super) doubt: Option<Discriminant<Absence>>,
     pub(super) is_blind: bool,
 }
 
@@ -169,7 +172,7 @@ impl Coordinator {
         match &statement {
             Some(statement) if *member != self.me => self.tell_of_member(member, statement),
             Some(_) => {}
-            None => self.facts.forget(&difference_of(member)),
+            None => self.facts.withdraw(mismatch_id(&self.me, member)),
         }
         if statement.is_some_and(|statement| statement.blind) {
             self.blind.insert(member.clone());
@@ -280,9 +283,4 @@ impl Coordinator {
         let telling = if aggregators.is_empty() { self.daemons.clone() } else { aggregators };
         self.reachability.have(&self.daemons, telling);
     }
-}
-
-/// The key of the fact that a member has other members or options than this one.
-pub(super) fn difference_of(member: &Name) -> String {
-    format!("other options than {member}")
 }

@@ -22,11 +22,11 @@ pub fn find_self(
     if let Some(named) = named {
         ensure!(
             !members.is_empty(),
-            "--member {named}: etcd.yaml lists no `maestro_members`: list them all there, or leave --member away"
+            "--member {named} requires `maestro_members` in etcd.yaml. List all instances there, or omit --member"
         );
         ensure!(
             members.iter().any(|member| member.to_string() == named),
-            "--member {named} is none of the `maestro_members` of etcd.yaml ({}): name one of them",
+            "--member {named} is not in `maestro_members` of etcd.yaml ({}). Specify one of these entries",
             listed(&all)
         );
         return Ok(Name::from(named));
@@ -35,12 +35,13 @@ pub fn find_self(
     match here.as_slice() {
         [only] => Ok(Name::from(only.to_string())),
         [] => bail!(
-            "this machine, {machine}, is none of the `maestro_members` of etcd.yaml ({}): list it there, or say which of \
-             them this is with --member HOST:PORT",
+            "this host, {machine}, is not in `maestro_members` of etcd.yaml ({}). Add the host there, or select its \
+             entry with --member HOST:PORT",
             listed(&all)
         ),
         [first, ..] => bail!(
-            "several of the `maestro_members` of etcd.yaml are on this machine ({}): say which with --member {first}",
+            "`maestro_members` of etcd.yaml has several entries for this host ({}). Select one, for example with \
+             --member {first}",
             listed(&here)
         ),
     }
@@ -68,7 +69,10 @@ mod tests {
     fn of_several_on_this_machine_one_is_named() {
         let members = [member("127.0.0.1", 4411), member("127.0.0.1", 4412), member("::1", 4413)];
         let error = found(&members, None).unwrap_err().to_string();
-        assert!(error.contains("(127.0.0.1:4411, 127.0.0.1:4412): say which with --member 127.0.0.1:4411"), "{error}");
+        assert!(
+            error.contains("(127.0.0.1:4411, 127.0.0.1:4412)") && error.ends_with("--member 127.0.0.1:4411"),
+            "{error}"
+        );
         assert_eq!(found(&members, Some("127.0.0.1:4412")).unwrap(), "127.0.0.1:4412");
         assert_eq!(found(&members, Some("[::1]:4413")).unwrap(), "[::1]:4413");
     }
@@ -77,11 +81,11 @@ mod tests {
     fn who_is_not_listed_is_told_what_to_write() {
         let members = [member("node-1", 4411), member("node-2", 4412)];
         let error = found(&members, None).unwrap_err().to_string();
-        assert!(error.starts_with("this machine, node-7 (10.0.0.7), is none of the"), "{error}");
-        assert!(error.contains("(node-1:4411, node-2:4412): list it there, or say which"), "{error}");
+        assert!(error.contains("node-7 (10.0.0.7)"), "{error}");
+        assert!(error.contains("(node-1:4411, node-2:4412)") && error.contains("--member HOST:PORT"), "{error}");
         let error = found(&members, Some("node-1")).unwrap_err().to_string();
-        assert!(error.contains("--member node-1 is none of"), "{error}");
+        assert!(error.starts_with("--member node-1 ") && error.contains("(node-1:4411, node-2:4412)"), "{error}");
         let error = found(&[], Some("node-1:4411")).unwrap_err().to_string();
-        assert!(error.contains("lists no `maestro_members`"), "{error}");
+        assert!(error.contains("`maestro_members`") && !error.contains("()"), "{error}");
     }
 }

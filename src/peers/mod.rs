@@ -14,7 +14,7 @@ mod role;
 mod shard;
 mod status;
 
-pub use claim::{Claim, Standing};
+pub use claim::{Claim, NO_ANSWER, Standing};
 pub use coordinator::{Coordinator, Liveness, Statement, Steps, TRY_INTERVAL};
 pub use identity::find_self;
 pub use role::{Role, majority, role};

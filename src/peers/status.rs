@@ -1,20 +1,23 @@
 //! Tells the operator about this instance and its peers, in the log and at its port.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
-use tracing::{info, warn};
-
-use super::coordinator::{Coordinator, Liveness, Statement, Told, difference_of};
+use super::coordinator::{Coordinator, Liveness, Statement, Told};
 use super::role::{Role, configured, majority};
-use crate::facts::Condition;
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::instances::{
+    InstanceIsolated, InstanceJoined, InstanceLeft, InstanceReconnected, RoleChanged, StillSuspended, Suspended,
+};
+use crate::facts::catalog::instances::{MembersDiffer, OptionsDiffer, mismatch_id};
 use crate::notation::Name;
+use crate::notation::words::are;
 use crate::status::Maestro;
+use crate::store::Absence;
 
-/// What is wrong, without addresses and the details behind it: each try to reach etcd may fail at other members and in other
-/// words.
-fn kind(reason: &str) -> Vec<&str> {
-    let what = reason.split(": ").next().unwrap_or_default();
-    what.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit())).collect()
+/// Logs an event directly. `Facts::emit` would omit repeated lines, but scripts rely on each change of state.
+fn log(event: impl Into<ClusterEvent>) {
+    event.into().log();
 }
 
 impl Coordinator {
@@ -34,19 +37,23 @@ impl Coordinator {
     /// Why a member does nothing, as far as this one knows.
     fn suspended(&self, seen: &Liveness, member: &Name) -> Option<String> {
         if *member == self.me && self.role == Role::Suspended {
-            let reason = Some(self.reason(seen)).filter(|reason| !reason.is_empty());
-            let reason = reason.unwrap_or_else(|| "it is just starting".to_owned());
-            return Some(format!("{reason}; nothing is sent, every ldmsd stays as it is, until this is over"));
+            return Some(self.reason(seen));
         }
         let is_blind = self.blind.contains(member);
-        is_blind.then(|| "it reaches none of its daemons: the other members have them meanwhile".to_owned())
+        is_blind.then(|| "the instance cannot reach any of its daemons".to_owned())
     }
 
-    /// Why this instance is suspended; empty for a reason that passes by itself in a moment.
+    /// Returns why this instance is suspended.
     fn reason(&self, seen: &Liveness) -> String {
-        let (alive, all) = (self.live(seen).len(), self.members.len());
-        let few = || format!("{alive} of {all} instances alive, {} are needed", majority(all));
-        seen.doubt.clone().unwrap_or_else(few)
+        match &seen.doubt {
+            Some(Absence::Starting) => "the instance is starting".to_owned(),
+            Some(absence) => absence.to_string(),
+            None => {
+                let up = self.live(seen).len();
+                let all = self.members.len();
+                format!("{up} of {all} instances {} up, and a majority of {} is required", are(up), majority(all))
+            }
+        }
     }
 
     fn live(&self, seen: &Liveness) -> BTreeSet<Name> {
@@ -58,86 +65,106 @@ impl Coordinator {
         // The others have the daemons of this member from the moment when they can read in etcd that it is blind.
         let is_blind = self.blind.contains(&self.me) && (self.told.is_blind || self.reachability.is_blind());
         if is_blind && !self.told.is_blind {
-            let count = self.reachability.given_up().len();
-            warn!("none of our {count} daemons can be reached: the other instances have them until we reach some");
+            let daemons = Some(self.reachability.given_up().len());
+            log(InstanceIsolated { instance: self.me.clone(), daemons });
         } else if self.told.is_blind && !is_blind {
-            info!("our daemons can be reached again: we take them back");
+            log(InstanceReconnected { instance: self.me.clone() });
         }
         self.told.is_blind = is_blind;
-        let reason = if role == Role::Suspended { self.reason(seen) } else { String::new() };
-        if role == Role::Suspended && reason.is_empty() {
+        if seen.doubt == Some(Absence::Starting) {
             return;
         }
         let live = self.live(seen);
         let before = self.told.role.map_or_else(|| "STARTING".to_owned(), |role| role.to_string());
-        let (me, alive, all) = (&self.me, live.len(), self.members.len());
+        let instance = self.me.clone();
+        let up = live.len();
+        let all = self.members.len();
+        let doubt = seen.doubt.as_ref().map(discriminant);
         if role == Role::Suspended {
             if self.told.role != Some(Role::Suspended) {
-                warn!(
-                    "{me} state changed {before} => SUSPENDED: {reason}; nothing is sent, every ldmsd stays as it is, until \
-                     this is over"
-                );
-            } else if kind(&self.told.reason) != kind(&reason) {
-                warn!("still suspended: {reason}");
+                log(Suspended { instance, before, reason: self.reason(seen) });
+            } else if self.told.doubt != doubt {
+                log(StillSuspended { instance, reason: self.reason(seen) });
             }
         } else if self.told.role != Some(role) {
-            info!("{me} state changed {before} => {role} ({alive} of {all} instances alive)");
+            log(RoleChanged { instance, before, after: role.to_string(), up, all });
         } else {
             for gone in self.told.live.difference(&live) {
-                warn!("instance {gone} is down: the others have its daemons ({alive} of {all} alive)");
+                log(InstanceLeft { instance: gone.clone(), up, all });
             }
             for new in live.difference(&self.told.live) {
-                info!("instance {new} is up and gets its daemons ({alive} of {all} alive)");
+                log(InstanceJoined { instance: new.clone(), up, all });
             }
         }
-        self.told = Told { role: Some(role), live, reason, is_blind };
+        self.told = Told { role: Some(role), live, doubt, is_blind };
     }
 
     /// Tells the operator what has changed in what another member says about itself.
     pub(super) fn tell_of_member(&mut self, member: &Name, theirs: &Statement) {
         match (self.blind.contains(member), theirs.blind) {
-            (false, true) => {
-                warn!("instance {member} reaches none of its daemons: the others have them meanwhile");
-            }
-            (true, false) => info!("instance {member} gets its daemons again"),
+            (false, true) => log(InstanceIsolated { instance: member.clone(), daemons: None }),
+            (true, false) => log(InstanceReconnected { instance: member.clone() }),
             _ => {}
         }
         let ours = self.statement();
-        let (me, key) = (&self.me, difference_of(member));
-        if theirs.members == ours.members && theirs.options == ours.options {
-            self.facts.end(&key, format!("{member} has the same `maestro_members` and options as {me} now"));
-            return;
+        // Both instances report the same condition, so that the joined status has it once.
+        if theirs.members != ours.members {
+            let members = BTreeMap::from([(member.clone(), theirs.members.clone()), (self.me.clone(), ours.members)]);
+            self.facts.raise(MembersDiffer { members });
+        } else if theirs.options != ours.options {
+            let options = BTreeMap::from([(member.clone(), theirs.options.clone()), (self.me.clone(), ours.options)]);
+            self.facts.raise(OptionsDiffer { options });
+        } else {
+            self.facts.clear(mismatch_id(&self.me, member));
         }
-        let two = BTreeMap::from([(member, theirs), (me, &ours)]);
-        let list = |of: &dyn Fn(&Statement) -> String| {
-            two.iter().map(|(name, statement)| format!("{name} has {}", of(statement))).collect::<Vec<_>>().join(", ")
-        };
-        // Both state the same words, so that the status has them once.
-        self.facts.begin(
-            &key,
-            if theirs.members == ours.members {
-                let options = list(&|statement| format!("`{}`", statement.options));
-                Condition::advisory(format!("instances of maestro have different options: {options}"))
-                    .advice("give all the same, or what is balanced depends on who leads")
-            } else {
-                let names =
-                    |statement: &Statement| statement.members.iter().map(Name::as_str).collect::<Vec<_>>().join(" ");
-                let members = list(&|statement| format!("`{}`", names(statement)));
-                Condition::advisory(format!("instances of maestro have different `maestro_members`: {members}"))
-                    .advice("make their etcd.yaml the same, or some daemons have two maestros or none")
-            },
-        );
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use tracing::subscriber;
+    use tracing_subscriber::prelude::*;
+
     use super::*;
+    use crate::facts::{Facts, Logged};
+
+    fn coordinator(me: &str, options: &str) -> Coordinator {
+        Coordinator::new(vec!["a".into(), "b".into()], me.into(), options.into(), Facts::default())
+    }
 
     #[test]
-    fn an_outage_is_one_whatever_each_try_ends_with() {
-        let first = "etcd at 10.0.0.1:2379 does not answer: connection closed";
-        assert_eq!(kind(first), kind("etcd at 10.0.0.2:2379 does not answer: broken pipe"));
-        assert_ne!(kind(first), kind("etcd at 10.0.0.1:2379 refuses access: permission denied"));
+    fn suspension_is_logged_again_only_for_another_kind_of_reason() {
+        let facts = Facts::default();
+        let mut coordinator = coordinator("a", "");
+        let doubts = [
+            Absence::Starting,
+            Absence::Unknown("connection closed".into()),
+            Absence::Unknown("broken pipe".into()),
+            Absence::Refused("permission denied".into()),
+        ];
+        let counts = subscriber::with_default(tracing_subscriber::registry().with(Logged(facts.clone())), || {
+            doubts.map(|doubt| {
+                coordinator.review(&Liveness { doubt: Some(doubt), ..Liveness::default() });
+                facts.since(Duration::MAX, None).iter().filter(|event| event.code == Suspended::CODE).count()
+            })
+        });
+        assert_eq!(counts, [0, 1, 1, 2]);
+    }
+
+    #[test]
+    fn instances_with_different_options_report_the_same_condition_until_they_agree() {
+        let mut a = coordinator("a", "--x");
+        let mut b = coordinator("b", "--y");
+        a.hear(&"b".into(), Some(b.statement()));
+        b.hear(&"a".into(), Some(a.statement()));
+        for instance in [&a, &b] {
+            let condition = instance.facts.condition(mismatch_id(&"a".into(), &"b".into())).unwrap();
+            assert_eq!(condition.key, "found instances of maestro have different options: a has `--x`, b has `--y`");
+        }
+        a.hear(&"b".into(), Some(a.statement()));
+        b.hear(&"a".into(), None);
+        assert_eq!((a.facts.lasting(), b.facts.lasting()), (Vec::new(), Vec::new()));
     }
 }

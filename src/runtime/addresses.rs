@@ -12,10 +12,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::task::Task;
 use crate::cluster::{Cluster, Daemon, Endpoint};
 use crate::controller::CheckpointEntries;
-use crate::facts::{Condition, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::configuration::AddressChangePending;
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions};
-use crate::notation::{Name, excerpt, hostlist};
+use crate::notation::Name;
 
 /// How long a daemon may take to accept maestro.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
@@ -23,8 +24,6 @@ const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 const LONGEST_SEARCH: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_secs(1);
 const CALLED_AT_ONCE: usize = 250;
-
-const KEY: &str = "daemons do not answer as configured";
 
 #[derive(Debug, Default)]
 pub(super) struct Addresses {
@@ -121,15 +120,12 @@ impl Addresses {
     fn tell(&self) {
         let names = || self.former.keys();
         let Some((host, port, _)) = names().find_map(|name| self.configured.daemons.get(name)?.address()) else {
-            return self.facts.end(KEY, "every daemon answers as it is configured");
+            return self.facts.clear(AddressChangePending::CODE);
         };
-        let what = format!(
-            "{} do not answer at their new addresses, such as {host}:{port}, or not with the new authentication",
-            excerpt(&hostlist::fold(names()))
-        );
-        let cure = "they are collected as before. Correct `hosts`, `ports` or `auth`, or start the ldmsds so";
-        self.facts.forget(KEY);
-        self.facts.begin(KEY, Condition::advisory(what).advice(cure).affecting(&names().cloned().collect()));
+        // Each change of the affected daemons is logged.
+        self.facts.withdraw(AddressChangePending::CODE);
+        self.facts
+            .raise(AddressChangePending { daemons: names().cloned().collect(), address: format!("{host}:{port}") });
     }
 }
 

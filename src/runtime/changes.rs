@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::cluster::Cluster;
-use crate::facts::{ClusterEvent, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::events::configuration::{ConfigChangeEffect, ConfigChangesOmitted};
 use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::Name;
 use crate::placement::Situation;
@@ -20,10 +21,10 @@ pub(super) fn tell(before: Arc<Cluster>, after: Arc<Cluster>, placement: BTreeMa
         let left_out = all.len().saturating_sub(MOST_TOLD);
         all.truncate(MOST_TOLD);
         for (loss, line) in all {
-            facts.emit(if loss == Loss::Data { ClusterEvent::warning(line) } else { ClusterEvent::info(line) });
+            facts.emit(ConfigChangeEffect { description: line, loses_data: loss == Loss::Data });
         }
         if left_out > 0 {
-            facts.emit(ClusterEvent::info(format!("{left_out} more changes are less important")));
+            facts.emit(ConfigChangesOmitted { count: left_out });
         }
     });
 }

@@ -7,12 +7,14 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::checkpoint_writer::{COLLECTING, Pages, tell, understood};
+use super::checkpoint_writer::{COLLECTING, Pages, understood};
 use super::event_log_writer::told;
 use super::{CheckpointWriter, ExemptionStore, Update};
 use crate::cluster::ExemptionMap;
 use crate::controller::CheckpointEntries;
-use crate::facts::{ClusterEvent, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::events::configuration::CheckpointDamaged;
+use crate::facts::catalog::host::CheckpointWriteFailed;
 use crate::notation::Name;
 use crate::store::{LocalCopies, StateKey, StateKind};
 
@@ -34,17 +36,9 @@ pub(super) fn open(
 }
 
 fn report_damage(copies: &LocalCopies, cluster: &str, facts: &Facts) {
-    let kept = match copies.preserve_damaged_checkpoint(cluster) {
-        Ok(None) => return,
-        Ok(Some(path)) => format!("The damaged file is kept as {}", path.display()),
-        Err(error) => format!("The damaged file could not be kept: {error}"),
-    };
-    let what = format!("the checkpoint in {} is damaged", copies.directory().display());
-    let advice = format!(
-        "changes that were made to the YAML file while maestro was stopped may not reach a daemon until the daemon \
-         restarts. {kept}"
-    );
-    facts.emit(ClusterEvent::warning(what).advice(advice));
+    let Some(backup) = copies.preserve_damaged_checkpoint(cluster).transpose() else { return };
+    let backup = backup.map_err(|error| error.to_string());
+    facts.emit(CheckpointDamaged { directory: copies.directory().to_owned(), backup });
 }
 
 /// Ends the `--until-up` drains of samplers that are up again. Returns whether that is stored.
@@ -101,13 +95,12 @@ async fn write_behind(
             // It is tried again, also if nothing more is added.
             pages.added.notify_one();
         }
-        let trouble = |error| {
-            let directory = copies.directory().display();
-            format!(
-                "{error} in {directory}; what changes in the YAML while maestro is stopped may not reach the daemons. Name \
-                 another directory with --state-dir"
-            )
-        };
-        tell(&facts, outcome.err().map(trouble));
+        match outcome {
+            Ok(()) => facts.clear(CheckpointWriteFailed::CODE),
+            Err(error) => {
+                let directory = Some(copies.directory().to_owned());
+                facts.raise(CheckpointWriteFailed { directory, error: error.to_string() });
+            }
+        }
     }
 }

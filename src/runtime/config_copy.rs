@@ -7,11 +7,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 
 use super::task::result_of;
-use crate::facts::{Condition, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::host::ConfigCopyFailed;
 use crate::notation::{ExponentialBackoff, Name};
 use crate::store::{LocalCopies, Tree};
-
-const NO_COPY: &str = "no copy of the configuration";
 
 const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(10) };
@@ -22,8 +21,8 @@ pub(super) struct ConfigCopy {
     cluster: String,
     host: Name,
     facts: Facts,
-    /// What fails while the copy is out of date, for the warning.
-    effect: &'static str,
+    /// Determines what fails while the copy is out of date.
+    uses_etcd: bool,
     /// The configuration that could not be written, and when to retry.
     pending: Option<(Arc<Tree>, Instant)>,
     failures: u32,
@@ -35,33 +34,34 @@ impl ConfigCopy {
         cluster: String,
         host: Name,
         facts: Facts,
-        effect: &'static str,
+        uses_etcd: bool,
     ) -> ConfigCopy {
-        ConfigCopy { copies, cluster, host, facts, effect, pending: None, failures: 0 }
+        ConfigCopy { copies, cluster, host, facts, uses_etcd, pending: None, failures: 0 }
     }
 
     /// Replaces the copy. A failure is reported until a later write succeeds.
     pub(super) async fn write(&mut self, tree: Arc<Tree>) {
         self.pending = None;
         let Some(copies) = self.copies.clone() else { return };
-        let place = format!("in {} on {}", copies.directory().display(), self.host);
+        let directory = copies.directory().to_owned();
         let cluster = self.cluster.clone();
         let written = Arc::clone(&tree);
         let Ok(outcome) = spawn_blocking(move || copies.write(&cluster, &written)).await else { return };
         match outcome {
             Ok(()) => {
                 self.failures = 0;
-                self.facts.end(NO_COPY, format!("a copy of the configuration is kept {place} again"));
+                self.facts.clear(ConfigCopyFailed::CODE);
             }
             Err(error) => {
                 self.failures = self.failures.saturating_add(1);
                 self.pending = Some((tree, Instant::now() + BACKOFF.delay(self.failures)));
-                let what = format!("cannot keep a copy of the configuration {place}");
-                let advice = format!(
-                    "{error}; {}. maestro retries; make the directory writable, or name another one with --state-dir",
-                    self.effect
-                );
-                self.facts.begin(NO_COPY, Condition::advisory(what).advice(advice));
+                let host = self.host.clone();
+                self.facts.raise(ConfigCopyFailed {
+                    directory,
+                    host,
+                    error: error.to_string(),
+                    uses_etcd: self.uses_etcd,
+                });
             }
         }
     }

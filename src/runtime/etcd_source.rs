@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-use tracing::{debug, info, warn};
+use tracing::debug;
 
 use super::config_copy::ConfigCopy;
 use super::exemption_watcher::ExemptionWatcher;
@@ -16,6 +16,10 @@ use super::space::tell_of_space;
 use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, in_force};
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::configuration::{ConfigOrigin, StoredConfigInvalid, StoredConfigUnreadable};
+use crate::facts::catalog::etcd::{EtcdUnreachable, Fallback};
+use crate::facts::catalog::events::configuration::{CheckpointUnreadable, ConfigSourceRestored, DrainsUnreadable};
 use crate::notation::Name;
 use crate::store::layout::LayoutError;
 use crate::store::{
@@ -53,45 +57,38 @@ impl EtcdSource {
     /// etcd cannot be reached, holds no such cluster, or holds several where none was named; the text says what to do.
     pub async fn follow(&self) -> anyhow::Result<Source> {
         let (prefix, snapshot) = load(&self.store, self.prefix.clone()).await?;
-        let source = format!("the configuration of `{prefix}` in etcd");
+        let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
         let mut reader = layout::Reader::default();
-        let present = reader.read(&snapshot.tree, None).with_context(|| source.clone())?;
-        let (entries, checkpoint_writer) = match CheckpointWriter::open(&self.store, &prefix, self.event_log.clone())
-            .await
-        {
-            Ok(opened) => opened,
-            Err(error @ StoreError::Unreachable { .. }) => return Err(error.into()),
-            Err(error) => {
-                warn!(
-                    "the checkpoint of an earlier maestro cannot be read: {error}; going on without, some commands are \
-                     sent again"
-                );
-                (CheckpointEntries::default(), CheckpointWriter::none())
-            }
-        };
+        let present = reader.read(&snapshot.tree, None).with_context(|| origin.to_string())?;
+        let (entries, checkpoint_writer) =
+            match CheckpointWriter::open(&self.store, &prefix, self.event_log.clone()).await {
+                Ok(opened) => opened,
+                Err(error @ StoreError::Unreachable { .. }) => return Err(error.into()),
+                Err(error) => {
+                    ClusterEvent::from(CheckpointUnreadable { error: error.to_string() }).log();
+                    (CheckpointEntries::default(), CheckpointWriter::none())
+                }
+            };
         let exemption_store = ExemptionStore::Etcd { store: self.store.clone(), prefix: prefix.clone() };
         let exemptions = match read_all_exemptions(&self.store, &prefix).await {
             Ok(exemptions) => exemptions,
             Err(error @ StoreError::Unreachable { .. }) => return Err(error.into()),
             Err(error) => {
-                warn!(
-                    "cannot read from etcd which aggregators are drained: {error}; they get work until it can be read"
-                );
+                ClusterEvent::from(DrainsUnreadable { error: error.to_string() }).log();
                 Exemptions::default()
             }
         };
         let (copies, at_work) = (self.copies.as_ref(), self.at_work.clone());
         let former = in_force::former(&self.store, &prefix, snapshot.revision, copies, at_work.clone()).await;
         let former = former.unwrap_or_else(|error| {
-            debug!("it cannot be read which configuration was in force last: {error}");
+            debug!("cannot read which configuration was active last: {error}");
             at_work.clone()
         });
 
         let previous = at_work.clone().or_else(|| former.clone());
-        let gate = Gate::new(source, self.max_removed, former.unwrap_or_else(|| Arc::clone(&present)));
+        let gate = Gate::new(origin, self.max_removed, former.unwrap_or_else(|| Arc::clone(&present)));
         let (note, facts) = (checkpoint_writer.configuration_note(), &self.event_log.facts);
-        let effect = "a maestro that starts while etcd is down will not have it";
-        let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), facts.clone(), effect);
+        let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), facts.clone(), true);
         let keeper = in_force::keep(copy, note);
         let mut follower =
             Follower { store: self.store.clone(), prefix: prefix.clone(), gate, reader, is_troubled: false, keeper };
@@ -136,10 +133,16 @@ impl EtcdSource {
         let prefix = self.prefix.clone().or_else(|| copies.only_cluster())?;
         let cluster = Arc::new(layout::read(&copies.read(&prefix)?).ok()?);
         (self.prefix, self.at_work) = (Some(prefix.clone()), Some(Arc::clone(&cluster)));
-        let first = [
-            ConfigEvent::Changed { cluster, revision: None },
-            ConfigEvent::Trouble(with_copy(&prefix, &format!("{error:#}"))),
-        ];
+        let reason = format!("{error:#}");
+        let trouble = if is_outage(error) {
+            ConfigEvent::EtcdUnreachable(EtcdUnreachable {
+                reason,
+                fallback: Fallback::LocalCopy { prefix: prefix.clone() },
+            })
+        } else {
+            ConfigEvent::unreadable(StoredConfigUnreadable { prefix: prefix.clone(), reason })
+        };
+        let first = [ConfigEvent::Changed { cluster, revision: None }, trouble];
         let (sender, configurations) = mpsc::channel(first.len());
         first.into_iter().try_for_each(|event| sender.try_send(event).ok())?;
         let exemptions = ExemptionWatcher::of_files(copies, prefix.clone(), self.event_log.facts.clone());
@@ -153,18 +156,23 @@ impl EtcdSource {
     /// # Errors
     /// Without a copy, those of [`EtcdSource::follow`], but for an etcd that does not answer.
     pub async fn follow_in_time(&self) -> anyhow::Result<Source> {
+        let source_facts = SourceFacts(self.event_log.facts.clone());
         let mut pause = PAUSE;
         loop {
             sleep(pause).await;
             match (self.follow().await, &self.prefix) {
                 (Ok(source), _) => {
-                    info!("etcd answers: beginning with its configuration, as after a restart of maestro");
+                    source_facts.etcd_reachable();
+                    if self.at_work.is_some() {
+                        source_facts.0.emit(ConfigSourceRestored {});
+                    }
                     return Ok(source);
                 }
                 (Err(error), _) if is_outage(&error) => pause = PAUSE,
                 (Err(error), Some(prefix)) if self.at_work.is_some() => {
                     pause = LONG_PAUSE;
-                    SourceFacts(self.event_log.facts.clone()).unreadable(with_copy(prefix, &format!("{error:#}")));
+                    let unreadable = StoredConfigUnreadable { prefix: prefix.clone(), reason: format!("{error:#}") };
+                    source_facts.unreadable(unreadable.into());
                 }
                 (Err(error), _) => return Err(error),
             }
@@ -177,10 +185,6 @@ async fn read_all_exemptions(store: &EtcdStore, prefix: &str) -> Result<Exemptio
     let drained = read_exemptions(&state.read(StateKind::Drained).await?);
     let paused = read_exemptions(&state.read(StateKind::Paused).await?);
     Ok(Exemptions { drained, paused })
-}
-
-fn with_copy(prefix: &str, error: &str) -> String {
-    format!("{error}; working with the copy of `{prefix}` meanwhile, trying again")
 }
 
 /// Whether an error of [`EtcdSource::follow`] says that etcd does not answer.
@@ -212,31 +216,31 @@ impl Follower {
             WatchEvent::Changed { snapshot, sections } => match self.reader.read(&snapshot.tree, sections.as_ref()) {
                 Ok(cluster) => {
                     let was_troubled = std::mem::take(&mut self.is_troubled);
-                    let text = || format!("the configuration of `{}` in etcd can be used again", self.prefix);
-                    let over = was_troubled.then(|| ConfigEvent::AsBefore(text()));
+                    let over = was_troubled.then(|| self.gate.unchanged());
                     self.take(snapshot, cluster).await.or(over)
                 }
                 Err(error) => {
                     self.is_troubled = true;
                     self.gate.forget_held();
-                    Some(ConfigEvent::NotTaken(format!(
-                        "the new configuration of `{}` in etcd cannot be used: {error}; keeping the last one",
-                        self.prefix
-                    )))
+                    Some(ConfigEvent::not_taken(StoredConfigInvalid {
+                        prefix: self.prefix.clone(),
+                        error: error.to_string(),
+                    }))
                 }
             },
             WatchEvent::Unavailable(reason) => {
-                Some(ConfigEvent::Trouble(format!("{reason}; going on with the last configuration, trying again")))
+                Some(ConfigEvent::EtcdUnreachable(EtcdUnreachable { reason, fallback: Fallback::LastRead }))
             }
             WatchEvent::Lost(lost) => {
                 self.is_troubled = true;
-                let error = match lost {
+                self.gate.forget_held();
+                let reason = match lost {
                     Lost::All => NoCluster::of(&self.prefix, &[]).to_string(),
                     Lost::Part => StoreError::HalfSaved { prefix: self.prefix.clone() }.to_string(),
                 };
-                Some(ConfigEvent::Trouble(with_copy(&self.prefix, &error)))
+                Some(ConfigEvent::unreadable(StoredConfigUnreadable { prefix: self.prefix.clone(), reason }))
             }
-            WatchEvent::Available => Some(ConfigEvent::TroubleOver("etcd answers again".into())),
+            WatchEvent::Available => Some(ConfigEvent::EtcdReachable),
         }
     }
 
@@ -244,8 +248,7 @@ impl Follower {
         if let Some(removal) = self.gate.too_much(&cluster) {
             let allowed = self.allowed(snapshot.revision).await;
             if allowed.is_none_or(|percent| removal.exceeds(percent)) {
-                let cure = "load it again with maestro_ctrl and --max-removed 100";
-                return self.gate.hold_back(cluster, removal, cure);
+                return self.gate.hold_back(cluster, removal);
             }
         }
         let revision = snapshot.revision;
@@ -261,7 +264,7 @@ impl Follower {
                 Ok(allowed) => return allowed,
                 Err(StoreError::Unreachable { .. }) => sleep(PAUSE).await,
                 Err(error) => {
-                    debug!("cannot read whether the configuration is meant: {error}");
+                    debug!("cannot read whether the removal has been confirmed: {error}");
                     return None;
                 }
             }

@@ -54,8 +54,9 @@ impl EventLogWriter {
         for (number, event) in self.facts.take_unwritten() {
             let text = serde_json::to_string(&event).ok().filter(|text| text.len() <= TEXT_SIZE_BYTES);
             let short = || {
-                let LoggedEvent { at_ms, is_warning, text, .. } = event;
-                serde_json::to_string(&LoggedEvent { at_ms, ..LoggedEvent::told(is_warning, text) }).ok()
+                let LoggedEvent { at_ms, code, is_warning, is_resolved, text, group, .. } = event;
+                let short = LoggedEvent { at_ms, code, is_resolved, group, ..LoggedEvent::told(is_warning, text) };
+                serde_json::to_string(&short).ok()
             };
             let key = StateKey { kind: StateKind::EventLog, name: self.instance.clone(), part: Some(number) };
             changes.insert(key, text.or_else(short));
@@ -92,7 +93,7 @@ fn understood(state: State) -> impl Iterator<Item = (StateKey, LoggedEvent)> {
     state.entries.into_iter().filter_map(|(key, text)| match serde_json::from_str(&text) {
         Ok(event) => Some((key, event)),
         Err(error) => {
-            debug!("an event in etcd cannot be read, and is passed over: {error}");
+            debug!("ignoring an invalid event in etcd: {error}");
             None
         }
     })

@@ -147,7 +147,7 @@ async fn update_etcd(
         conflicts += 1;
         sleep(rand::random_range(Duration::ZERO..=CONFLICT_BACKOFF.delay(conflicts))).await;
     }
-    bail!("other commands kept changing drains or pauses for {} s: run this command again", CONFLICT_TIMEOUT.as_secs())
+    bail!("other commands kept changing drains or pauses for {} s. Run this command again", CONFLICT_TIMEOUT.as_secs())
 }
 
 async fn prune_history(state: &mut StateStore) -> Result<(), StoreError> {

@@ -15,7 +15,9 @@ use tracing::debug;
 use super::task::{Task, result_of};
 use super::{ConfigEvent, ExemptionStore, Update};
 use crate::cluster::{Cluster, EVERY_DAEMON, ExemptionMap, Exemptions};
-use crate::facts::{ClusterEvent, Condition, Facts, now_ms};
+use crate::facts::catalog::events::configuration::{DrainAddressChanged, DrainOrphaned};
+use crate::facts::catalog::host::{ExemptionKind, StateFileUnreadable};
+use crate::facts::{ConditionId, Facts, now_ms};
 use crate::notation::{Name, NameSet};
 use crate::store::{ExemptionChanges, ExemptionFile, LocalCopies, StateKind, UnreadableFile, read_exemptions};
 
@@ -90,7 +92,7 @@ impl ExemptionWatcher {
                 _ = self.run(source, &events) => {}
             }
             for kind in KINDS {
-                self.facts.forget(&unreadable_key(kind));
+                self.facts.withdraw(unreadable_id(kind));
             }
         });
         receiver
@@ -158,21 +160,14 @@ impl ExemptionWatcher {
 
     fn record(&mut self, (kind, reading): Reading) {
         let entries = if kind == StateKind::Paused { &mut self.stored.paused } else { &mut self.stored.drained };
-        let (noun, commands) =
-            if kind == StateKind::Paused { ("pauses", "pause and resume") } else { ("drains", "drain and undrain") };
         match reading {
             Ok(read) => {
                 *entries = read;
-                self.facts.end(&unreadable_key(kind), format!("the file of {noun} can be read again"));
+                self.facts.clear(unreadable_id(kind));
             }
             Err(UnreadableFile { path, cause, salvaged }) => {
                 entries.extend(salvaged);
-                let what = format!("the file of {noun} {} cannot be read", path.display());
-                let advice = format!(
-                    "{cause}. The {noun} that maestro has read stay in effect, others may be missing, and {commands} \
-                     are refused. Repair the file, or move it away to end all {noun}"
-                );
-                self.facts.begin(&unreadable_key(kind), Condition::advisory(what).advice(advice));
+                self.facts.raise(StateFileUnreadable { kind: exemption_kind(kind), path, cause: cause.to_string() });
             }
         }
         self.forget_stored_renames();
@@ -202,10 +197,7 @@ impl ExemptionWatcher {
         let mut absent = names_outside(&self.current(), cluster);
         absent.retain(|name| !already_absent.contains(name));
         if !absent.is_empty() {
-            let what = format!("the configuration does not have {}", absent.excerpt());
-            let advice = "a drain or pause is kept under each of these names, and applies if the name returns. End it \
-                          with `maestro_ctrl undrain` or `maestro_ctrl resume`";
-            self.facts.emit(ClusterEvent::info(what).advice(advice).of(&absent));
+            self.facts.emit(DrainOrphaned { daemons: absent });
         }
     }
 
@@ -214,10 +206,7 @@ impl ExemptionWatcher {
         let Exemptions { drained, paused } = self.current();
         let renumbered = cluster.renumbered_since(previous, drained.keys().chain(paused.keys()));
         if !renumbered.is_empty() {
-            let what = format!("the drain or pause of {} now applies to another address", renumbered.excerpt());
-            let advice = "the previous address belongs to a daemon with another name. If you meant that machine, drain or \
-                          pause it under its new name";
-            self.facts.emit(ClusterEvent::warning(what).advice(advice).of(&renumbered));
+            self.facts.emit(DrainAddressChanged { daemons: renumbered });
         }
     }
 
@@ -228,8 +217,12 @@ impl ExemptionWatcher {
     }
 }
 
-fn unreadable_key(kind: StateKind) -> String {
-    format!("unreadable file of {} daemons", kind.word())
+fn exemption_kind(kind: StateKind) -> ExemptionKind {
+    if kind == StateKind::Paused { ExemptionKind::Pauses } else { ExemptionKind::Drains }
+}
+
+fn unreadable_id(kind: StateKind) -> ConditionId {
+    ConditionId::new(StateFileUnreadable::CODE, exemption_kind(kind).to_string())
 }
 
 fn names_outside(exemptions: &Exemptions, cluster: &Cluster) -> NameSet {

@@ -9,6 +9,9 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::instances::{FileClaimFailed, FileInUse};
+
 /// The pause between two looks whether the other maestro has ended.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -22,20 +25,20 @@ impl FileClaim {
     /// Claims a file.
     ///
     /// # Errors
-    /// Why not: another maestro has it.
-    pub fn on(path: &Path) -> Result<FileClaim, String> {
+    /// The event that says why not, usually because another maestro has the file.
+    pub fn on(path: &Path) -> Result<FileClaim, Box<ClusterEvent>> {
+        let failed =
+            |error: io::Error| Box::new(FileClaimFailed { path: path.to_owned(), error: error.to_string() }.into());
         let whole = path.canonicalize().unwrap_or_else(|_| path.to_owned());
         let digest: String =
             Sha256::digest(whole.as_os_str().as_encoded_bytes()).iter().map(|b| format!("{b:02x}")).collect();
-        let address = SocketAddr::from_abstract_name(format!("maestro/{digest}")).map_err(|error| error.to_string())?;
+        let address = SocketAddr::from_abstract_name(format!("maestro/{digest}")).map_err(failed)?;
         match UnixListener::bind_addr(&address) {
             Ok(listener) => Ok(FileClaim { _listener: listener }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                let other = process_at(&address).map_or_else(String::new, |process| format!(", process {process},"));
-                let path = path.display();
-                Err(format!("another maestro of this host{other} works with {path}: waiting to take over when it ends"))
+                Err(Box::new(FileInUse { path: path.to_owned(), pid: process_at(&address) }.into()))
             }
-            Err(error) => Err(format!("cannot tell whether another maestro works with {}: {error}", path.display())),
+            Err(error) => Err(failed(error)),
         }
     }
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use super::ConfigEvent;
 use crate::cluster::{Cluster, Removal};
+use crate::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
 
 /// Decides whether a new configuration takes the place of the one in force.
 #[derive(Debug)]
 pub(super) struct Gate {
-    /// Where configurations come from, for the operator.
-    source: String,
+    origin: ConfigOrigin,
     /// How many percent a new configuration may remove.
     max_removed: u8,
     in_force: Arc<Cluster>,
@@ -19,8 +19,8 @@ pub(super) struct Gate {
 }
 
 impl Gate {
-    pub(super) fn new(source: String, max_removed: u8, in_force: Arc<Cluster>) -> Gate {
-        Gate { source, max_removed, in_force, held: None }
+    pub(super) fn new(origin: ConfigOrigin, max_removed: u8, in_force: Arc<Cluster>) -> Gate {
+        Gate { origin, max_removed, in_force, held: None }
     }
 
     pub(super) fn in_force(&self) -> &Arc<Cluster> {
@@ -47,23 +47,23 @@ impl Gate {
     pub(super) fn let_through(&mut self, new: Arc<Cluster>, revision: Option<i64>) -> Option<ConfigEvent> {
         let held = self.held.take();
         if new == self.in_force {
-            return held.map(|_| ConfigEvent::AsBefore(format!("{} is as it was before again", self.source)));
+            return held.map(|_| self.unchanged());
         }
         self.in_force = Arc::clone(&new);
         Some(ConfigEvent::Changed { cluster: new, revision })
     }
 
-    /// Keeps the configuration in force. Returns what the operator has to know, once for each configuration: `cure`
-    /// says what to do if the new one is meant.
-    pub(super) fn hold_back(&mut self, new: Arc<Cluster>, removal: Removal, cure: &str) -> Option<ConfigEvent> {
+    /// Returns the event for a source that has the active configuration.
+    pub(super) fn unchanged(&self) -> ConfigEvent {
+        ConfigEvent::AsBefore(self.origin.clone())
+    }
+
+    /// Keeps the active configuration. Returns the event for operators, once for each new configuration.
+    pub(super) fn hold_back(&mut self, new: Arc<Cluster>, removal: Removal) -> Option<ConfigEvent> {
         if self.holds(&new) {
             return None;
         }
         self.held = Some(new);
-        Some(ConfigEvent::NotTaken(format!(
-            "{} has changed and is held back: it would remove {removal}. Going on with the configuration from \
-             before; if the new one is meant, {cure}",
-            self.source
-        )))
+        Some(ConfigEvent::not_taken(ConfigHeldBack { origin: self.origin.clone(), removal, pid: std::process::id() }))
     }
 }

@@ -7,32 +7,31 @@ use std::path::{Path, PathBuf};
 
 use super::FileClaim;
 use crate::cluster::Cluster;
-use crate::facts::{ClusterEvent, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::events::configuration::{DrainsCarriedOver, DrainsNotCarriedOver};
+use crate::facts::catalog::host::ExemptionKind;
 use crate::store::{ExemptionFile, LocalCopies, StateKind, layout};
 
 /// If the cluster last ran from another path, moves its drains and pauses to `path`, whose files are called `name`.
 pub(super) fn adopt_exemptions(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster, facts: &Facts) {
     let Some(previous_name) = previous_run(copies, name, path, cluster) else { return };
-    let previous_path = path_of(&previous_name);
-    let (previous_path, path) = (previous_path.display(), path.display());
-    for (kind, noun) in [(StateKind::Drained, "drains"), (StateKind::Paused, "pauses")] {
-        let own = ExemptionFile::of(copies, name, kind);
-        let previous = ExemptionFile::of(copies, &previous_name, kind);
+    for (state_kind, kind) in [(StateKind::Drained, ExemptionKind::Drains), (StateKind::Paused, ExemptionKind::Pauses)]
+    {
+        let own = ExemptionFile::of(copies, name, state_kind);
+        let previous = ExemptionFile::of(copies, &previous_name, state_kind);
         let _lock = own.lock();
         if is_empty(&previous) {
             continue;
         }
-        let moved = if is_empty(&own) {
-            fs::rename(previous.path(), own.path()).map_err(|error| format!("their file cannot be moved: {error}"))
+        let from = path_of(&previous_name);
+        let to = path.to_owned();
+        if !is_empty(&own) {
+            facts.emit(DrainsNotCarriedOver { kind, from, to, error: None });
+        } else if let Err(error) = fs::rename(previous.path(), own.path()) {
+            facts.emit(DrainsNotCarriedOver { kind, from, to, error: Some(error.to_string()) });
         } else {
-            Err(format!("{path} has {noun} of its own"))
-        };
-        facts.emit(match moved {
-            Ok(()) => ClusterEvent::info(format!("the {noun} of {previous_path} now apply to {path}"))
-                .advice("both files describe the same daemons"),
-            Err(reason) => ClusterEvent::warning(format!("the {noun} of {previous_path} do not apply to {path}"))
-                .advice(format!("{reason}. Repeat the commands that you still need")),
-        });
+            facts.emit(DrainsCarriedOver { kind, from, to });
+        }
     }
 }
 

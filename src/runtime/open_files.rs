@@ -1,15 +1,14 @@
 //! The limit of open files, and what the operator is told if it leaves no room for all connections.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use crate::agent::ConnectionLimiter;
-use crate::facts::{Condition, Facts};
+use crate::facts::Facts;
+use crate::facts::catalog::host::ConnectionLimitReached;
 use crate::notation::Name;
-use crate::notation::words::many;
 
 /// How many open files are kept for all that is no connection to a daemon: etcd, the status page, calls to munged,
 /// files.
@@ -21,8 +20,6 @@ const LOOK_PAUSE: Duration = Duration::from_secs(1);
 /// How many looks in a row have to see no waiting agent before the shortage is over. Samplers that come and go would
 /// otherwise begin and end it again and again.
 const LOOKS_WITHOUT: u32 = 60;
-
-const NO_ROOM: &str = "no room for connections";
 
 /// Raises the limit of open files as far as this process may, and returns it.
 pub(super) fn raise_limit() -> usize {
@@ -39,25 +36,14 @@ pub(super) async fn tell_of_shortages(limiter: Arc<ConnectionLimiter>, limit: us
         tokio::time::sleep(LOOK_PAUSE).await;
         let waiting = limiter.waiting_agents();
         match shortage.look(waiting > 0) {
-            Some(true) => facts.begin(NO_ROOM, complaint(waiting, limiter.shortage(), limit, &host)),
-            Some(false) => facts.end(NO_ROOM, format!("maestro on {host} has room for all connections again")),
+            Some(true) => {
+                let error = limiter.shortage().map(|error| error.to_string());
+                facts.raise(ConnectionLimitReached { host: host.clone(), waiting, open_file_limit: limit, error });
+            }
+            Some(false) => facts.clear(ConnectionLimitReached::CODE),
             None => {}
         }
     }
-}
-
-fn complaint(waiting: usize, refusal: Option<io::Error>, limit: usize, host: &Name) -> Condition {
-    let daemons = many(waiting, if refusal.is_some() { "daemon" } else { "sampler" });
-    let they_stay = if waiting == 1 { "it stays as it is" } else { "they stay as they are" };
-    let what = format!("maestro on {host} has no room for the connections to {daemons}; {they_stay}");
-    Condition::advisory(what).advice(match refusal {
-        Some(error) => format!("the host refuses more connections ({error}); trying again"),
-        None => format!(
-            "the limit of open files is {limit}. Raise it to {} or more (LimitNOFILE= in the unit of systemd, or ulimit \
-             -n) and restart maestro",
-            limit.saturating_add(waiting)
-        ),
-    })
 }
 
 /// Decides whether there is a shortage.

@@ -25,8 +25,8 @@ pub(super) fn of(
 ) -> Overview {
     let (me, maestros) = peers.map_or_else(|| alone(&job.host, single), Peers::maestros);
     let status = controller.status(now);
-    let configuration =
-        source_facts.told_with(Configuration { revision, copy: job.copy.clone(), ..status.configuration });
+    let configuration = source_facts
+        .told_with(Configuration { revision, copy: job.copy.clone(), ..status.configuration }, status.at_ms);
     let events = source_facts.0.own_since(A_DAY);
     let gaps = Gaps::of(events.iter().map(Arc::as_ref));
     let (cluster, findings) = (cluster.to_owned(), source_facts.others());
@@ -67,8 +67,10 @@ fn alone(host: &Name, single: Option<&SingleMaestro>) -> (Name, Vec<Maestro>) {
     let other = occupied.as_ref().map(|_| maestro("the other maestro".into(), true, None));
     let suspended = match standing {
         Standing::Managing => None,
-        Standing::Starting => Some("waiting for etcd to say whether another maestro manages the cluster".to_owned()),
-        Standing::Waiting => Some(occupied.unwrap_or_else(|| "another maestro has just ended: taking over".to_owned())),
+        Standing::Starting => Some("checking in etcd whether another instance is managing the cluster".to_owned()),
+        Standing::Waiting => {
+            Some(occupied.unwrap_or_else(|| "taking over from another instance that has just stopped".to_owned()))
+        }
     };
     let this = maestro(host.clone(), standing == Standing::Managing, suspended);
     (host.clone(), [this].into_iter().chain(other).collect())
@@ -82,6 +84,6 @@ fn unready(status: &Status, me: &Name) -> Option<String> {
     let own = status.maestros.iter().find(|maestro| maestro.name == *me);
     // While all is paused, there is nothing to plan.
     let waiting = status.groups.iter().find(|group| group.awaits_plan() && !status.is_paused());
-    let no_plan = || waiting.map(|group| format!("{} has no plan yet", group.name));
+    let no_plan = || waiting.map(|group| format!("the producers of {} have not been assigned yet", group.name));
     own.and_then(|own| own.suspended.clone()).or_else(no_plan)
 }

@@ -9,16 +9,17 @@ use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use tracing::warn;
 
 use super::checkpoint_writer::{Footing, Reader};
 use super::task::{Task, result_of};
 use crate::agent::LeaseCheck;
 use crate::controller::{CheckpointEntries, Event, SourceView};
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::instances::{ReportNotEncoded, ReportUnreadable, SamplerReportTooLarge};
 use crate::notation::Name;
-use crate::peers::{Coordinator, Liveness, Role, Statement, Steps, TRY_INTERVAL};
+use crate::peers::{Coordinator, Liveness, NO_ANSWER, Role, Statement, Steps, TRY_INTERVAL};
 use crate::status::Maestro;
-use crate::store::{EtcdStore, Membership, Presence, Publication, StoreError, Topic};
+use crate::store::{Absence, EtcdStore, Membership, Presence, Publication, StoreError, Topic};
 
 /// How long an attempt to reach a daemon may take.
 const TRY_DEADLINE: Duration = Duration::from_secs(2);
@@ -130,7 +131,7 @@ impl Peers {
         if value.as_ref().is_some_and(|value| value.to_string().len() > TEXT_SIZE_BYTES)
             && let Some(mut source) = source
         {
-            warn!("{daemon} has too many metric sets to tell the other instances of each: they see it as a whole");
+            ClusterEvent::from(SamplerReportTooLarge { sampler: daemon.clone() }).log();
             source.sets.iter_mut().for_each(|sets| sets.each.clear());
             value = written(&source);
         }
@@ -172,9 +173,9 @@ impl Peers {
     fn liveness(&self) -> Liveness {
         let presence = self.presence.borrow();
         match &*presence {
-            Presence::Absent(absence) => Liveness { doubt: Some(absence.to_string()), ..Liveness::default() },
+            Presence::Absent(absence) => Liveness { doubt: Some(absence.clone()), ..Liveness::default() },
             Presence::Present { since_revision, live, trouble, .. } => {
-                let late = || trouble.clone().unwrap_or_else(|| "etcd has not answered in time".into());
+                let late = || Absence::Unknown(trouble.clone().unwrap_or_else(|| NO_ANSWER.into()));
                 let doubt = (!presence.is_valid()).then(late);
                 Liveness { since_revision: *since_revision, live: live.clone(), doubt }
             }
@@ -190,12 +191,13 @@ async fn try_one(targets: Vec<(String, u16)>) -> bool {
 }
 
 fn written(value: &impl Serialize) -> Option<serde_json::Value> {
-    serde_json::to_value(value).inspect_err(|error| warn!("cannot publish to the other instances: {error}")).ok()
+    let log = |error: &serde_json::Error| ClusterEvent::from(ReportNotEncoded { error: error.to_string() }).log();
+    serde_json::to_value(value).inspect_err(log).ok()
 }
 
 fn read<T: DeserializeOwned>(value: serde_json::Value, member: &Name) -> Option<T> {
     let told = |error: &serde_json::Error| {
-        warn!("what {member} publishes in etcd cannot be read ({error}): do all instances have the same version?");
+        ClusterEvent::from(ReportUnreadable { instance: member.clone(), error: error.to_string() }).log();
     };
     serde_json::from_value(value).inspect_err(told).ok()
 }

@@ -7,7 +7,10 @@ use anyhow::{Context, bail};
 
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
-use crate::facts::{ClusterEvent, Condition, Facts};
+use crate::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin, FileInvalid, FileUnreadable};
+use crate::facts::catalog::etcd::{EtcdUnreachable, TOLERATED_OUTAGE};
+use crate::facts::catalog::events::configuration::ConfigUnchanged;
+use crate::facts::{Code, Condition, Facts, in_ms};
 use crate::notation::printable::shell_quoted;
 use crate::status::Configuration;
 use crate::store::{EtcdStore, Snapshot, StoreError, layout};
@@ -27,13 +30,23 @@ pub enum ConfigEvent {
         revision: Option<i64>,
     },
     /// A new configuration is not taken: it is of no use, or held back.
-    NotTaken(String),
+    NotTaken(Box<Condition>),
     /// The source has the configuration in force again, or still. So there is no newer one that was not taken.
-    AsBefore(String),
-    /// The source cannot be read.
-    Trouble(String),
-    /// The source can be read again.
-    TroubleOver(String),
+    AsBefore(ConfigOrigin),
+    /// The YAML file cannot be read, or etcd responds but has no readable configuration.
+    Unreadable(Box<Condition>),
+    EtcdUnreachable(EtcdUnreachable),
+    EtcdReachable,
+}
+
+impl ConfigEvent {
+    pub(super) fn not_taken(condition: impl Into<Condition>) -> ConfigEvent {
+        ConfigEvent::NotTaken(Box::new(condition.into()))
+    }
+
+    pub(super) fn unreadable(condition: impl Into<Condition>) -> ConfigEvent {
+        ConfigEvent::Unreadable(Box::new(condition.into()))
+    }
 }
 
 /// Reads the configuration of the cluster `prefix` in etcd once; without a prefix, of the only cluster there. Also
@@ -43,7 +56,7 @@ pub enum ConfigEvent {
 /// etcd cannot be reached, holds no such cluster, or holds several where none was named; the text says what to do.
 pub async fn read_from_etcd(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<(String, Cluster)> {
     let (prefix, snapshot) = load(store, prefix).await?;
-    let cluster = layout::read(&snapshot.tree).with_context(|| format!("the configuration of `{prefix}` in etcd"))?;
+    let cluster = layout::read(&snapshot.tree).with_context(|| ConfigOrigin::Etcd { prefix: prefix.clone() })?;
     Ok((prefix, cluster))
 }
 
@@ -55,9 +68,12 @@ pub(super) struct NoCluster(String);
 impl NoCluster {
     /// The error where etcd holds only `others`.
     pub(super) fn of(prefix: &str, others: &[String]) -> NoCluster {
-        let hint = if others.is_empty() { String::new() } else { format!(" (it holds {})", others.join(", ")) };
+        let hint = if others.is_empty() { String::new() } else { format!(" (available: {})", others.join(", ")) };
         let quoted = shell_quoted(prefix);
-        NoCluster(format!("etcd holds no cluster `{prefix}`{hint}: load it with maestro_ctrl --prefix {quoted}"))
+        NoCluster(format!(
+            "etcd has no cluster named `{prefix}`{hint}. Load it with `maestro_ctrl --ldms_config FILE \
+             --prefix {quoted}`"
+        ))
     }
 }
 
@@ -80,98 +96,188 @@ pub async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> anyhow::
     }
     let mut clusters = match store.clusters().await {
         Err(error @ StoreError::Denied { .. }) => {
-            bail!("{error}; a user that may see only one cluster has to name it with --prefix NAME")
+            bail!("{error}. If the etcd user has access to only one cluster, specify that cluster with `--prefix NAME`")
         }
         clusters => clusters?,
     };
     match clusters.len() {
         1 => Ok(clusters.remove(0)),
         0 => {
-            let cure = "load one with maestro_ctrl --ldms_config FILE --prefix NAME";
-            Err(NoCluster(format!("etcd holds no cluster: {cure}")).into())
+            let cure = "Load one with `maestro_ctrl --ldms_config FILE --prefix NAME`";
+            Err(NoCluster(format!("etcd has no cluster configuration. {cure}")).into())
         }
         _ => bail!(
-            "etcd holds several clusters ({}): choose one with --prefix NAME, or delete one with \
-             maestro_ctrl delete NAME",
+            "etcd has several clusters ({}). Choose one with `--prefix NAME`, or delete one with \
+             `maestro_ctrl delete NAME`",
             clusters.join(", ")
         ),
     }
 }
 
-/// A newer configuration is of no use, or held back.
-const NOT_TAKEN: &str = "configuration not taken";
-const UNREADABLE: &str = "configuration unreadable";
+/// The conditions in which the source has a newer configuration that is not applied.
+const NOT_TAKEN: [Code; 2] = [FileInvalid::CODE, ConfigHeldBack::CODE];
 
-/// States the facts about the source of the configuration.
+/// All conditions about the source. The status shows the first that is current, so an outage of etcd, which is harmless
+/// at first, never hides another.
+const SOURCE_CODES: [Code; 4] = [FileInvalid::CODE, ConfigHeldBack::CODE, FileUnreadable::CODE, EtcdUnreachable::CODE];
+
+/// Raises and clears the conditions about the source of the configuration.
 #[derive(Debug, Clone)]
 pub(super) struct SourceFacts(pub(super) Facts);
 
 impl SourceFacts {
-    /// A new configuration is not taken. The source says so once for each.
-    pub(super) fn not_taken(&self, why: String) {
-        self.taken();
-        self.0.begin(NOT_TAKEN, Condition::advisory(why));
+    /// Reports a new configuration that is invalid or held back. The source calls this once for each configuration.
+    pub(super) fn not_taken(&self, condition: Condition) {
+        for code in SOURCE_CODES {
+            self.0.withdraw(code);
+        }
+        self.0.raise(condition);
     }
 
-    /// The source cannot be read. Operators are told once for each reason.
-    pub(super) fn unreadable(&self, why: String) {
-        if self.0.get(UNREADABLE).is_none_or(|known| known.what != why) {
-            self.0.forget(UNREADABLE);
-            self.0.begin(UNREADABLE, Condition::advisory(why));
+    /// Reports a configuration that cannot be read. Each new reason is logged.
+    pub(super) fn unreadable(&self, condition: Condition) {
+        self.0.withdraw(EtcdUnreachable::CODE);
+        if self.0.condition(condition.id()).is_some_and(|current| current.line() != condition.line()) {
+            self.0.emit(condition.started());
+        }
+        self.0.raise(condition);
+    }
+
+    /// Reports an outage of etcd. The outage keeps its start time if the reason changes.
+    pub(super) fn etcd_unreachable(&self, outage: EtcdUnreachable) {
+        self.0.raise(outage);
+    }
+
+    pub(super) fn etcd_reachable(&self) {
+        if self.0.condition(EtcdUnreachable::CODE).is_some() {
+            // etcd may have been restored meanwhile. If the configuration is still missing, the watch reports it again.
+            self.0.withdraw(FileUnreadable::CODE);
+        }
+        self.0.clear(EtcdUnreachable::CODE);
+    }
+
+    /// Reports that the source has the active configuration again, or still.
+    pub(super) fn as_before(&self, origin: ConfigOrigin) {
+        self.taken();
+        self.0.emit(ConfigUnchanged { origin });
+    }
+
+    /// Reports that the newest configuration is active.
+    pub(super) fn taken(&self) {
+        for code in SOURCE_CODES {
+            self.0.clear(code);
         }
     }
 
-    pub(super) fn readable(&self, how: &str) {
-        self.0.end(UNREADABLE, how);
+    /// Adds the condition of the source to a configuration, with its severity at the time `now_ms`.
+    pub(super) fn told_with(&self, configuration: Configuration, now_ms: u64) -> Configuration {
+        let mut condition = SOURCE_CODES.into_iter().find_map(|code| self.0.condition(code));
+        if let Some(outage) = condition.as_mut().filter(|condition| condition.code == EtcdUnreachable::CODE) {
+            let lasted_ms = now_ms.saturating_sub(outage.since_ms.unwrap_or(now_ms));
+            outage.is_harmless = lasted_ms <= in_ms(TOLERATED_OUTAGE);
+        }
+        let is_held_back = condition.as_ref().is_some_and(|condition| NOT_TAKEN.contains(&condition.code));
+        let trouble = condition.as_ref().map(|condition| condition.line().trim_end_matches('.').to_owned());
+        Configuration { trouble, condition, is_held_back, ..configuration }
     }
 
-    /// The source has the configuration in force again, or still.
-    pub(super) fn as_before(&self, how: String) {
-        self.taken();
-        self.0.emit(ClusterEvent::info(how));
-    }
-
-    /// The newest configuration is in force.
-    pub(super) fn taken(&self) {
-        self.0.forget(NOT_TAKEN);
-        self.0.forget(UNREADABLE);
-    }
-
-    /// Adds to a configuration what is stated of its source.
-    pub(super) fn told_with(&self, configuration: Configuration) -> Configuration {
-        let not_taken = self.0.get(NOT_TAKEN);
-        let is_held_back = not_taken.is_some();
-        let trouble = not_taken.or_else(|| self.0.get(UNREADABLE)).map(|fact| fact.what);
-        Configuration { trouble, is_held_back, ..configuration }
-    }
-
-    /// All other facts that last.
+    /// Returns the current conditions that are not about the source.
     pub(super) fn others(&self) -> Vec<Condition> {
-        self.0.lasting().into_iter().filter(|fact| ![NOT_TAKEN, UNREADABLE].contains(&fact.key.as_str())).collect()
+        self.0.lasting().into_iter().filter(|condition| !SOURCE_CODES.contains(&condition.code)).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Removal;
+    use crate::facts::catalog::configuration::{AddressChangePending, StoredConfigUnreadable};
+    use crate::facts::catalog::etcd::Fallback;
+    use crate::facts::now_ms;
+    use crate::status::{Group, Maestro, Status, Verdict};
+
+    fn origin() -> ConfigOrigin {
+        ConfigOrigin::Etcd { prefix: "orion".into() }
+    }
+
+    fn outage(reason: &str) -> EtcdUnreachable {
+        EtcdUnreachable { reason: reason.into(), fallback: Fallback::LastRead }
+    }
+
+    fn held_back() -> Condition {
+        ConfigHeldBack { origin: origin(), removal: Removal::default(), pid: 1 }.into()
+    }
+
+    fn unreadable() -> Condition {
+        StoredConfigUnreadable { prefix: "orion".into(), reason: "deleted".into() }.into()
+    }
+
+    fn code(source: &SourceFacts) -> Option<Code> {
+        let Configuration { condition, trouble, .. } = source.told_with(Configuration::default(), now_ms());
+        assert_eq!(trouble.is_some(), condition.is_some());
+        condition.map(|condition| condition.code)
+    }
+
+    /// Returns the result that `maestro_ctrl status` computes from the JSON of an otherwise healthy cluster.
+    fn verdict(source: &SourceFacts, at_ms: u64) -> Verdict {
+        let status = Status {
+            at_ms,
+            maestros: vec![Maestro { name: "m".into(), is_alive: true, leads: true, suspended: None, silent: None }],
+            configuration: source.told_with(Configuration { daemons: 1, ..Configuration::default() }, at_ms),
+            groups: vec![Group::new("agg".into(), 1, Vec::new())],
+            findings: source.others(),
+            ..Status::default()
+        };
+        serde_json::from_str::<Status>(&serde_json::to_string(&status).unwrap()).unwrap().verdict(0)
+    }
 
     #[test]
-    fn what_is_held_back_is_told_until_the_configuration_is_taken_or_gone() {
+    fn held_back_change_stays_a_warning_through_an_outage_of_etcd() {
         let source = SourceFacts(Facts::default());
-        let trouble = || source.told_with(Configuration::default()).trouble;
-        assert_eq!(trouble(), None);
-        source.not_taken("held back".into());
-        assert_eq!(trouble().as_deref(), Some("held back"));
-        // An outage of etcd changes nothing about that.
-        source.unreadable("etcd does not answer".into());
-        assert_eq!(trouble().as_deref(), Some("held back"));
-        source.readable("etcd answers again");
-        assert_eq!(trouble().as_deref(), Some("held back"));
-        source.as_before("as before".into());
-        assert_eq!(trouble(), None);
-        source.unreadable("etcd does not answer".into());
-        assert_eq!(trouble().as_deref(), Some("etcd does not answer"));
+        assert_eq!(code(&source), None);
+        source.not_taken(held_back());
+        source.etcd_unreachable(outage("refused"));
+        assert_eq!(code(&source), Some(ConfigHeldBack::CODE));
+        assert_eq!(verdict(&source, now_ms()), Verdict::Warning);
+        assert!(source.told_with(Configuration::default(), now_ms()).is_held_back);
+        source.etcd_reachable();
+        assert_eq!(code(&source), Some(ConfigHeldBack::CODE));
+        source.as_before(origin());
+        assert_eq!(code(&source), None);
+        assert_eq!(verdict(&source, now_ms()), Verdict::Ok);
+    }
+
+    #[test]
+    fn outage_of_etcd_becomes_a_warning_after_a_minute_even_if_its_reason_changes() {
+        let source = SourceFacts(Facts::default());
+        source.etcd_unreachable(outage("refused"));
+        let since_ms = source.0.condition(EtcdUnreachable::CODE).unwrap().since_ms.unwrap();
+        std::thread::sleep(std::time::Duration::from_millis(5));
+        source.etcd_unreachable(outage("timed out"));
+        assert_eq!(verdict(&source, since_ms + 60_000), Verdict::Ok);
+        assert_eq!(verdict(&source, since_ms + 60_001), Verdict::Warning);
+        source.etcd_reachable();
+        assert_eq!(verdict(&source, since_ms + 60_001), Verdict::Ok);
+    }
+
+    #[test]
+    fn invalid_or_unreadable_configuration_is_a_warning_until_one_is_applied() {
+        let source = SourceFacts(Facts::default());
+        source.unreadable(unreadable());
+        source.etcd_unreachable(outage("refused"));
+        assert_eq!((code(&source), verdict(&source, now_ms())), (Some(FileUnreadable::CODE), Verdict::Warning));
+        source.not_taken(FileInvalid { path: "a.yaml".into(), errors: 1, first_line: 3 }.into());
+        assert_eq!((code(&source), verdict(&source, now_ms())), (Some(FileInvalid::CODE), Verdict::Warning));
+        assert_eq!(source.others(), []);
         source.taken();
-        assert_eq!(trouble(), None);
+        assert_eq!((code(&source), verdict(&source, now_ms())), (None, Verdict::Ok));
+    }
+
+    #[test]
+    fn pending_address_change_is_a_warning() {
+        let source = SourceFacts(Facts::default());
+        let daemons = ["top".into()].into_iter().collect();
+        source.0.raise(AddressChangePending { daemons, address: "h:1".into() });
+        assert_eq!(verdict(&source, now_ms()), Verdict::Warning);
     }
 }

@@ -109,6 +109,9 @@ pub struct Configuration {
     pub copy: Option<String>,
     /// Why a newer configuration is not in force, or why the present one may be out of date.
     pub trouble: Option<String>,
+    /// The condition that `trouble` describes. Releases without codes do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<Condition>,
     /// Whether there is a newer configuration that is not in force.
     #[serde(skip)]
     pub is_held_back: bool,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::facts::Condition;
-use crate::facts::catalog::configuration::ConfigMissing;
+use crate::facts::catalog::configuration::{ConfigMissing, SOURCE_KEY};
 use crate::facts::catalog::instances::{InstanceDown, InstanceSuspended, InstanceUnreachable, NoLeader, Unclassified};
 use crate::notation::NameSet;
 use crate::status::{Configuration, Status};
@@ -39,12 +39,16 @@ pub(super) fn instances(status: &Status) -> Vec<Condition> {
 }
 
 pub(super) fn configuration(status: &Status) -> Option<Condition> {
-    let Configuration { trouble, daemons, .. } = &status.configuration;
+    let Configuration { trouble, condition, daemons, .. } = &status.configuration;
+    if condition.is_some() {
+        return condition.clone();
+    }
     match trouble {
         // An instance without a configuration is suspended for the same reason.
         Some(_) if status.maestros.iter().any(|maestro| maestro.suspended == *trouble) => None,
+        // Releases without codes send only the text.
         Some(trouble) => {
-            let reported = Condition::warning(trouble).key("configuration");
+            let reported = Condition::warning(trouble).key(SOURCE_KEY);
             Some(Unclassified { reported: Box::new(reported) }.into())
         }
         None if *daemons == 0 => Some(ConfigMissing {}.into()),
