@@ -1,5 +1,6 @@
 //! Logs to standard error. A daemon never waits for whoever reads it: a reader that stalls must not stop a failover.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};
 use std::os::unix::fs::MetadataExt;
@@ -9,16 +10,21 @@ use std::{fmt, io, thread};
 
 use clap::ValueEnum;
 use humantime::format_rfc3339_micros;
+use serde::Serialize;
+use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Subscriber};
+use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::registry::LookupSpan;
+use tracing_subscriber::{Layer, Registry};
 
 use super::output::errln;
-use crate::facts::{Facts, Logged};
+use crate::facts::catalog::events::service::{LogOverflowed, LogWriteFailed};
+use crate::facts::{ClusterEvent, Facts, Logged};
 
 /// How much is logged. The names are those of the Python program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -79,7 +85,10 @@ pub(super) fn log_without_waiting(logging: Logging, facts: Option<Facts>) -> io:
 /// Writes a message to standard error, in its turn with what is logged.
 pub(super) fn say(level: Level, message: impl Display) {
     match FORMAT.get() {
-        Some(format) => QUEUE.add(format.written(level, &message.to_string()).as_bytes()),
+        Some(format) => {
+            let fields = Fields { message: message.to_string(), ..Fields::default() };
+            QUEUE.add(format.written(level, &fields).as_bytes());
+        }
         None => errln!("{message}"),
     }
 }
@@ -94,28 +103,34 @@ fn install(logging: Logging, writer: impl for<'w> MakeWriter<'w> + Send + Sync +
     // told at every level.
     let level = LevelFilter::from(logging.level);
     let filter = Targets::new().with_target("maestro", level).with_target(TARGET, level.max(LevelFilter::WARN));
-    let lines = tracing_subscriber::fmt::layer()
-        .log_internal_errors(false)
-        .with_writer(writer)
-        .with_ansi(io::stderr().is_terminal())
-        .with_target(false);
-    let lines = match logging.format {
-        LogFormat::Text => lines.boxed(),
-        format => lines.with_ansi(false).event_format(InFormat(format)).boxed(),
-    };
+    let lines = lines(logging.format, writer, io::stderr().is_terminal());
     let told = Targets::new().with_target("maestro", LevelFilter::INFO);
     let noted = facts.map(|facts| Logged(facts).with_filter(told));
     tracing_subscriber::registry().with(lines.with_filter(filter)).with(noted).init();
 }
 
+/// Returns the layer that writes the log lines.
+fn lines(
+    format: LogFormat,
+    writer: impl for<'w> MakeWriter<'w> + Send + Sync + 'static,
+    has_colors: bool,
+) -> Box<dyn Layer<Registry> + Send + Sync> {
+    let layer = tracing_subscriber::fmt::layer().log_internal_errors(false).with_writer(writer).with_target(false);
+    match format {
+        LogFormat::Text => layer.with_ansi(has_colors).fmt_fields(AsText).boxed(),
+        format => layer.with_ansi(false).event_format(InFormat(format)).boxed(),
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "lower")]
 pub enum LogFormat {
-    /// Time, level and message as plain text
+    /// Time, level, message and code as plain text
     Text,
-    /// One JSON object per line, with `timestamp`, `level` and `message`
+    /// One JSON object per line, with `timestamp`, `level`, `message` and, where they apply, `code`, `daemons`, `group`
+    /// and `resolved`
     Json,
-    /// The message with a priority prefix for the systemd journal
+    /// The message and code, with a priority prefix for the systemd journal
     Journal,
 }
 
@@ -126,13 +141,13 @@ impl LogFormat {
     }
 
     /// A message of the program in this format, with its line break.
-    pub(super) fn written(self, level: Level, message: &str) -> String {
+    fn written(self, level: Level, fields: &Fields) -> String {
         match self {
-            LogFormat::Text => format!("{message}\n"),
+            LogFormat::Text => fields.text() + "\n",
             LogFormat::Json => {
                 let timestamp = format_rfc3339_micros(SystemTime::now()).to_string();
-                let level = level.as_str();
-                serde_json::json!({ "timestamp": timestamp, "level": level, "message": message }).to_string() + "\n"
+                let line = JsonLine { timestamp, level: level.as_str(), fields };
+                serde_json::to_string(&line).unwrap_or_default() + "\n"
             }
             LogFormat::Journal => {
                 // The numbers of syslog. Each line is an entry of its own there.
@@ -142,7 +157,7 @@ impl LogFormat {
                     Level::INFO => 6,
                     _ => 7,
                 };
-                message.lines().map(|line| format!("<{number}>{line}\n")).collect()
+                fields.text().lines().map(|line| format!("<{number}>{line}\n")).collect()
             }
         }
     }
@@ -154,6 +169,91 @@ fn journal_reads_stderr() -> bool {
     std::env::var("JOURNAL_STREAM").is_ok_and(|journal| journal == format!("{}:{}", stderr.dev(), stderr.ino()))
 }
 
+/// The fields of a log message. The JSON has only those that apply.
+#[derive(Debug, Default, Serialize)]
+struct Fields {
+    message: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    code: String,
+    /// A hostlist.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    daemons: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    group: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    resolved: bool,
+    /// Further fields, which only debug messages have.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    details: BTreeMap<&'static str, String>,
+}
+
+#[derive(Serialize)]
+struct JsonLine<'a> {
+    timestamp: String,
+    level: &'a str,
+    #[serde(flatten)]
+    fields: &'a Fields,
+}
+
+impl Fields {
+    fn of(recorded: impl RecordFields) -> Fields {
+        let mut fields = Fields::default();
+        recorded.record(&mut fields);
+        fields
+    }
+
+    /// Returns the message with the code at the end of its first line.
+    fn text(&self) -> String {
+        let mut suffix: String = self.details.iter().map(|(name, value)| format!(" {name}={value}")).collect();
+        if !self.code.is_empty() {
+            suffix += &format!(" [{}{}]", self.code, if self.resolved { " resolved" } else { "" });
+        }
+        let mut text = self.message.clone();
+        text.insert_str(text.find('\n').unwrap_or(text.len()), &suffix);
+        text
+    }
+}
+
+impl Visit for Fields {
+    fn record_str(&mut self, field: &Field, value: &str) {
+        let value = without_terminal_controls(value);
+        match field.name() {
+            "message" => self.message = value,
+            "code" => self.code = value,
+            "daemons" => self.daemons = value,
+            "group" => self.group = value,
+            "resolved" => self.resolved = value == "true",
+            name => drop(self.details.insert(name, value)),
+        }
+    }
+
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        self.record_str(field, &format!("{value:?}"));
+    }
+}
+
+/// Escapes control characters other than line breaks and tabs, because a daemon or a file may have supplied them.
+fn without_terminal_controls(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_control() && !matches!(character, '\n' | '\t') {
+            escaped.extend(character.escape_default());
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
+}
+
+/// Writes the part of a text line that follows the time and the level.
+struct AsText;
+
+impl<'w> FormatFields<'w> for AsText {
+    fn format_fields<R: RecordFields>(&self, mut to: Writer<'w>, fields: R) -> fmt::Result {
+        to.write_str(&Fields::of(fields).text())
+    }
+}
+
 /// Writes what is logged as the rest of the program writes its messages.
 pub(super) struct InFormat(pub(super) LogFormat);
 
@@ -162,10 +262,8 @@ where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'w> FormatFields<'w> + 'static,
 {
-    fn format_event(&self, context: &FmtContext<'_, S, N>, mut to: Writer<'_>, event: &Event<'_>) -> fmt::Result {
-        let mut message = String::new();
-        context.format_fields(Writer::new(&mut message), event)?;
-        to.write_str(&self.0.written(*event.metadata().level(), &message))
+    fn format_event(&self, _: &FmtContext<'_, S, N>, mut to: Writer<'_>, event: &Event<'_>) -> fmt::Result {
+        to.write_str(&self.0.written(*event.metadata().level(), &Fields::of(event)))
     }
 }
 
@@ -229,12 +327,12 @@ impl Queue {
             drop(waiting);
             // This line is the first one after the text that is written now: just where the others are missing.
             if lost_lines > 0 {
-                tracing::warn!("{lost_lines} lines of the log were lost because nobody read them in time");
+                warn_of_lost_lines(LogOverflowed { lines: lost_lines });
             }
             for line in text.split_inclusive(|byte| *byte == b'\n') {
                 match reader.write_all(line) {
                     Ok(()) if failed_lines > 0 => {
-                        tracing::warn!("{failed_lines} lines of the log were lost because they could not be written");
+                        warn_of_lost_lines(LogWriteFailed { lines: failed_lines });
                         failed_lines = 0;
                     }
                     Ok(()) => {}
@@ -257,6 +355,12 @@ impl Queue {
     }
 }
 
+/// Logs under [`TARGET`], which passes the filter at every log level.
+fn warn_of_lost_lines(event: impl Into<ClusterEvent>) {
+    let event = event.into();
+    tracing::warn!(code = event.code.as_str(), "{}", event.line());
+}
+
 impl Write for &Queue {
     fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
         self.add(lines);
@@ -270,12 +374,72 @@ impl Write for &Queue {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read;
+
+    use serde_json::{Value, json};
+
     use super::*;
+    use crate::notation::Name;
+
+    /// Returns what is written in a format while `log` runs.
+    fn logged(format: LogFormat, log: impl FnOnce()) -> String {
+        let (mut reader, writer) = io::pipe().unwrap();
+        tracing::subscriber::with_default(
+            tracing_subscriber::registry().with(lines(format, Mutex::new(writer), false)),
+            log,
+        );
+        let mut text = String::new();
+        reader.read_to_string(&mut text).unwrap();
+        text
+    }
+
+    fn log_start_and_end() {
+        let daemons = ["agg-1", "agg-2"].map(Name::from);
+        let start = ClusterEvent {
+            code: "SOME_CODE".to_owned().into(),
+            is_warning: true,
+            what: "down".into(),
+            quoted: vec!["quoted".into()],
+            ..ClusterEvent::default()
+        };
+        start.clone().of(&daemons).in_group(&"level-1".into()).log();
+        ClusterEvent { is_warning: false, is_resolved: true, what: "up".into(), quoted: Vec::new(), ..start }.log();
+    }
 
     #[test]
-    fn the_journal_gets_a_level_for_each_line() {
-        let written = LogFormat::Journal.written(Level::WARN, "agg-1 is down;\nothers take over");
-        assert_eq!(written, "<4>agg-1 is down;\n<4>others take over\n");
+    fn journal_lines_have_a_level_each_and_the_code_once() {
+        let expected = "<4>down [SOME_CODE]\n<4>    quoted\n<6>up [SOME_CODE resolved]\n";
+        assert_eq!(logged(LogFormat::Journal, log_start_and_end), expected);
+    }
+
+    #[test]
+    fn text_lines_have_the_code_at_the_end_of_the_first_line() {
+        let text = logged(LogFormat::Text, log_start_and_end);
+        let lines: Vec<&str> = text.lines().collect();
+        assert!(lines[0].ends_with(" WARN down [SOME_CODE]"), "{text}");
+        assert_eq!(lines[1], "    quoted");
+        assert!(lines[2].ends_with(" INFO up [SOME_CODE resolved]"), "{text}");
+    }
+
+    #[test]
+    fn json_lines_have_the_fields_apart_from_the_message() {
+        let without_time = |line: &str| {
+            let mut object: Value = serde_json::from_str(line).unwrap();
+            assert!(object.as_object_mut().unwrap().remove("timestamp").unwrap().is_string());
+            object
+        };
+        let lines: Vec<Value> = logged(LogFormat::Json, log_start_and_end).lines().map(without_time).collect();
+        let start = json!({
+            "level": "WARN", "message": "down\n    quoted", "code": "SOME_CODE",
+            "daemons": "agg-[1-2]", "group": "level-1"
+        });
+        assert_eq!(lines, [start, json!({ "level": "INFO", "message": "up", "code": "SOME_CODE", "resolved": true })]);
+    }
+
+    #[test]
+    fn debug_lines_keep_their_fields_and_escape_terminal_controls() {
+        let text = logged(LogFormat::Journal, || tracing::debug!(failures = 2, "retrying \x1b[31m"));
+        assert_eq!(text, "<7>retrying \\u{1b}[31m failures=2\n");
     }
 
     #[test]
@@ -290,6 +454,7 @@ mod tests {
         });
         let mut lines = io::BufRead::lines(io::BufReader::new(reader)).map(Result::unwrap);
         assert_eq!(lines.by_ref().take(2).map(|line| line.len()).sum::<usize>(), WAITING_BYTES);
-        assert!(lines.next().unwrap().contains("3 lines of the log were lost"));
+        let warning = lines.next().unwrap();
+        assert!(warning.contains(LogOverflowed::CODE.as_str()) && warning.contains(" 3 "), "{warning}");
     }
 }

@@ -11,9 +11,10 @@ use tracing_subscriber::layer::{Context, Layer};
 use super::event::LOG_ONLY;
 use super::logged_event::public;
 use super::{Facts, LoggedEvent};
+use crate::notation::{Name, hostlist};
 
-/// Notes the first line of each message of the log. Which messages these are is decided by the filter that this layer is
-/// given.
+/// Copies the first line of each log message to the event log, with its code, daemons and group. The filter of this
+/// layer decides which messages it sees.
 #[derive(Debug)]
 pub struct Logged(pub Facts);
 
@@ -22,20 +23,40 @@ impl<S: Subscriber> Layer<S> for Logged {
         if event.metadata().target() == LOG_ONLY {
             return;
         }
-        let mut message = Message::default();
-        event.record(&mut message);
-        let (line, says_more) = message.0.split_once('\n').map_or((&*message.0, false), |(first, _)| (first, true));
-        self.0.note(LoggedEvent::told(*event.metadata().level() <= Level::WARN, public(line, says_more)));
+        let mut fields = Fields(LoggedEvent::told(*event.metadata().level() <= Level::WARN, String::new()));
+        event.record(&mut fields);
+        self.0.note(fields.0);
     }
 }
 
-#[derive(Default)]
-struct Message(String);
+/// Fills in an event from the fields that [`ClusterEvent::log`](super::ClusterEvent::log) sets.
+struct Fields(LoggedEvent);
 
-impl Visit for Message {
+impl Visit for Fields {
+    fn record_str(&mut self, field: &Field, value: &str) {
+        match field.name() {
+            "code" => self.0.code = value.to_owned().into(),
+            "daemons" if !value.is_empty() => {
+                self.0.daemons = hostlist::expand(value).unwrap_or_default().into_iter().map(Name::from).collect();
+            }
+            "group" => self.0.group = Some(value.into()),
+            _ => {}
+        }
+    }
+
+    fn record_bool(&mut self, field: &Field, value: bool) {
+        if field.name() == "resolved" {
+            self.0.is_resolved = value;
+        }
+    }
+
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         if field.name() == "message" {
-            self.0 = format!("{value:?}");
+            let message = format!("{value:?}");
+            self.0.text = match message.split_once('\n') {
+                Some((first_line, _)) => public(first_line, true),
+                None => public(&message, false),
+            };
         }
     }
 }
@@ -48,6 +69,24 @@ mod tests {
     use tracing_subscriber::prelude::*;
 
     use super::*;
+    use crate::facts::{ClusterEvent, Code};
+
+    #[test]
+    fn logged_event_keeps_its_code_daemons_and_group() {
+        let facts = Facts::default();
+        let daemons = ["agg-1", "agg-2"].map(Name::from);
+        let event = ClusterEvent {
+            code: Code::new("SOME_CODE"),
+            is_resolved: true,
+            what: "up".into(),
+            ..ClusterEvent::default()
+        };
+        let event = event.of(&daemons).in_group(&"level-1".into());
+        subscriber::with_default(tracing_subscriber::registry().with(Logged(facts.clone())), || event.log());
+        let noted = facts.own_since(Duration::MAX);
+        assert_eq!(noted.len(), 1);
+        assert_eq!(*noted[0], LoggedEvent { at_ms: noted[0].at_ms, ..LoggedEvent::from(&event) });
+    }
 
     #[test]
     fn what_a_message_quotes_stays_in_the_log() {
@@ -58,6 +97,6 @@ mod tests {
             info!("taken: password=hunter2");
         });
         let texts: Vec<String> = facts.since(Duration::MAX, None).into_iter().map(|event| event.text).collect();
-        assert_eq!(texts, ["agg-1 has ended; its log ends (the log of maestro says more)", "taken: password=(hidden)"]);
+        assert_eq!(texts, [&*public("agg-1 has ended; its log ends", true), "taken: password=(hidden)"]);
     }
 }
