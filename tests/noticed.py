@@ -71,7 +71,7 @@ FUNCTIONS = [
     ("nor does it while maestro is stopped", "src/runtime/in_force.rs", "former", "Ok(None)", ["programs"]),
     ("one maestro of a host works on a file", "src/runtime/file_claim.rs", "on",
      "UnixListener::bind(std::env::temp_dir().join(format!(\"{:?}\", std::time::Instant::now())))"
-     ".map(|listener| FileClaim { _listener: listener }).map_err(|error| error.to_string())", ["programs"]),
+     ".map(|listener| FileClaim { _listener: listener }).map_err(|_| Box::default())", ["programs"]),
     ("an instance that ends gives up its place", "src/runtime/peers.rs", "leave", "", ["programs"]),
     ("so does a single maestro", "src/runtime/single.rs", "leave", "", ["programs"]),
     ("foreign pages get no answer", "src/http/host.rs", "has", "true", ["lib", "programs"]),

@@ -220,7 +220,8 @@ fn named<'a>(hostlists: &[String], known: impl IntoIterator<Item = &'a Name>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forecast::{Assumed, golden};
+    use crate::forecast::Assumed;
+    use crate::golden;
     use crate::placement::{Advertised, Candidate, Situation, Unit, Weight};
 
     /// Producers on aggregators, four each.

@@ -142,27 +142,27 @@ impl Condition {
 /// The builder that catalog entries use.
 impl Condition {
     /// Creates a condition with the given severity. Only critical conditions and warnings affect the overall result.
-    pub fn new(tone: Tone, what: impl Into<String>) -> Condition {
+    pub(super) fn new(tone: Tone, what: impl Into<String>) -> Condition {
         Condition { tone, what: what.into(), is_harmless: tone > Tone::Warning, ..Condition::default() }
     }
 
     /// Creates a critical condition that loses this number of metric sets, or some samples if the number is 0.
-    pub fn critical(lost_sets: usize, what: impl Into<String>) -> Condition {
+    pub(super) fn critical(lost_sets: usize, what: impl Into<String>) -> Condition {
         Condition { lost: Some(lost_sets), ..Condition::new(Tone::Alarm, what) }
     }
 
     /// Creates a warning that makes the overall result `WARNING`.
-    pub fn warning(what: impl Into<String>) -> Condition {
+    pub(super) fn warning(what: impl Into<String>) -> Condition {
         Condition::new(Tone::Warning, what)
     }
 
     /// Creates a warning that leaves the overall result `OK`.
-    pub fn advisory(what: impl Into<String>) -> Condition {
+    pub(super) fn advisory(what: impl Into<String>) -> Condition {
         Condition::warning(what).harmless(true)
     }
 
     /// Creates a condition that began at different times for different daemons.
-    pub fn per_daemon(tone: Tone, phrase: Phrase, cases: &Cases, now_ms: u64) -> Condition {
+    pub(super) fn per_daemon(tone: Tone, phrase: Phrase, cases: &Cases, now_ms: u64) -> Condition {
         let mut names: NameSet = cases.iter().flat_map(|(_, names)| names).cloned().collect();
         let first_ms = cases.iter().map(|(since_ms, _)| *since_ms).min().unwrap_or_default();
         let last_ms = cases.iter().map(|(since_ms, _)| *since_ms).max().unwrap_or_default();
@@ -185,36 +185,36 @@ impl Condition {
         Condition { since_ms, names, cases: cases.clone(), phrase: Some(phrase.into()), ..Condition::new(tone, what) }
     }
 
-    pub fn advice(self, doing: impl Into<String>) -> Condition {
+    pub(super) fn advice(self, doing: impl Into<String>) -> Condition {
         Condition { doing: doing.into(), ..self }
     }
 
-    pub fn resolution(self, resolution: impl Into<String>) -> Condition {
+    pub(super) fn resolution(self, resolution: impl Into<String>) -> Condition {
         Condition { resolution: resolution.into(), ..self }
     }
 
-    pub fn key(self, key: impl Into<String>) -> Condition {
+    pub(super) fn key(self, key: impl Into<String>) -> Condition {
         Condition { key: key.into(), ..self }
     }
 
-    pub fn object(self, object: impl ToString) -> Condition {
+    pub(super) fn object(self, object: impl ToString) -> Condition {
         Condition { object: object.to_string(), ..self }
     }
 
-    pub fn affecting(self, daemons: &NameSet) -> Condition {
+    pub(super) fn affecting(self, daemons: &NameSet) -> Condition {
         Condition { names: daemons.clone(), ..self }
     }
 
-    pub fn in_group(self, group: &Name) -> Condition {
+    pub(super) fn in_group(self, group: &Name) -> Condition {
         Condition { group: Some(group.clone()), ..self }
     }
 
-    pub fn harmless(self, is_harmless: bool) -> Condition {
+    pub(super) fn harmless(self, is_harmless: bool) -> Condition {
         Condition { is_harmless, ..self }
     }
 
     /// Marks a warning as losing some samples.
-    pub fn losing_samples(self) -> Condition {
+    pub(super) fn losing_samples(self) -> Condition {
         Condition { lost: Some(0), ..self }
     }
 

@@ -136,20 +136,20 @@ impl ClusterEvent {
 
 /// The builder that catalog entries use.
 impl ClusterEvent {
-    pub fn info(what: impl Into<String>) -> ClusterEvent {
+    pub(super) fn info(what: impl Into<String>) -> ClusterEvent {
         ClusterEvent { what: what.into(), ..ClusterEvent::default() }
     }
 
-    pub fn warning(what: impl Into<String>) -> ClusterEvent {
+    pub(super) fn warning(what: impl Into<String>) -> ClusterEvent {
         ClusterEvent { is_warning: true, ..ClusterEvent::info(what) }
     }
 
     /// Creates the event for the end of a problem.
-    pub fn resolved(what: impl Into<String>) -> ClusterEvent {
+    pub(super) fn resolved(what: impl Into<String>) -> ClusterEvent {
         ClusterEvent { is_resolved: true, ..ClusterEvent::info(what) }
     }
 
-    pub fn advice(self, doing: impl Into<String>) -> ClusterEvent {
+    pub(super) fn advice(self, doing: impl Into<String>) -> ClusterEvent {
         ClusterEvent { doing: doing.into(), ..self }
     }
 

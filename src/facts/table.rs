@@ -70,24 +70,6 @@ impl Facts {
         lock(&self.0.lasting).remove(&id.into());
     }
 
-    pub fn begin(&self, key: &str, condition: Condition) {
-        self.raise(condition.key(key).object(key));
-    }
-
-    pub fn end(&self, key: &str, over: impl Into<String>) {
-        if lock(&self.0.lasting).remove(&ConditionId::new(Default::default(), key)).is_some() {
-            self.emit(ClusterEvent::info(over));
-        }
-    }
-
-    pub fn forget(&self, key: &str) {
-        self.withdraw(ConditionId::new(Default::default(), key));
-    }
-
-    pub fn get(&self, key: &str) -> Option<Condition> {
-        self.condition(ConditionId::new(Default::default(), key))
-    }
-
     /// Replaces the conditions of the cluster, and logs those that are new.
     pub fn hold(&self, all: BTreeMap<ConditionId, Condition>) {
         let before = std::mem::replace(&mut *lock(&self.0.in_cluster), all.clone());

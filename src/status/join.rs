@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::conditions::summarize;
 use super::{
-    Aggregator, Assessment, DaemonState, Down, Group, Refusal, Samplers, Status, Uncollected, Why, Words, text,
+    Aggregator, Assessment, Configuration, DaemonState, Down, Group, Refusal, Samplers, Status, Uncollected, Why,
+    Words, text,
 };
 use crate::cluster::{Cluster, Relations, whole_of};
 use crate::facts::Condition;
@@ -77,7 +78,14 @@ impl Status {
         let is_new = |condition: &Condition| !self.findings.iter().any(|known| known.key == condition.key);
         let new: Vec<Condition> = findings.into_iter().filter(is_new).collect();
         self.findings.extend(new);
-        self.configuration.trouble = self.configuration.trouble.take().or(configuration.trouble);
+        // A problem that affects the overall result outranks a harmless one.
+        let rank = |source: &Configuration| {
+            (source.condition.as_ref().is_some_and(|condition| !condition.is_harmless), source.trouble.is_some())
+        };
+        if rank(&configuration) > rank(&self.configuration) {
+            self.configuration.trouble = configuration.trouble;
+            self.configuration.condition = configuration.condition;
+        }
     }
 
     /// Adds the groups of the `cluster` that no instance has told of. Nobody may take them for collected. No instance
@@ -226,7 +234,7 @@ mod tests {
     use crate::facts::catalog::collection::ProducersNotCollected;
     use crate::facts::catalog::instances::InstanceUnreachable;
     use crate::spec;
-    use crate::status::{Configuration, Maestro};
+    use crate::status::Maestro;
 
     const CLUSTER: &str = "
         daemons:

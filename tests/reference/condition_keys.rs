@@ -2,11 +2,17 @@
 //!
 //! The expected keys are identifiers, although they read like messages. Never change one.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use maestro::cluster::{Cluster, Removal};
 use maestro::facts::catalog::collection::*;
+use maestro::facts::catalog::configuration::*;
 use maestro::facts::catalog::daemon_settings::*;
 use maestro::facts::catalog::daemons::*;
+use maestro::facts::catalog::etcd::*;
+use maestro::facts::catalog::host::*;
 use maestro::facts::catalog::instances::*;
 use maestro::facts::catalog::metric_sets::*;
 use maestro::facts::catalog::notifier::*;
@@ -61,10 +67,21 @@ impl Examples {
         let reasons = vec![REFUSED.into()];
         let aggregators = agg_1();
         self.add(
-            AggregatorDown { group: group(), aggregators, reasons, failover, is_losing_data: false, has_spare: true, now_ms },
+            AggregatorDown {
+                group: group(),
+                aggregators,
+                reasons,
+                failover,
+                is_losing_data: false,
+                has_spare: true,
+                now_ms,
+            },
             "down agg-[1-3]",
         );
-        self.add(AggregatorReturning { group: group(), aggregators: agg_1(), remaining_s: 5, now_ms }, "back agg-[1-3]");
+        self.add(
+            AggregatorReturning { group: group(), aggregators: agg_1(), remaining_s: 5, now_ms },
+            "back agg-[1-3]",
+        );
         self.add(AggregatorCannotStore { group: group(), aggregators: agg_1(), now_ms }, "without work agg-[1-3]");
         self.add(
             AggregatorDrained { group: group(), aggregators: agg_1(), remaining: 0, terms: Vec::new(), now_ms },
@@ -75,7 +92,10 @@ impl Examples {
             &format!("samplers: {REFUSED}"),
         );
         let terms = String::new;
-        self.add(SamplerDrained { samplers: only("n1"), since_ms: 7, terms: terms(), now_ms }, "n1 is out of service 7");
+        self.add(
+            SamplerDrained { samplers: only("n1"), since_ms: 7, terms: terms(), now_ms },
+            "n1 is out of service 7",
+        );
         self.add(DaemonPaused { daemons: nodes(), since_ms: 7, terms: terms(), now_ms }, "2 daemons are paused 7");
         self.add(ClusterPaused { since_ms: None, terms: terms() }, "all paused");
         self.add(
@@ -106,7 +126,12 @@ impl Examples {
             );
         }
         self.add(
-            CollectionUnknown { group: group(), producers: nodes(), obstacle: Obstacle::Unmanaged, severity: Tone::Warning },
+            CollectionUnknown {
+                group: group(),
+                producers: nodes(),
+                obstacle: Obstacle::Unmanaged,
+                severity: Tone::Warning,
+            },
             "agg-[1-3]: No maestro that answers looks after the group. The daemons go on as they are.",
         );
         self.add(
@@ -149,14 +174,22 @@ impl Examples {
             "found producers on top collect from the same daemons as maestro's producers (mine)",
         );
         self.add(
-            SetNamesWillChange { daemons: nodes(), plugin: "vmstat".into(), current: "a".into(), future: "n1/b".into() },
+            SetNamesWillChange {
+                daemons: nodes(),
+                plugin: "vmstat".into(),
+                current: "a".into(),
+                future: "n1/b".into(),
+            },
             "found the metric sets of n[1-2] will get other names when the daemons restart",
         );
         self.add(
             PluginChangeDeferred { daemons: nodes(), plugin: "vmstat".into() },
             "found changes to plugin vmstat are withheld on n[1-2]",
         );
-        self.add(SetDeletionDeferred { daemons: nodes() }, "found plugins go on as they were configured before on n[1-2]");
+        self.add(
+            SetDeletionDeferred { daemons: nodes() },
+            "found plugins go on as they were configured before on n[1-2]",
+        );
         self.add(
             OptionNeedsRestart {
                 daemons: nodes(),
@@ -190,7 +223,14 @@ impl Examples {
             "found nobody fetches meminfo of n[1-2], which policy mem of top is to store",
         );
         self.add(
-            SetMemoryFull { group: group(), aggregator: aggregator(), sets: sets(), offered: 8, total_kb: 6.0, needed_kb: 8.0 },
+            SetMemoryFull {
+                group: group(),
+                aggregator: aggregator(),
+                sets: sets(),
+                offered: 8,
+                total_kb: 6.0,
+                needed_kb: 8.0,
+            },
             "found there is no memory left on agg-1 for metric sets: 2 of 8 are missing, of n[1-2]",
         );
         self.add(
@@ -237,7 +277,12 @@ impl Examples {
             "found storage policy mem kills the ldmsd of top, and is left out there",
         );
         self.add(
-            StoragePolicyMatchesNothing { groups: only("top"), policy: "mem".into(), mismatch: mismatch(), unstored_sets: 0 },
+            StoragePolicyMatchesNothing {
+                groups: only("top"),
+                policy: "mem".into(),
+                mismatch: mismatch(),
+                unstored_sets: 0,
+            },
             "found storage policy mem of top stores nothing",
         );
     }
@@ -252,6 +297,85 @@ impl Examples {
             NotificationFailed { instance: "adm-1".into(), program: "chat.sh".into(), error: NotifierError::NotFound },
             "found maestro adm-1 tells nobody by --notify",
         );
+        self.add(
+            OptionsDiffer { options: BTreeMap::from([("a".into(), "--standby".into()), ("b".into(), String::new())]) },
+            "found instances of maestro have different options: a has `--standby`, b has ``",
+        );
+        self.add(
+            MembersDiffer {
+                members: BTreeMap::from([("a".into(), vec!["a".into()]), ("b".into(), vec!["a".into(), "b".into()])]),
+            },
+            "found instances of maestro have different `maestro_members`: a has `a`, b has `a b`",
+        );
+        self.add(
+            InstanceNotRegistered { cluster: "orion".into(), reason: "why".into() },
+            "found cannot tell other maestros through etcd that this one manages orion",
+        );
+    }
+
+    fn configuration(&mut self) {
+        let path = || PathBuf::from("orion.yaml");
+        let prefix = || "orion".to_owned();
+        let reason = || "why".to_owned();
+        let cluster: Cluster =
+            maestro::spec::read_cluster("c.yaml", include_str!("../../config/small.yaml")).0.unwrap();
+        let removal = Removal::between(&cluster, &Cluster::default());
+        self.add(ConfigMissing {}, "configuration");
+        self.add(FileInvalid { path: path(), errors: 2, first_line: 7 }, "configuration");
+        self.add(StoredConfigInvalid { prefix: prefix(), error: reason() }, "configuration");
+        self.add(FileUnreadable { path: path(), reason: reason() }, "configuration");
+        self.add(StoredConfigUnreadable { prefix: prefix(), reason: reason() }, "configuration");
+        self.add(ConfigHeldBack { origin: ConfigOrigin::File(path()), removal, pid: 42 }, "configuration");
+        self.add(EtcdUnreachable { reason: reason(), fallback: Fallback::LastRead }, "configuration");
+        self.add(
+            AddressChangePending { daemons: nodes(), address: "n1:411".into() },
+            "found n[1-2] do not answer at their new addresses, such as n1:411, or not with the new authentication",
+        );
+        self.add(EtcdFull {}, "found etcd has no space left and refuses all writes");
+        self.add(EtcdCorrupt {}, "found etcd is corrupt and refuses all writes");
+    }
+
+    fn host(&mut self) {
+        let path = || PathBuf::from("/data");
+        let error = || "why".to_owned();
+        self.add(
+            DiskFull { aggregators: only("top"), path: path() },
+            "found the disk of top is full, /data has no room left",
+        );
+        self.add(
+            DiskNearlyFull { aggregators: only("top"), path: path() },
+            "found the disk of top is nearly full, /data has less room left than the last hours have taken",
+        );
+        self.add(
+            DiskReadOnly { aggregators: only("top"), path: path() },
+            "found the disk of top is read-only, /data cannot be written",
+        );
+        self.add(
+            DiskUnresponsive { aggregators: only("top"), path: path() },
+            "found the disk of top does not answer, /data cannot be looked at",
+        );
+        self.add(
+            ConfigCopyFailed { directory: path(), host: "adm-1".into(), error: error(), uses_etcd: true },
+            "found cannot keep a copy of the configuration in /data on adm-1",
+        );
+        self.add(CheckpointWriteFailed { directory: None, error: error() }, "found the checkpoint cannot be written");
+        self.add(
+            StateFileUnreadable { kind: ExemptionKind::Drains, path: path(), cause: error() },
+            "found the file of drains /data cannot be read",
+        );
+        self.add(
+            ConnectionLimitReached { host: "adm-1".into(), waiting: 9, open_file_limit: 1_024, error: None },
+            "found maestro on adm-1 has no room for the connections to 9 samplers; they stay as they are",
+        );
+        self.add(ListenFailed { address: "adm-1:4411".into(), error: error() }, "found cannot listen at adm-1:4411");
+        self.add(
+            ListenLoopbackOnly { address: "adm-1:4411".into() },
+            "found only programs on its own machine can ask maestro at adm-1:4411 for its status",
+        );
+        self.add(
+            AggregatorsNotStarted { error: error() },
+            "found the aggregators whose host is this machine are not started",
+        );
     }
 }
 
@@ -264,6 +388,8 @@ fn examples() -> Vec<(Condition, String)> {
     examples.metric_sets();
     examples.storage();
     examples.service();
+    examples.configuration();
+    examples.host();
     examples.0
 }
 
@@ -289,7 +415,8 @@ fn every_condition_has_an_example() {
 fn golden_wording_of_conditions() {
     let mut text = String::new();
     for (condition, _) in examples() {
-        let end = condition.phrase.as_ref().map_or(condition.resolution.clone(), |phrase| phrase.over(&condition.daemons()));
+        let end =
+            condition.phrase.as_ref().map_or(condition.resolution.clone(), |phrase| phrase.over(&condition.daemons()));
         let Condition { code, tone, what, doing, is_harmless, .. } = &condition;
         text += &format!("{code} ({tone:?}{})\n  {what}\n  {doing}\n", if *is_harmless { ", leaves OK" } else { "" });
         if condition.is_warning() {

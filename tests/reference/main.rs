@@ -6,6 +6,10 @@
 
 mod alerts;
 mod command_line;
+#[path = "../golden/compare.rs"]
+#[expect(unreachable_pub, reason = "it belongs to several test programs")]
+mod compare;
+mod condition_keys;
 mod http_api;
 mod json_types;
 mod keys;

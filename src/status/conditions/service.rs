@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::facts::Condition;
 use crate::facts::catalog::configuration::{ConfigMissing, SOURCE_KEY};
 use crate::facts::catalog::instances::{InstanceDown, InstanceSuspended, InstanceUnreachable, NoLeader, Unclassified};
+use crate::facts::{Condition, Tone};
 use crate::notation::NameSet;
 use crate::status::{Configuration, Status};
 
@@ -48,7 +48,12 @@ pub(super) fn configuration(status: &Status) -> Option<Condition> {
         Some(_) if status.maestros.iter().any(|maestro| maestro.suspended == *trouble) => None,
         // Releases without codes send only the text.
         Some(trouble) => {
-            let reported = Condition::warning(trouble).key(SOURCE_KEY);
+            let reported = Condition {
+                key: SOURCE_KEY.to_owned(),
+                tone: Tone::Warning,
+                what: trouble.clone(),
+                ..Condition::default()
+            };
             Some(Unclassified { reported: Box::new(reported) }.into())
         }
         None if *daemons == 0 => Some(ConfigMissing {}.into()),

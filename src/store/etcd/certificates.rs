@@ -13,8 +13,9 @@ use x509_cert::der::Decode;
 
 use super::TlsFiles;
 use super::errors::Cause;
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::service::{CertificateExpiring, TlsFilesInvalid, TlsFilesValid};
 use crate::notation::input::{self, SizeLimit};
-use crate::notation::words::many;
 use crate::store::StoreError;
 
 /// The shortest time between two warnings that a certificate ends.
@@ -55,15 +56,13 @@ impl Certificates {
             Ok(contents) => {
                 state.good = contents;
                 if state.trouble.take().is_some() {
-                    tracing::info!("the files for TLS with etcd can be used again");
+                    ClusterEvent::from(TlsFilesValid {}).log();
                 }
             }
             Err(error) => {
                 let trouble = error.to_string();
                 if state.trouble.as_ref() != Some(&trouble) {
-                    tracing::warn!(
-                        "{trouble}; connecting to etcd with what the files held before, until this is mended"
-                    );
+                    ClusterEvent::from(TlsFilesInvalid { error: trouble.clone() }).log();
                     state.trouble = Some(trouble);
                 }
             }
@@ -84,7 +83,7 @@ impl Certificates {
         };
         let warnings = warnings((&self.files.ca, &state.good.ca), own, SystemTime::now());
         for warning in &warnings {
-            tracing::warn!("{warning}");
+            warning.log();
         }
         if !warnings.is_empty() {
             state.warned_at = Some(Instant::now());
@@ -179,7 +178,7 @@ const NOTICE: Duration = Duration::from_secs(14 * DAY_S);
 const DAY_S: u64 = 24 * 60 * 60;
 
 /// The warnings about two files in PEM format, each with its path: the authorities, and our own certificate.
-pub(super) fn warnings(ca: (&Path, &[u8]), own: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<String> {
+pub(super) fn warnings(ca: (&Path, &[u8]), own: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<ClusterEvent> {
     // A file may hold many authorities, of which some have ended long ago: it is of use as long as one of them is. Of
     // our own certificate and those that vouch for it, all are needed.
     let last = (ca.0, ends(ca.1).max());
@@ -188,21 +187,8 @@ pub(super) fn warnings(ca: (&Path, &[u8]), own: Option<(&Path, &[u8])>, now: Sys
     ending.filter_map(|(path, end)| warning(path, end, now)).collect()
 }
 
-fn warning(path: &Path, end: SystemTime, now: SystemTime) -> Option<String> {
-    let path = path.display();
-    let date = humantime::format_rfc3339_seconds(end);
-    let advice = "Renew the certificate. maestro rereads the file for each etcd connection, so no restart is needed";
-    match end.duration_since(now) {
-        Ok(left) if left > NOTICE => None,
-        Ok(left) => {
-            let remaining = match left.as_secs() / DAY_S {
-                0 => "less than a day".to_owned(),
-                days => many(days, "day"),
-            };
-            Some(format!("the certificate in {path} expires in {remaining}, at {date}. {advice}"))
-        }
-        Err(_) => Some(format!("the certificate in {path} expired at {date}. {advice}")),
-    }
+fn warning(path: &Path, end: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
+    (end <= now + NOTICE).then(|| CertificateExpiring { path: path.to_owned(), expiry: end, now }.into())
 }
 
 /// When the certificates of a file in PEM format end.
@@ -227,15 +213,16 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_that_ends_within_two_weeks_is_told_with_its_file_and_date() {
+    fn certificate_that_expires_within_two_weeks_is_reported_with_its_file_and_date() {
         let end = ends(OWN).min().unwrap();
-        let said = |now| warnings((Path::new("ca.pem"), CA), Some((Path::new("client.pem"), OWN)), now);
-        assert_eq!(said(end - days(15)), Vec::<String>::new());
-        let soon = said(end - days(13)).join("\n");
-        let date = humantime::format_rfc3339_seconds(end).to_string();
-        assert!(soon.contains("client.pem") && soon.contains("13 days") && soon.contains(&date), "{soon}");
-        let late = said(end + days(1)).join("\n");
-        assert!(late.contains("client.pem") && late.contains(&date) && !late.contains("day"), "{late}");
+        let reports_own = |now| {
+            let events = warnings((Path::new("ca.pem"), CA), Some((Path::new("client.pem"), OWN)), now);
+            let mut entries = events.iter().filter_map(|event| event.details.get::<CertificateExpiring>());
+            entries.any(|entry| entry.path == Path::new("client.pem") && entry.expiry == end)
+        };
+        assert!(!reports_own(end - days(15)));
+        assert!(reports_own(end - days(13)));
+        assert!(reports_own(end + days(1)));
     }
 
     #[test]
