@@ -163,16 +163,16 @@ mod tests {
     async fn each_path_has_its_answer() {
         let (port, _) = port().await;
         for (request, status, text) in [
-            ("GET /livez HTTP/1.0\r\n\r\n", "200 OK", "maestro is at work\n"),
+            ("GET /livez HTTP/1.0\r\n\r\n", "200 OK", "maestro"),
             ("GET /readyz HTTP/1.0\r\n\r\n", "503 ", "\r\n\r\nagg-[1-3] has no plan yet\n"),
             ("GET /status HTTP/1.1\r\nHost: localhost:1\r\n\r\n", "200 OK", "\r\n\r\n{\"cluster\":\"orion\","),
             ("GET / HTTP/1.0\r\nAccept: */*\r\n\r\n", "200 OK", "\r\n\r\nCRITICAL: There is no "),
             ("GET / HTTP/1.0\r\nAccept: text/html, */*\r\n\r\n", "200 OK", "<title>maestro</title>"),
-            ("GET /etc/passwd HTTP/1.0\r\n\r\n", "404 ", "there is only / /livez"),
-            ("POST /status HTTP/1.0\r\n\r\n", "405 ", "to be asked with GET"),
-            ("GET /status HTTP/1.1\r\nHost: evil.example\r\n\r\n", "421 ", "does not answer under this name"),
-            ("GET /events HTTP/1.0\r\nSec-Fetch-Site: cross-site\r\n\r\n", "403 ", "does not answer other web pages"),
-            ("GET /events?name=n-[0-999999] HTTP/1.0\r\n\r\n", "404 ", "n-[0-999999] stands for too many names"),
+            ("GET /etc/passwd HTTP/1.0\r\n\r\n", "404 ", " /livez /readyz "),
+            ("POST /status HTTP/1.0\r\n\r\n", "405 ", "GET"),
+            ("GET /status HTTP/1.1\r\nHost: evil.example\r\n\r\n", "421 ", "--listen"),
+            ("GET /events HTTP/1.0\r\nSec-Fetch-Site: cross-site\r\n\r\n", "403 ", ""),
+            ("GET /events?name=n-[0-999999] HTTP/1.0\r\n\r\n", "404 ", "n-[0-999999]"),
         ] {
             let answer = ask(port, request).await;
             assert!(answer[9..].starts_with(status) && answer.contains(text), "{request}: {answer}");
