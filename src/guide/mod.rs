@@ -4,8 +4,9 @@
 //! - **Tasks:** [`quick_start`], [`service`], [`configuration`], [`configuration_changes`], [`migrate_from_files`],
 //!   [`migrate_from_python`], [`monitoring`], [`routine_operations`], [`maintenance`], [`high_availability`],
 //!   [`security`], [`sizing`], [`troubleshooting`]
-//! - **Reference:** [`command_line`], [`yaml_keys`], [`etcd_yaml`], [`http_api`], [`metrics`], [`alerts`], [`limits`],
-//!   [`supported_versions`], [`known_issues`], [`compatibility`], [`changelog`]
+//! - **Reference:** [`conditions`], [`events`], [`command_line`], [`yaml_keys`], [`etcd_yaml`], [`http_api`],
+//!   [`metrics`], [`alerts`], [`limits`], [`supported_versions`], [`known_issues`], [`compatibility`],
+//!   [`changelog`]
 //! - **For contributors:** [`architecture`], [`contributing`], [`ways_through_the_code`]
 
 /// Declares one module per Markdown page.
@@ -33,10 +34,12 @@ pages! {
     command_line,
     compatibility,
     concepts,
+    conditions,
     configuration,
     configuration_changes,
     contributing,
     etcd_yaml,
+    events,
     failover,
     high_availability,
     http_api,
