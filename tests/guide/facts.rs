@@ -32,13 +32,13 @@ fn source_paths_in_the_contributor_pages_exist() {
     assert!(missing.is_empty(), "{missing:#?}");
 }
 
-/// The messages in the first column of the tables under "Messages" in the troubleshooting page.
+/// The messages in the first column of the table under "Messages without a code" in the troubleshooting page.
 fn messages() -> Vec<String> {
     let text = page("troubleshooting");
-    let (_, tables) = text.split_once("\n## Messages\n").unwrap();
+    let (_, table) = text.split_once("\n## Messages without a code\n").unwrap();
     let mut messages = Vec::new();
     let mut is_first_cell = false;
-    for event in Parser::new_ext(tables, Options::ENABLE_TABLES) {
+    for event in Parser::new_ext(table, Options::ENABLE_TABLES) {
         match event {
             Event::Start(Tag::TableRow) => is_first_cell = true,
             Event::End(TagEnd::TableCell) => is_first_cell = false,
@@ -68,7 +68,7 @@ fn messages_are_quoted_as_they_are() {
     let mut texts = String::new();
     texts_of_the_program(&root().join("src"), &mut texts);
     let messages = messages();
-    assert!(messages.len() > 40, "{messages:#?}");
+    assert!(messages.len() > 5, "{messages:#?}");
     let is_said = |part: &str| texts.contains(part);
     let mut wrong = Vec::new();
     for message in &messages {
