@@ -66,7 +66,7 @@ heading "At night, an aggregator hangs, and a node dies"
 run ldmsd_sim pause --dir sim agg-07
 run ldmsd_sim kill --dir sim node-1234
 wait_until "maestro misses the node" grep -q ' node-1234 ' maestro.log
-wait_until "the others have taken over" grep -q 'aggregator agg-07 are collected again' maestro.log
+wait_until "the others have taken over" grep -q ' agg-07 .*\[FAILOVER_COMPLETE\]' maestro.log
 
 heading "Is everything collected? Which samplers are down?"
 ask status

@@ -56,7 +56,7 @@ is_well() { maestro_ctrl --cluster etcd.yaml status >/dev/null; }
 # What each aggregator carries, as maestro said last, in bars.
 show_loads() {
     [ $balanced_by = sets ] || return 0
-    sed -n 's/.*is balanced by metric sets: //p' maestro.log | tail -n 1 | sed 's/, /\n/g' | awk '{
+    sed -n 's/.*is balanced by metric sets: //p' maestro.log | tail -n 1 | sed 's/ has / /g; s/, /\n/g' | awk '{
         bytes = $2 * ($3 == "kB/s" ? 1000 : 1)
         bar = ""
         for (i = 0; i < bytes / 250; i++) bar = bar "█"
@@ -69,7 +69,7 @@ placement() { status | awk '/ of / { print $1, $NF }'; }
 work_is_home() {
     if [ $balanced_by = sets ]; then
         # Whose sets come back is a matter of weight, not of a home.
-        [ "$(tail -n +$((log_seen + 1)) maestro.log | grep -c 'is balanced by metric sets')" -gt 0 ] && all_is_ready
+        [ "$(tail -n +$((log_seen + 1)) maestro.log | grep -c 'by metric sets.*\[GROUP_BALANCED\]')" -gt 0 ] && all_is_ready
     else
         [ "$(placement)" = "$placement_before" ] && all_is_ready
     fi
@@ -100,7 +100,7 @@ show_command maestro --cluster etcd.yaml --rebalance $balanced_by --listen "$lis
 start maestro maestro --cluster etcd.yaml --rebalance $balanced_by --listen "$listen"
 wait_until "everything is collected" all_is_collected
 took=$(time_since "$began")
-wait_until "maestro says so" grep -q 'orion-top is balanced' maestro.log
+wait_until "maestro says so" grep -q ' orion-top .*\[GROUP_BALANCED\]' maestro.log
 show_log
 show_status
 show_loads

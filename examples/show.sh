@@ -33,7 +33,7 @@ show_command() { printf '%s$ %s%s\n' "$bold" "$*" "$plain"; }
 log_seen=0
 show_log() {
     tail -n +$((log_seen + 1)) maestro.log |
-        sed -E 's/^[0-9-]+T([0-9:]+\.[0-9]{3})[0-9]*Z/\1/; /.{100}/s/; /;\n                   /' |
+        sed -E 's/^[0-9-]+T([0-9:]+\.[0-9]{3})[0-9]*Z/\1/; /.{100}/s/\. /.\n                   /' |
         sed "s/^/$dim/; s/\$/$plain/"
     log_seen=$(wc -l <maestro.log)
 }

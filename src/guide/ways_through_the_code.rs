@@ -124,8 +124,8 @@
 //! 6. [`joined`] receives the loop's response and requests the status of the other instances. [`Status::join`] merges
 //!    them.
 //! 7. [`Assessment::of`] evaluates the merged `Status`. [`sentence`] builds the summary, such as "All 8 producers are
-//!    collected, 1 aggregator is down". [`matters`] builds the list of problems. **⇒** The result goes to
-//!    `maestro_ctrl` as JSON.
+//!    collected, 1 aggregator is down". [`conditions`] builds the list of conditions from the entries of the
+//!    [`catalog`]. **⇒** The result goes to `maestro_ctrl` as JSON.
 //! 8. In `maestro_ctrl`, [`Status::verdict`] determines the result (`OK`, `WARNING` or `CRITICAL`) and the exit status.
 //!    The result depends only on whether data is missing or at risk, whereas the summary also mentions daemons that are
 //!    down. `OK` can therefore appear together with "1 aggregator is down".
@@ -183,8 +183,10 @@
 //! [`Writer::complete`]: ../../store/etcd/writer/struct.Writer.html#method.complete
 //! [`assignments::build`]: ../../controller/group/assignments/fn.build.html
 //! [`boosting::for_move`]: ../../controller/boosting/fn.for_move.html
+//! [`catalog`]: crate::facts::catalog
 //! [`change_owners`]: ../../controller/group/handover/fn.change_owners.html
 //! [`choose_owners`]: ../../controller/group/balancer/fn.choose_owners.html
+//! [`conditions`]: ../../status/conditions/fn.conditions.html
 //! [`desired::changes`]: crate::desired::changes()
 //! [`evidence`]: ../../controller/failure_detector/fn.evidence.html
 //! [`find_misplaced`]: ../../controller/group/handover/fn.find_misplaced.html
@@ -193,7 +195,6 @@
 //! [`is_stopped_until_back`]: ../../controller/group/assignments/fn.is_stopped_until_back.html
 //! [`joined`]: ../../http/other_instances/fn.joined.html
 //! [`leave_out_advertised`]: ../../spec/aggregators/struct.PendingGroups.html#method.leave_out_advertised
-//! [`matters`]: ../../status/matters/fn.matters.html
 //! [`next_step`]: ../../controller/group/handover_progress/fn.next_step.html
 //! [`overview::of`]: ../../runtime/overview/fn.of.html
 //! [`picture`]: ../../ctrl/status/fn.picture.html
