@@ -5,11 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use maestro::facts::{Fact, Phrase};
+use maestro::facts::Condition;
+use maestro::facts::catalog::daemons::SamplerDown;
 use maestro::http::Identity;
 use maestro::notation::Name;
 use maestro::simulation::site::Etcd;
-use maestro::status::Told;
+use maestro::status::Status;
+use maestro::status::notifications::{NotificationState, Snapshot};
 use regex::Regex;
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -68,6 +70,7 @@ async fn each_parameter_has_the_documented_type() {
             "boolean" => &[("=true", "200"), ("=7", "400")],
             "integer" => &[("=7", "200"), ("=true", "400")],
             "hostlist" => &[("=node-%5B1-2%5D", "200"), ("=nobody", "404")],
+            "codes" => &[("=SAMPLER_DOWN,aggregator_down", "200"), ("=NO_SUCH_CODE", "400")],
             other => panic!("{query} has the unknown type {other}"),
         };
         for (value, code) in cases {
@@ -112,7 +115,8 @@ async fn check_commands(types: &mut Types) {
     fs::write(directory.join("etcd.yaml"), format!("members: [{{ host: {host}, port: {port} }}]")).unwrap();
     fs::copy(root().join("config/small.yaml"), directory.join("small.yaml")).unwrap();
     maestro_ctrl(&["--cluster", "etcd.yaml", "--ldms_config", "small.yaml"], directory).await;
-    let mut listed = BTreeSet::new();
+    // The JSON of `rollback --diff` is described in configuration_changes.md.
+    let mut listed = BTreeSet::from(["rollback".to_owned()]);
     for row in rows(PAGE, "JSON output of maestro_ctrl") {
         let line = row[0].trim_matches('`').replace("NAME", "node-1");
         let mut arguments: Vec<&str> = line.split(' ').skip(1).collect();
@@ -133,17 +137,23 @@ async fn check_commands(types: &mut Types) {
 fn notifications() -> Vec<Value> {
     // The private type that wraps a notification adds these fields.
     let source = include_str!("../../src/http/notify_command.rs");
-    let wrapper = Vec::from_iter(captures(r"(?s)struct Call<'t> \{(.*?)\}", source)).concat();
-    assert_eq!(Vec::from_iter(captures(r"(?m)^ +(\w+): ", &wrapper)), ["cluster", "news"]);
-    let (mut told, mut all) = (Told::default(), Vec::new());
+    let wrapper = Vec::from_iter(captures(r"(?s)struct Input<'n> \{(.*?)\}", source)).concat();
+    assert_eq!(Vec::from_iter(captures(r"(?m)^ +(\w+): ", &wrapper)), ["cluster", "notification"]);
+    let mut state = NotificationState::default();
+    let mut all = Vec::new();
     for (step, names) in (1..).zip([&["node-1"][..], &["node-1", "node-2"], &[], &[]]) {
-        let cases = vec![(1, names.iter().map(|name| Name::from(*name)).collect())];
-        let phrase = Some(Phrase::new("sampler", "{are} down", "{are} up").into());
-        let fact = Fact { cases, phrase, ..Fact::warning("down") };
-        for news in told.look([&fact].into_iter(), Duration::from_secs(1), step * 60_000) {
-            let mut notification = json!(news);
+        let now_ms = step * 60_000;
+        let mut status = Status { at_ms: now_ms, ..Status::default() };
+        if !names.is_empty() {
+            let samplers = vec![(1, names.iter().map(|name| Name::from(*name)).collect())];
+            let down = SamplerDown { samplers, reason: "refused".to_owned(), is_critical: false, now_ms };
+            status.assessment.matters.push(Condition { group: Some("agg-[1-2]".into()), ..down.into() });
+        }
+        for pending in state.poll(&Snapshot::of(&status), Duration::from_secs(1)) {
+            let mut notification = json!(pending.notification);
             notification["cluster"] = json!("small");
             all.push(notification);
+            state.record_delivery(pending, now_ms);
         }
     }
     all

@@ -6,13 +6,14 @@
 use std::collections::BTreeMap;
 
 use maestro::cluster::Exemption;
-use maestro::facts::{Fact, Gap, LoggedEvent, Moving, Tone};
+use maestro::facts::catalog::daemons::SamplerDown;
+use maestro::facts::{Condition, Gap, LoggedEvent, Moving, Tone};
 use maestro::forecast::{self, AggregatorForecast, Collected, Forecast, Move, State};
 use maestro::notation::NameSet;
 use maestro::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
 use maestro::status::{
-    Aged, Aggregator, Alike, Assessment, Configuration, DaemonState, Down, Drained, Exempted, Gaps, Group, Maestro,
-    Newest, Node, Refusal, Samplers, Status, Story, Uncollected, Way, Why, Words,
+    Aged, Aggregator, Alike, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonState, Down, Drained,
+    Exempted, Gaps, Group, Maestro, Newest, Node, Refusal, Samplers, Status, Story, Uncollected, Way, Why, Words,
 };
 use serde_json::{Value, json};
 
@@ -47,25 +48,36 @@ fn refusal() -> Refusal {
     Refusal { subject: text(), command: text(), answer: text(), since_ms: 1, daemons: names(), policies: names() }
 }
 
-fn fact() -> Fact {
-    Fact {
+fn condition() -> Condition {
+    Condition {
+        code: SamplerDown::CODE,
         key: text(),
         tone: Tone::Warning,
         what: text(),
         since_ms: Some(1),
         doing: text(),
         names: names(),
+        group: Some("agg-[1-2]".into()),
+        object: text(),
+        resolution: text(),
         lost: Some(1),
         policies: names(),
         is_misdated: true,
+        is_harmless: true,
         cases: vec![(1, names())],
         phrase: None,
-        is_harmless: true,
-        moves: vec![moving()],
+        details: Condition::default().details,
+    }
+}
+
+fn assessment() -> Assessment {
+    let summary = CodeSummary { code: SamplerDown::CODE, tone: Tone::Warning, count: 1, what: text(), names: names() };
+    Assessment {
+        tone: Tone::Well,
+        sentence: text(),
+        matters: vec![condition()],
+        by_code: vec![summary],
         uncollected: names(),
-        gap: None,
-        quoted: vec![text()],
-        measured: None,
     }
 }
 
@@ -93,6 +105,7 @@ fn group() -> Group {
     let uncollected = Uncollected {
         why: Why::Stale,
         cause: text(),
+        cause_key: text(),
         is_out_of_service: true,
         is_first: true,
         aggregator: Some("agg-1".into()),
@@ -130,6 +143,7 @@ pub(crate) fn status() -> Status {
             daemons: 7,
             copy: Some(text()),
             trouble: Some(text()),
+            condition: Some(condition()),
             is_held_back: true,
         },
         groups: vec![group()],
@@ -138,9 +152,9 @@ pub(crate) fn status() -> Status {
         paused: vec![exempted],
         ages: BTreeMap::new(),
         refusals: vec![refusal()],
-        findings: vec![fact()],
+        findings: vec![condition()],
         gaps: Gaps { incidents: 1, samples: 1, last_ms: 1 },
-        assessment: Assessment { tone: Tone::Well, sentence: text(), matters: vec![fact()] },
+        assessment: assessment(),
         words: Words {
             verdict: text(),
             aggregators: [("agg-1".into(), text())].into(),
@@ -156,7 +170,9 @@ fn node() -> Node {
         host: text(),
         state: DaemonState::Up,
         since_ms: Some(1),
+        tone: Tone::Drained,
         out_of_service: Some(terms()),
+        paused: Some(terms()),
         aggregator: Some("agg-1".into()),
         why: text(),
         newest_age_s: Some(1),
@@ -180,12 +196,20 @@ fn story() -> Story {
         state: DaemonState::Up,
         since_ms: Some(1),
         out_of_service: Some(terms()),
+        paused: Some(terms()),
         newest_age_s: Some(1),
         not_stored: vec![text()],
         plugins: vec!["meminfo".into()],
         intervals: [("meminfo".into(), text())].into(),
         ways: vec![way(vec![way(Vec::new())])],
         refusals: vec![refusal()],
+        conditions: vec![DaemonCondition {
+            code: SamplerDown::CODE,
+            tone: Tone::Warning,
+            what: text(),
+            since_ms: Some(1),
+            doing: text(),
+        }],
         about: vec![text()],
     }
 }
@@ -193,9 +217,12 @@ fn story() -> Story {
 fn event() -> LoggedEvent {
     LoggedEvent {
         at_ms: 1,
+        code: SamplerDown::CODE,
         is_warning: true,
+        is_resolved: true,
         text: text(),
         daemons: names(),
+        group: Some("agg-[1-2]".into()),
         moves: vec![moving()],
         uncollected: names(),
         gap: Some(Box::new(Gap { samples: 1, from_ms: 1, until_ms: 2, samplers: names() })),
@@ -262,7 +289,8 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         ("Uncollected", json!(Uncollected::default())),
         ("Down samplers", json!(Down::default())),
         ("Rejected command", json!(Refusal::default())),
-        ("Problem", json!(Fact::default())),
+        ("Condition", json!(Condition::default())),
+        ("Daemon condition", json!(DaemonCondition::from(&Condition::default()))),
         ("Node", json!(Node::default())),
         ("Event", json!(LoggedEvent::default())),
         ("Candidate", json!(Candidate::named(&"agg-1".into()))),

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maestro::facts::{Fact, Facts};
+use maestro::facts::Facts;
+use maestro::facts::catalog::events::daemons::SamplerReturned;
 use maestro::http::{ConfigSource, Metrics, Overview, Port};
 use maestro::simulation::site::{FreePort, eventually};
 use maestro::spec::read_cluster;
@@ -37,7 +38,7 @@ impl Server {
             others: Vec::new(),
         };
         let (free, facts) = (FreePort::reserve(), Facts::default());
-        facts.happened(Fact::warning("agg-2 is down"));
+        facts.emit(SamplerReturned { sampler: "node-1".into() });
         let mut port = Port::open(
             Some(free.endpoint()),
             None,
