@@ -1,4 +1,4 @@
-//! Conditions keep the `key` that release ae8cbd27 gave them. Scripts and the stored notification state depend on it.
+//! Conditions keep the `key` that they had at commit ae8cbd27. Scripts and the stored notification state depend on it.
 //!
 //! The expected keys are identifiers, although they read like messages. Never change one.
 

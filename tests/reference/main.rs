@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod alerts;
+mod codes;
 mod command_line;
 #[path = "../golden/compare.rs"]
 #[expect(unreachable_pub, reason = "it belongs to several test programs")]

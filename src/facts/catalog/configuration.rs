@@ -81,7 +81,7 @@ conditions! {
     CONFIG_UNREADABLE = StoredConfigUnreadable { prefix: String, reason: String } => {
         let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
         Condition::warning(format!("cannot read {origin}"))
-            .advice(format!("{}. maestro is using its local copy, and keeps retrying.", capital(reason)))
+            .advice(format!("{}. {PREVIOUS_STAYS}", capital(reason)))
             .resolution(format!("{origin} is readable again"))
             .key(SOURCE_KEY)
     }

@@ -25,7 +25,7 @@ conditions! {
             "ldmsd did not create the plugin instance. Most plugins allow only one instance per daemon, so give the \
              instance the name of its plugin."
         } else if command.starts_with("config ") {
-            "The plugin is not running. Check the ldmsd log, and correct the plugin's `config` in the YAML file."
+            "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` in the YAML file."
         } else {
             "maestro retries with backoff. Check the ldmsd log and the YAML file."
         };
@@ -129,8 +129,8 @@ conditions! {
         let places = list(daemons);
         Condition::advisory(format!("plugins on {places} are still using their previous configuration"))
             .advice(
-                "The change requires re-creating metric sets, which could deadlock this version of ldmsd. Restart \
-                 the ldmsd to apply the new configuration.",
+                "The change requires re-creating metric sets, which could deadlock an ldmsd of the development branch. \
+                 Restart the affected ldmsds to apply the new configuration.",
             )
             .resolution("the plugins are using the current configuration")
             .affecting(daemons)

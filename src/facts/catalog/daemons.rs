@@ -74,10 +74,12 @@ fn exemption_key(daemons: &NameSet, kind: &str, state: &str, since_ms: u64) -> S
     format!("{subject} {} {state} {since_ms}", are(daemons.len()))
 }
 
-/// Replaces the advice of a condition whose daemons are all paused, because maestro repairs nothing there.
+/// Adds to a condition whose daemons are all paused that maestro repairs nothing there.
 pub fn while_paused(condition: Condition) -> Condition {
     let subject = plural(condition.names.len(), "The daemon is", "These daemons are");
-    condition.advice(format!("{subject} paused, so maestro will not repair this until you run `maestro_ctrl resume`."))
+    let advice = &condition.doing;
+    let advice = format!("{advice} {subject} paused, so maestro takes no action until you run `maestro_ctrl resume`.");
+    condition.advice(advice)
 }
 
 conditions! {
@@ -159,8 +161,8 @@ conditions! {
         let tone = if *is_critical { Tone::Alarm } else { Tone::Warning };
         let advice = plural(
             count(samplers),
-            "The node's data is not being collected. Check the node and its ldmsd.",
-            "Data from these nodes is not being collected. Check the nodes and their ldmsds.",
+            "Check the node and its ldmsd. Collection resumes automatically when it is back.",
+            "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
         );
         Condition::per_daemon(tone, Phrase::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
             .advice(format!("{}. {advice}", capital(&explain_down_reason(reason))))

@@ -48,8 +48,8 @@ conditions! {
     ETCD_FULL = EtcdFull {} => {
         Condition::advisory("etcd is out of space and is rejecting all writes")
             .advice(
-                "Collection and failover continue, but maestro cannot save its state, and a newly started instance \
-                 cannot register. Compact and defragment etcd, then run `etcdctl alarm disarm`.",
+                "Collection and failover continue, but loads, drains and pauses fail, and a newly started \
+                 instance cannot register. Compact and defragment etcd, then run `etcdctl alarm disarm`.",
             )
             .resolution("etcd has free space and is accepting writes again")
             .key("found etcd has no space left and refuses all writes")
@@ -59,8 +59,8 @@ conditions! {
     ETCD_CORRUPT = EtcdCorrupt {} => {
         Condition::advisory("etcd is corrupt and is rejecting all writes")
             .advice(
-                "The etcd members have inconsistent data. Collection and failover continue. Run `etcdctl alarm list` \
-                 to find the affected member.",
+                "The etcd members have inconsistent data. Collection and failover continue, but loads, drains and \
+                 pauses fail. Run `etcdctl alarm list` to find the affected member.",
             )
             .resolution("etcd is no longer corrupt")
             .key("found etcd is corrupt and refuses all writes")

@@ -213,7 +213,7 @@ events! {
     }
 
     /// A plugin that was not sampling has been removed or changed, so it will not recover.
-    SAMPLES_LOST = PluginSamplesLost { plugin: Name } => {
+    PLUGIN_SAMPLES_LOST = PluginSamplesLost { plugin: Name } => {
         ClusterEvent::info(format!("plugin {plugin} was not sampling"))
     }
 }
