@@ -1,6 +1,8 @@
 //! Daemons that are called as others were before.
 
 use maestro::cluster::Cluster;
+use maestro::facts::catalog::collection::Obstacle;
+use maestro::facts::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::Imitation;
 
@@ -23,9 +25,9 @@ fn a_daemon_at_another_address_gets_all_that_it_should_have() {
             world.run_for(20 * SECOND_US);
             let case = format!("{daemon} of {aggregators}, the former one alive: {is_former_alive}");
             assert_eq!(world.faults_of_state(), [""; 0], "{case}");
-            let told = world.history.facts.iter().filter(|(at_us, _)| *at_us >= moved_us).map(|(_, fact)| fact.line());
-            let left = format!("{host}:10002 has left the configuration; it is left as it is, running until stopped");
-            assert_eq!(told.filter(|line| line.starts_with(&left)).count(), 1, "{case}");
+            let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= moved_us);
+            let removed: Vec<String> = removals.map(|(_, _, removed)| removed.labels.folded()).collect();
+            assert_eq!(removed, [format!("{host}:10002")], "{case}");
             world.assert_converges();
         }
     }
@@ -167,7 +169,7 @@ fn a_host_that_aggregators_cannot_reach_after_a_move_is_reported_and_retried_for
     world.readdress(&name("sampler-1"));
     world.run_for(320 * SECOND_US);
     let missing: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
-    let is_told = missing.iter().all(|these| these.cause.contains("the first address that it finds"));
+    let is_told = missing.iter().all(|these| these.cause_key == Obstacle::AggregatorCannotConnect.key());
     assert!(missing.len() == 1 && is_told, "{missing:?}");
     world.run_for(3_700 * SECOND_US);
     assert_eq!(additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");

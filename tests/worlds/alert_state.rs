@@ -1,6 +1,7 @@
 //! The state behind alerts survives a restart of maestro and a change of leader.
 
 use maestro::cluster::Cluster;
+use maestro::facts::catalog::daemons::SamplerDown;
 use maestro::facts::catalog::events::daemons::{Reconfiguration, SamplerRestarted};
 use maestro::notation::Name;
 use maestro::peers::Role;
@@ -167,8 +168,8 @@ fn undrained_advertiser_that_is_off_is_reported_by_its_name_after_a_restart() {
     restart_maestro(&mut world);
     let status = joined_status(&mut world);
     let problems = status.assessment.matters.iter().filter(|condition| condition.is_warning());
-    let problems: Vec<_> = problems.map(|problem| (problem.code.as_str(), problem.daemons().folded())).collect();
-    assert_eq!(problems, [("SAMPLER_DOWN", "sampler-5".to_owned())]);
+    let problems: Vec<_> = problems.map(|problem| (problem.code.clone(), problem.daemons().folded())).collect();
+    assert_eq!(problems, [(SamplerDown::CODE, "sampler-5".to_owned())]);
 }
 
 #[test]
@@ -180,7 +181,7 @@ fn restart_of_a_paused_sampler_is_reported_with_the_pause() {
     world.run_for(5 * SECOND_US);
     world.restart(&sampler);
     world.run_for(15 * SECOND_US);
-    let restarts = world.history.facts.iter().filter_map(|(_, event)| event.details.get::<SamplerRestarted>());
+    let restarts = world.history.reported::<SamplerRestarted>().into_iter();
     let reconfigurations: Vec<Reconfiguration> = restarts.map(|restart| restart.reconfiguration).collect();
     assert_eq!(reconfigurations, [Reconfiguration::AfterPause]);
     world.end_pauses();

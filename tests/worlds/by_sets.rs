@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::cluster::{AggregatorGroup, Cluster};
 use maestro::controller::{CheckpointEntries, HomeAssignment, Rebalance};
+use maestro::facts::catalog::events::balancing::{AggregatorLoad, GroupBalanced, HandoverStarted};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Name;
 use maestro::notation::hostlist::expand;
@@ -11,7 +12,6 @@ use maestro::placement::Weight;
 use maestro::simulation::daemon::Imitation;
 
 use super::clusters::{TREE, fixture, read, uneven};
-use super::wording::HANDOVER;
 use super::world::{SECOND_US, World};
 
 const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
@@ -139,10 +139,12 @@ fn only_what_is_too_heavy_for_one_aggregator_is_cut() {
     let world = calm(1, uneven());
     let cut = cut_producers(&world);
     assert!(!cut.is_empty() && cut.iter().all(|producer| producer.starts_with("big")), "{cut:?}");
-    let text = world.history.facts.iter().map(|(_, fact)| fact.line());
-    let balanced: Vec<String> = text.filter(|text| text.contains("balanced by metric sets")).collect();
+    let mut balanced = world.history.reported::<GroupBalanced>();
+    balanced.retain(|balanced| balanced.loads.iter().any(|each| each.load.is_some()));
     assert_eq!(balanced.len(), 1, "{balanced:?}");
-    assert!(balanced[0].contains("kB/s ("), "{balanced:?}");
+    let has_weight =
+        |each: &AggregatorLoad| each.down == 0 && each.load.is_some_and(|load| load.weight > Weight::default());
+    assert!(balanced[0].loads.iter().all(has_weight), "{balanced:?}");
     world.assert_converges();
 
     let even_world = calm(1, fixture("sets-current"));
@@ -250,7 +252,7 @@ fn a_set_that_appears_is_collected_soon_whether_its_producer_is_cut_or_not() {
         assert_eq!(world.sets_below(&group)["another/set"].ready_on.len(), 1, "{sampler}");
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert!(world.history.told(HANDOVER).len() <= 1);
+        assert!(world.history.count::<HandoverStarted>() <= 1);
         world.assert_converges();
     }
 }
@@ -282,11 +284,12 @@ fn a_group_whose_samplers_are_off_is_not_called_balanced_as_it_is() {
     expand("node-[4-6]").unwrap().iter().for_each(|node| world.kill(&Name::from(node.as_str())));
     world.start_maestro();
     world.run_for(60 * SECOND_US);
-    let told = world.history.told("agg-[1-3] is balanced by metric sets");
-    let all = " for when all samplers are up: ";
-    assert!(
-        !told.is_empty() && told.iter().all(|(_, text)| text.contains(all) && text.contains(" of 2 up")),
-        "{told:?}"
-    );
+    let mut balanced = world.history.reported::<GroupBalanced>();
+    balanced.retain(|balanced| balanced.group == "agg-[1-3]");
+    assert!(!balanced.is_empty());
+    for GroupBalanced { loads, .. } in balanced {
+        assert!(loads.iter().all(|each| each.load.is_some() && each.producers == 2), "{loads:?}");
+        assert_eq!(loads.iter().map(|each| each.down).sum::<usize>(), 3, "{loads:?}");
+    }
     world.assert_converges();
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use maestro::cluster::Cluster;
-use maestro::forecast::consequences::{Loss, consequences};
+use maestro::facts::catalog::events::reconfiguration::DaemonsRemoved;
+use maestro::forecast::consequences::{Change, Consequence, Loss, predict_changes};
 use maestro::simulation::daemon::Imitation;
 use maestro::spec::read_cluster;
 
@@ -37,11 +38,12 @@ struct Outcome {
     ended: BTreeSet<String>,
     /// Sets that have not come before.
     new: BTreeSet<String>,
-    notices: Vec<String>,
+    /// The daemons of each event about a removal from the configuration.
+    removed: Vec<String>,
 }
 
 /// What is foretold of an edit, and what then happens. Without maestro at the load, one starts after it.
-fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<(Loss, String)>, Outcome) {
+fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Change>, Outcome) {
     let (before, after) = (read(yaml), read(&edited(yaml, edits)));
     let mut all = after.clone();
     all.daemons.extend(before.daemons.clone().into_inner());
@@ -50,7 +52,7 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<(Loss, S
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     let placement = world.controller_here().unwrap().placement(world.now());
-    let foretold = consequences(before, after.clone(), with_maestro.then_some(&placement));
+    let foretold = predict_changes(before, after.clone(), with_maestro.then_some(&placement));
     let begin_us = world.now_us();
     if with_maestro {
         world.configure(after);
@@ -76,8 +78,8 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<(Loss, S
         let missing = steps.iter().map(|step_us| (step_us / usual_us) as usize).map(|steps| steps.saturating_sub(1));
         outcome.lost = outcome.lost.max(missing.sum());
     }
-    let left = world.history.told(" left the configuration; ").into_iter().filter(|(at_us, _)| *at_us >= begin_us);
-    outcome.notices = left.map(|(_, line)| line).collect();
+    let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= begin_us);
+    outcome.removed = removals.map(|(_, _, removed)| removed.labels.folded()).collect();
     // The edit may have left a policy without anything to store.
     world.skip_convergence_check();
     (foretold, outcome)
@@ -87,15 +89,14 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<(Loss, S
 #[track_caller]
 fn assert_true(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcome {
     let (foretold, outcome) = load(yaml, edits, with_maestro);
-    let lines: Vec<String> = foretold.iter().map(|(_, line)| line.clone()).collect();
-    let samples = foretold.iter().map(|(loss, _)| match *loss {
+    let samples = foretold.iter().map(|change| match change.loss {
         Loss::Samples(count) | Loss::SamplesAbove(count) => count,
         Loss::Data | Loss::Nothing => 0,
     });
     let expected = samples.max().unwrap_or(0);
     let is_as_told =
         if expected == 0 { outcome.lost == 0 } else { outcome.lost.abs_diff(expected) <= 1 + expected / 4 };
-    assert!(is_as_told, "{outcome:?}\n{lines:#?}");
+    assert!(is_as_told, "{outcome:?}\n{foretold:#?}");
     outcome
 }
 
@@ -108,7 +109,7 @@ fn plugins_lose_what_is_foretold() {
     let gone = assert_true(YAML, &[("[ meminfo, loadavg ]", "[ meminfo ]")], true);
     assert_eq!(gone.ended.len(), 6, "{gone:?}");
     let (foretold, renamed) = load(YAML, &[("[ meminfo,", "[ memory,"), ("  meminfo: {", "  memory: {")], true);
-    assert!(foretold[0].1.ends_with("its sets change their names"));
+    assert!(foretold[0].consequences.contains(&Consequence::SetsRenamed), "{foretold:#?}");
     assert!(renamed.ended.contains("node-1/meminfo") && renamed.new.contains("node-1/memory"), "{renamed:?}");
 }
 
@@ -128,10 +129,10 @@ fn producers_lose_what_is_foretold() {
 
 #[test]
 fn aggregators_come_and_go_as_is_foretold() {
-    let left = ["agg-3 has left the configuration; it is left as it is, running until stopped"];
-    assert_eq!(assert_true(YAML, &FEWER_AGGREGATORS, true).notices, left);
-    assert_eq!(assert_true(&edited(YAML, &FAST), &FEWER_AGGREGATORS, true).notices, left);
-    assert_eq!(assert_true(YAML, &FEWER_AGGREGATORS, false).notices, left);
+    let left = ["agg-3"];
+    assert_eq!(assert_true(YAML, &FEWER_AGGREGATORS, true).removed, left);
+    assert_eq!(assert_true(&edited(YAML, &FAST), &FEWER_AGGREGATORS, true).removed, left);
+    assert_eq!(assert_true(YAML, &FEWER_AGGREGATORS, false).removed, left);
     assert_true(&edited(YAML, &FEWER_AGGREGATORS), &FEWER_AGGREGATORS.map(|(more, fewer)| (fewer, more)), true);
 }
 
@@ -150,18 +151,19 @@ fn daemons_that_advertise_themselves_lose_what_is_foretold() {
     ];
     let yaml = edited(YAML, &edits);
     assert_true(&yaml, &FEWER_AGGREGATORS, true);
-    let lines = load(&yaml, &FEWER_AGGREGATORS, true).0;
-    assert!(lines.iter().all(|(_, line)| line.contains("about 3 samples of each set are lost")), "{lines:#?}");
+    let foretold = load(&yaml, &FEWER_AGGREGATORS, true).0;
+    let loses_three = |change: &Change| matches!(change.loss, Loss::Samples(3) | Loss::SamplesAbove(3));
+    assert!(!foretold.is_empty() && foretold.iter().all(loses_three), "{foretold:#?}");
 }
 
 #[test]
 fn samplers_that_leave_are_no_longer_collected_and_renamed_ones_go_on() {
     let gone = assert_true(YAML, &FEWER_SAMPLERS, true);
     assert_eq!(gone.ended, ["node-6/loadavg", "node-6/meminfo"].map(str::to_owned).into());
-    assert_eq!(gone.notices, ["node-6 has left the configuration; it is left as it is, running until stopped"]);
+    assert_eq!(gone.removed, ["node-6"]);
     let names = [("names: \"node-[1-6]\"", "names: \"n-[1-6]\""), ("daemons: \"node-[1-6]\"", "daemons: \"n-[1-6]\"")];
     let renamed = assert_true(YAML, &names, true);
-    assert!(renamed.ended.is_empty() && renamed.new.is_empty() && renamed.notices.is_empty(), "{renamed:?}");
+    assert!(renamed.ended.is_empty() && renamed.new.is_empty() && renamed.removed.is_empty(), "{renamed:?}");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 use maestro::agent::{Batch, Message};
 use maestro::controller::{Action, CheckpointWrite, Controller, Now};
-use maestro::facts::Fact;
+use maestro::facts::ClusterEvent;
 use maestro::notation::{MonoTime, Name};
 use serde::Serialize;
 
@@ -62,11 +62,11 @@ impl Digest {
                 self.message(message);
             }
             Action::WriteCheckpoint(write) => self.checkpoint(write),
-            Action::Emit(fact) => self.fact(fact),
-            Action::SetConditions(facts) => {
+            Action::Emit(event) => self.event(event),
+            Action::SetConditions(conditions) => {
                 self.text("conditions");
-                for fact in facts.values() {
-                    self.fact(fact);
+                for condition in conditions.values() {
+                    self.json(condition);
                 }
             }
             Action::Publish { daemon, source } => self.json(&("publish", daemon, source)),
@@ -95,9 +95,10 @@ impl Digest {
         }
     }
 
-    fn fact(&mut self, fact: &Fact) {
-        self.text(fact.in_log());
-        self.json(&(fact, &fact.moves, &fact.uncollected, &fact.gap));
+    fn event(&mut self, event: &ClusterEvent) {
+        self.text(event.in_log());
+        self.json(&(&event.code, event.is_warning, event.is_resolved, &event.daemons, &event.group));
+        self.json(&(&event.moves, &event.uncollected, &event.gap));
     }
 
     fn json(&mut self, value: &impl Serialize) {

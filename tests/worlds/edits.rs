@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use maestro::cluster::PluginConfig;
+use maestro::facts::catalog::daemon_settings::CommandRejected;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Interval;
 
@@ -61,8 +62,7 @@ fn a_producer_that_cannot_be_deleted_goes_on_as_it_is() {
         .commands_since(begin_us)
         .filter(|sent| sent.daemon == owner && sent.command.verb == Verb::PrdcrDel);
     assert!(tries.count() <= 5);
-    let told = world.history.told(" refuses ").len();
-    assert_eq!(told, 1);
+    assert_eq!(world.history.count::<CommandRejected>(), 1);
     world.skip_convergence_check();
 }
 

@@ -1,6 +1,9 @@
 //! What operators say of daemons: who is out of service, and who is to be left alone.
 
 use maestro::cluster::Exemption;
+use maestro::facts::catalog::collection::{Obstacle, ProducersNotCollected};
+use maestro::facts::catalog::daemons::ClusterPaused;
+use maestro::facts::catalog::events::daemons::ExternalChangeReverted;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::status::{Maestro, Status, Verdict};
 
@@ -67,8 +70,9 @@ fn what_somebody_does_to_a_paused_daemon_stays_until_the_pause_ends() {
     assert_eq!(world.history.commands_since(begin_us).count(), 0);
     world.end_pauses();
     world.run_for(5 * SECOND_US);
-    assert_eq!(world.history.told("sampler-3 has started plugin meminfo1 again, which somebody had stopped").len(), 1);
-    assert_eq!(world.history.told("which somebody had").len(), 1, "and nothing else");
+    let reverted = world.history.reported::<ExternalChangeReverted>();
+    let [ExternalChangeReverted { daemon, subject, was_changed: false }] = reverted[..] else { panic!("{reverted:?}") };
+    assert_eq!((daemon, subject.as_deref()), (&sampler, Some("plugin meminfo1")));
     world.run_for(10 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
@@ -109,9 +113,11 @@ fn while_everything_is_paused_nobody_takes_over_and_the_status_says_so() {
     assert_eq!(world.history.commands_since(begin_us).count(), 0);
     let status = told(&world);
     assert_eq!(status.verdict(0), Verdict::Critical);
-    let matters = status.assessment.matters.iter().map(|fact| fact.line()).collect::<String>();
-    assert!(matters.contains("All daemons are paused"), "{matters}");
-    assert!(matters.contains("Their aggregator is down, and nobody takes over"), "{matters}");
+    let conditions = &status.assessment.matters;
+    assert!(conditions.iter().any(|condition| condition.code == ClusterPaused::CODE), "{conditions:#?}");
+    let uncollected = conditions.iter().filter_map(|condition| condition.details.get::<ProducersNotCollected>());
+    let obstacles: Vec<String> = uncollected.map(|uncollected| uncollected.obstacle.key()).collect();
+    assert!(obstacles.contains(&Obstacle::FailoverPaused.key()), "{conditions:#?}");
     world.restart(&name("l1-agg-2"));
     world.stop_maestro();
     world.start_maestro();

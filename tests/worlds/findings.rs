@@ -3,32 +3,40 @@
 use std::collections::BTreeSet;
 
 use maestro::cluster::Cluster;
-use maestro::facts::Fact;
+use maestro::facts::Code;
+use maestro::facts::catalog::daemon_settings::{DuplicateProducers, DuplicateUpdaters, SetNamesWillChange};
+use maestro::facts::catalog::events::balancing::GroupBalanced;
+use maestro::facts::catalog::events::daemons::{LogRotationIneffective, SettingUnsupported, Unsupported};
+use maestro::facts::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
+use maestro::facts::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::Imitation;
 
 use super::clusters::{fixture, generated, read, written};
-use super::invariants::FOUND;
+use super::invariants::FINDINGS;
 use super::scenarios::{calm, name};
 use super::world::{SECOND_US, World};
 
 /// A finding is told when it has lasted for ten seconds, and aggregators are probed each second.
 const TOLD_WITHIN_US: u64 = 25 * SECOND_US;
 
-/// What was found, all of which is meant to be.
-fn found(world: &mut World) -> Vec<String> {
-    world.history.violations.retain(|violation| !violation.contains(FOUND));
-    let facts = world.history.facts.iter().map(|(_, fact)| fact);
-    facts.filter(|fact| fact.key.starts_with("found")).map(Fact::line).collect()
+/// Returns the codes of all findings so far, and excuses them, because these tests cause them on purpose.
+fn found(world: &mut World) -> Vec<Code> {
+    for code in &FINDINGS {
+        world.history.excuse_findings(code);
+    }
+    let started = world.history.facts.iter().filter(|(_, event)| !event.is_resolved);
+    started.map(|(_, event)| event.code.clone()).filter(|code| FINDINGS.contains(code)).collect()
 }
 
 fn lasting(world: &World) -> usize {
     world.status().findings.len()
 }
 
-/// The lines in which a group was said to be balanced, with the time.
-fn balanced(world: &World, group: &str) -> Vec<(u64, String)> {
-    world.history.told(&format!("{group} is balanced: "))
+/// Returns each report that a group is balanced, with its time.
+fn balanced<'w>(world: &'w World, group: &str) -> Vec<(u64, &'w GroupBalanced)> {
+    let all = world.history.events_of::<GroupBalanced>().map(|(at_us, _, balanced)| (at_us, balanced));
+    all.filter(|(_, balanced)| balanced.group == group).collect()
 }
 
 fn with_schema(schema: &str) -> Cluster {
@@ -43,28 +51,30 @@ fn a_storage_policy_that_stores_nothing_is_told_once_until_the_configuration_cha
     let mut world = World::new(1, Imitation::Main, with_schema("laodavg"));
     world.start_maestro();
     world.run_for(300 * SECOND_US);
-    let mistyped = "storage policy csv-loadavg of l2-agg stores nothing: none of the metric sets there has the schema \
-                    `laodavg`; did you mean `loadavg`?";
-    assert_eq!(found(&mut world), [mistyped]);
+    assert_eq!(found(&mut world), [StoragePolicyMatchesNothing::CODE]);
     assert_eq!(lasting(&world), 1);
     world.configure(with_schema("loadavg"));
     world.run_for(60 * SECOND_US);
     assert_eq!((found(&mut world).len(), lasting(&world)), (1, 0));
     world.configure(with_schema("laodavg"));
     world.run_for(60 * SECOND_US);
-    assert_eq!(found(&mut world), [mistyped; 2]);
+    assert_eq!(found(&mut world), [StoragePolicyMatchesNothing::CODE; 2]);
+    for StoragePolicyMatchesNothing { groups, policy, mismatch, .. } in world.history.reported() {
+        assert_eq!((groups.folded().as_str(), policy.as_str()), ("l2-agg", "csv-loadavg"));
+        assert_eq!((mismatch.field, mismatch.pattern.as_str()), (MatchedField::Schema, "laodavg"));
+        assert_eq!(mismatch.suggestion.as_deref(), Some("loadavg"));
+    }
     world.configure(with_schema("loadavg"));
     world.assert_converges();
 }
 
 #[test]
 fn levels_that_tick_together_are_told_as_long_as_they_do() {
-    let together = "an updater of l1-agg-[1-3],l2-agg ticks at the same instant as the level below, and misses up to 29 % \
-                    of the samples: leave `offset` out: then each level fetches some 150 ms after the one below";
     let mut world = World::new(1, Imitation::Main, read(&written("basic-current")));
     world.start_maestro();
     world.run_for(TOLD_WITHIN_US);
-    assert_eq!(found(&mut world), [together]);
+    assert_eq!(found(&mut world), [UpdaterOffsetConflict::CODE]);
+    assert_eq!(world.history.reported::<UpdaterOffsetConflict>()[0].groups.folded(), "l1-agg-[1-3],l2-agg");
     world.kill(&name("sampler-3"));
     world.run_for(300 * SECOND_US);
     assert_eq!((found(&mut world).len(), lasting(&world)), (1, 1), "it lasts, and is told once");
@@ -84,7 +94,7 @@ fn a_restart_of_all_samplers_is_no_reason_to_doubt_the_configuration() {
     world.run_for(100 * SECOND_US);
     samplers.iter().for_each(|sampler| world.restart(sampler));
     world.run_for(100 * SECOND_US);
-    assert_eq!(found(&mut world), [""; 0]);
+    assert_eq!(found(&mut world), []);
     world.assert_converges();
 }
 
@@ -104,10 +114,9 @@ fn what_somebody_added_by_hand_is_named_once_and_left_alone() {
         updater("mine").iter().for_each(|command| world.meddle(aggregator, command));
     }
     world.run_for(TOLD_WITHIN_US);
-    let updaters = "updaters on l1-agg-[1-3] fetch what maestro's updaters fetch, too (mine): that costs twice. No \
-                    maestro has made them, so maestro leaves them alone; `updtr_stop name=mine`, then `updtr_del \
-                    name=mine` ends that for mine";
-    assert_eq!(found(&mut world), [updaters]);
+    assert_eq!(found(&mut world), [DuplicateUpdaters::CODE]);
+    let duplicates = world.history.reported::<DuplicateUpdaters>()[0];
+    assert_eq!([duplicates.aggregators.folded(), duplicates.updaters.folded()], ["l1-agg-[1-3]", "mine"]);
 
     let twin = command(Verb::PrdcrAdd, "twin").with(Attribute::Type, "active").with(Attribute::Xprt, "sock");
     let twin = twin.with(Attribute::Host, "node-5").with(Attribute::Port, 10002).with(Attribute::Interval, 1_000_000);
@@ -115,8 +124,9 @@ fn what_somebody_added_by_hand_is_named_once_and_left_alone() {
     [twin, start].iter().chain(&updater("other")).for_each(|command| world.meddle(&aggregators[0], command));
     world.run_for(TOLD_WITHIN_US);
     let told = found(&mut world);
-    let producer = "producers on l1-agg-1 collect from the same daemons as maestro's producers (twin): ";
-    assert!(told.len() == 2 && told.iter().any(|line| line.starts_with(producer)), "{told:#?}");
+    assert_eq!(told, [DuplicateUpdaters::CODE, DuplicateProducers::CODE]);
+    let duplicates = world.history.reported::<DuplicateProducers>()[0];
+    assert_eq!([duplicates.aggregators.folded(), duplicates.producers.folded()], ["l1-agg-1", "twin"]);
     world.run_for(300 * SECOND_US);
     assert_eq!(found(&mut world), told);
     let updaters: BTreeSet<_> = world.updaters_on(&aggregators[0]).into_keys().collect();
@@ -150,7 +160,7 @@ fn what_maestros_have_made_is_no_stranger() {
     group.producers.insert(producer.name.clone(), producer);
     world.configure(renamed);
     world.run_for(100 * SECOND_US);
-    assert_eq!(found(&mut world), [""; 0]);
+    assert_eq!(found(&mut world), []);
     world.assert_converges();
 }
 
@@ -167,10 +177,10 @@ fn the_names_of_sets_that_a_restart_would_change_are_told_before() {
     }
     world.start_maestro();
     world.run_for(60 * SECOND_US);
-    let told = "the metric sets of sampler-[1-4] will get other names when the daemons restart: `n1/meminfo` becomes \
-                `sampler-1/meminfo1`, because plugin meminfo1 will be configured as the YAML says. To keep the names, \
-                write them as `instance` and `producer` into its `config`";
-    assert_eq!(found(&mut world), [told]);
+    assert_eq!(found(&mut world), [SetNamesWillChange::CODE]);
+    let SetNamesWillChange { daemons, plugin, current, future } = world.history.reported::<SetNamesWillChange>()[0];
+    assert_eq!((daemons.folded().as_str(), plugin.as_str()), ("sampler-[1-4]", "meminfo1"));
+    assert_eq!([current, future], ["n1/meminfo", "sampler-1/meminfo1"]);
     let sets = |world: &World, sampler: usize| {
         let daemon = world.network.daemon(world.host(&samplers[sampler - 1])).unwrap();
         daemon.directory_sets(world.now_us()).into_iter().map(|set| set.instance).collect::<Vec<_>>()
@@ -219,9 +229,10 @@ fn producers_that_deliver_nothing_do_not_keep_a_group_from_being_balanced() {
     world.start_maestro();
     world.run_for(30 * SECOND_US);
     let told = balanced(&world, "l1-agg-[1-3]");
-    let expected = "l1-agg-[1-3] is balanced: l1-agg-1 3, l1-agg-2 3, l1-agg-3 2; 1 of them is not connected: \
-                    node-3-10002; 1 of them has no metric sets: node-7-10002";
-    assert_eq!(told.iter().map(|(_, line)| line.as_str()).collect::<Vec<_>>(), [expected]);
+    let [(_, GroupBalanced { loads, not_connected, without_sets, .. })] = told[..] else { panic!("{told:?}") };
+    let loads: Vec<(&str, usize)> = loads.iter().map(|each| (each.aggregator.as_str(), each.producers)).collect();
+    assert_eq!(loads, [("l1-agg-1", 3), ("l1-agg-2", 3), ("l1-agg-3", 2)]);
+    assert_eq!([not_connected.folded(), without_sets.folded()], ["node-3-10002", "node-7-10002"]);
     assert_eq!(balanced(&world, "l2-agg").len(), 1);
     world.assert_converges();
 }
@@ -238,8 +249,9 @@ fn what_an_ldmsd_does_not_do_with_its_logs_is_told_once() {
         let mut world = World::new(1, imitation, cluster);
         world.start_maestro();
         world.run_for(200 * SECOND_US);
-        assert_eq!(world.history.told("writes no log file").len(), 1);
-        assert_eq!(world.history.told("does not get its `log_levels`").len(), told);
+        assert_eq!(world.history.count::<LogRotationIneffective>(), 1);
+        let unsupported = world.history.reported::<SettingUnsupported>();
+        assert_eq!(unsupported.iter().filter(|each| each.setting == Unsupported::LogLevels).count(), told);
         assert_eq!(world.status().refusals, []);
         world.assert_converges();
     }

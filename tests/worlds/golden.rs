@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use maestro::cluster::{Cluster, Relations};
+use maestro::cluster::{Cluster, Relations, Removal};
 use maestro::controller::Rebalance;
 use maestro::ctrl::stories_told;
-use maestro::facts::{Fact, LoggedEvent};
+use maestro::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
+use maestro::facts::{ClusterEvent, Condition, LoggedEvent};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Interval;
 use maestro::runtime::nothing_yet;
@@ -35,15 +36,16 @@ fn cluster(edits: &[(&str, &str)]) -> Cluster {
     cluster.unwrap_or_else(|| panic!("{diagnostics:?}"))
 }
 
-/// What was told, as the operator reads it: how grave it is, the line of the log, and the names that its event has.
-fn line(fact: &Fact) -> String {
+/// What was told, as the operator reads it: the severity, the code, the text and the names.
+fn line(fact: &ClusterEvent) -> String {
     let event = LoggedEvent::from(fact);
     let moves = event.moves.iter().map(|one| format!("{} -> {}: {}", one.from, one.to, one.producers.folded()));
     let names = [event.daemons.folded()].into_iter().chain(moves).chain([event.uncollected.folded()]);
     let names: Vec<String> = names.filter(|names| !names.is_empty()).collect();
     let names = if names.is_empty() { String::new() } else { format!("  [{}]", names.join("; ")) };
     let severity = if event.is_warning { "WARNING" } else { "normal " };
-    format!("{severity}  {}{names}", event.text)
+    let resolved = if event.is_resolved { " (resolved)" } else { "" };
+    format!("{severity}  {}{resolved}  {}{names}", event.code, event.text)
 }
 
 /// A world, and what its operators have been told.
@@ -378,11 +380,15 @@ fn statuses() {
         silent: None,
     };
     let with = |maestros: Vec<Maestro>| Status { maestros, ..status.clone() };
-    let ill = |trouble: &str| {
-        let mut status = status.clone();
-        status.configuration.trouble = Some(trouble.to_owned());
-        status
-    };
+    let mut from_older_release = status.clone();
+    from_older_release.configuration.trouble = Some("the new configuration removes 3 of 4 samplers".to_owned());
+    let mut held_back = status.clone();
+    let smaller = self::cluster(&[("node-[1-4]", "node-[1-2]"), ("h-[1-4]", "h-[1-2]")]);
+    let origin = ConfigOrigin::File("orion.yaml".into());
+    let condition =
+        Condition::from(ConfigHeldBack { origin, removal: Removal::between(&cluster, &smaller), pid: 4711 });
+    held_back.configuration.trouble = Some(condition.what.clone());
+    held_back.configuration.condition = Some(condition);
     let silent = vec![Answer { maestro: name("adm-2"), status: Err("no answer".to_owned()) }];
     let nothing = |reason| Status { at_ms: status.at_ms, ..nothing_yet(Some("orion"), &name("adm-1"), reason).status };
     let mut empty = with(vec![maestro(1, true, None)]);
@@ -401,6 +407,7 @@ fn statuses() {
         let uncollected = (1..).zip(all).map(|(number, why)| Uncollected {
             why,
             cause: String::new(),
+            cause_key: String::new(),
             is_out_of_service: false,
             is_first: false,
             aggregator: Some(name("agg-1")),
@@ -418,7 +425,8 @@ fn statuses() {
         ("nobody leads", with(vec![maestro(2, true, None), maestro(3, true, None)]), vec![], &cluster),
         ("the only one is suspended", with(vec![maestro(1, true, Some("etcd does not answer"))]), vec![], &cluster),
         ("one of two cannot be asked", without_some, silent, &cluster),
-        ("a configuration is held back", ill("the new configuration removes 3 of 4 samplers"), vec![], &cluster),
+        ("a configuration is held back", held_back, vec![], &cluster),
+        ("a release without codes holds a configuration back", from_older_release, vec![], &cluster),
         ("there is no configuration", empty, vec![], &no_groups),
         ("nothing is known yet", nothing("etcd does not answer"), vec![], &no_groups),
         ("there are no aggregators", samplers_only, vec![], &no_groups),

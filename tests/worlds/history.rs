@@ -1,12 +1,14 @@
 //! What has happened in a world, as far as the invariants ask for it.
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::facts::{Fact, Tone};
+use maestro::facts::{ClusterEvent, Code};
 use maestro::ldmsd::Command;
 use maestro::notation::Name;
 use maestro::simulation::Sample;
 
+use super::invariants::unexpected_finding;
 use super::repetitions::Repetitions;
 
 /// Prints what happens, for looking at one seed.
@@ -17,8 +19,8 @@ pub(crate) struct History {
     trace: bool,
     /// Commands that reached a daemon and were not mere questions.
     pub(crate) commands: Vec<Sent>,
-    /// What operators were told.
-    pub(crate) facts: Vec<(u64, Fact)>,
+    /// The events that were reported, including the start of each condition.
+    pub(crate) facts: Vec<(u64, ClusterEvent)>,
     /// When something was last done to a daemon, or ended.
     pub(crate) disturbed_us: BTreeMap<Name, u64>,
     pub(crate) maestro_started_us: u64,
@@ -160,16 +162,31 @@ impl History {
         self.commands.iter().rev().take_while(move |sent| sent.at_us >= at_us)
     }
 
-    /// The lines that operators were told and that hold these words, with their times.
-    pub(crate) fn told(&self, words: &str) -> Vec<(u64, String)> {
-        let lines = self.facts.iter().map(|(at_us, fact)| (*at_us, fact.line()));
-        lines.filter(|(_, line)| line.contains(words)).collect()
+    /// Returns the events that were built from the catalog entry `T`, with their times and details. If `T` is a
+    /// condition, this includes the events for its end.
+    pub(crate) fn events_of<T: Any>(&self) -> impl Iterator<Item = (u64, &ClusterEvent, &T)> {
+        self.facts.iter().filter_map(|(at_us, event)| Some((*at_us, event, event.details.get::<T>()?)))
+    }
+
+    /// Returns the details of [`History::events_of`].
+    pub(crate) fn reported<T: Any>(&self) -> Vec<&T> {
+        self.events_of().map(|(_, _, details)| details).collect()
+    }
+
+    /// Returns how many events were built from the catalog entry `T`.
+    pub(crate) fn count<T: Any>(&self) -> usize {
+        self.events_of::<T>().count()
     }
 
     /// Returns the lines of all warnings and alarms that were reported, whatever their wording.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let facts = self.facts.iter().map(|(_, fact)| fact);
-        facts.filter(|fact| matches!(fact.tone, Tone::Alarm | Tone::Warning)).map(Fact::line).collect()
+        self.facts.iter().filter(|(_, event)| event.is_warning).map(|(_, event)| event.line()).collect()
+    }
+
+    /// Removes the violations for the findings with this code so far, because the test has caused them on purpose.
+    pub(crate) fn excuse_findings(&mut self, code: &Code) {
+        let label = unexpected_finding(code);
+        self.violations.retain(|violation| !violation.contains(&label));
     }
 
     /// When the last thing happened that an operator or a daemon would have noticed.

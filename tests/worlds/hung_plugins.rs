@@ -2,18 +2,19 @@
 //!
 //! A simulated daemon that gets such a command exits, which fails the test.
 
+use maestro::facts::catalog::daemon_settings::PluginChangeDeferred;
+use maestro::facts::catalog::events::daemons::PluginSamplesLost;
+use maestro::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginStopped};
 use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::{Conditions, Hang, Imitation};
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
-use super::invariants::FOUND;
+use super::plugins::{Problem, problem, problems, recoveries};
 use super::scenarios::name;
-use super::wording::{PLUGIN_RECOVERED, PLUGIN_STOPPED};
 use super::world::{SECOND_US, World};
 
 const ALL_VERSIONS: [Imitation; 3] = [Imitation::V45, Imitation::Main, Imitation::V44];
-const HANGS: &str = "plugin loadavg hangs on node-2";
 
 /// [`TREE`] with a thread of its own for loadavg.
 fn exclusive() -> String {
@@ -37,17 +38,18 @@ fn recover(world: &mut World) {
     world.run_for(30 * SECOND_US);
 }
 
-fn problems(world: &World) -> Vec<String> {
-    let mut problems: Vec<String> = world.status().findings.iter().map(|fact| fact.what.clone()).collect();
-    problems.sort();
-    problems
+fn loadavg_hangs() -> Problem {
+    problem(PluginHung::CODE, "loadavg", "node-2")
 }
 
 /// Asserts that the status reports the withheld change, which the invariants would count as unexpected.
 fn assert_change_is_withheld(world: &mut World) {
-    let withheld = "changes to plugin loadavg are withheld on node-2".to_owned();
+    let withheld = problem(PluginChangeDeferred::CODE, "loadavg", "node-2");
     assert!(problems(world).contains(&withheld), "{:?}", problems(world));
-    world.history.violations.retain(|violation| !(violation.contains(FOUND) && violation.contains(&withheld)));
+    for deferred in world.history.reported::<PluginChangeDeferred>() {
+        assert_eq!((deferred.plugin.as_str(), deferred.daemons.folded().as_str()), ("loadavg", "node-2"));
+    }
+    world.history.excuse_findings(&PluginChangeDeferred::CODE);
 }
 
 fn assert_only_loadavg_is_missing(world: &World, since_us: u64) {
@@ -62,15 +64,16 @@ fn a_hung_plugin_is_reported_and_the_other_plugins_lose_nothing() {
         let begin_us = world.now_us();
         hang_loadavg(&mut world, Hang::InTransaction);
         world.run_for(120 * SECOND_US);
-        assert_eq!(problems(&world), [HANGS]);
-        assert!(world.status().findings[0].doing.contains("restart"), "{:?}", world.status().findings);
+        assert_eq!(problems(&world), [loadavg_hangs()]);
         assert_eq!(world.verdict().0, Verdict::Critical);
         assert_only_loadavg_is_missing(&world, begin_us);
-        assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
+        assert_eq!(recoveries(&world).len(), 0);
 
         recover(&mut world);
-        assert_eq!(problems(&world), [""; 0]);
-        assert_eq!(world.history.told(&format!("plugin loadavg {PLUGIN_RECOVERED}")).len(), 1);
+        assert_eq!(problems(&world), []);
+        let recovered = recoveries(&world);
+        let [recovery] = recovered[..] else { panic!("{recovered:?}") };
+        assert_eq!(recovery.details.get::<PluginHung>().unwrap().plugin, "loadavg");
         world.assert_converges();
     }
 }
@@ -81,9 +84,13 @@ fn a_plugin_in_the_thread_of_a_hung_one_is_not_reported_as_stopped() {
         let mut world = running(imitation, TREE);
         hang_loadavg(&mut world, Hang::InTransaction);
         world.run_for(120 * SECOND_US);
-        assert_eq!(problems(&world), [HANGS, "plugin meminfo is blocked on node-2"], "{imitation:?}");
-        assert_eq!(world.history.told(PLUGIN_STOPPED), []);
-        assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
+        assert_eq!(
+            problems(&world),
+            [problem(PluginBlocked::CODE, "meminfo", "node-2"), loadavg_hangs()],
+            "{imitation:?}"
+        );
+        assert_eq!(world.history.count::<PluginStopped>(), 0);
+        assert_eq!(recoveries(&world).len(), 0);
         world.assert_converges();
     }
 }
@@ -94,7 +101,7 @@ fn a_plugin_that_hangs_in_its_first_sample_is_reported() {
     hang_loadavg(&mut world, Hang::InTransaction);
     world.start_maestro();
     world.run_for(40 * SECOND_US);
-    assert_eq!(problems(&world), [HANGS, "plugin meminfo is blocked on node-2"]);
+    assert_eq!(problems(&world), [problem(PluginBlocked::CODE, "meminfo", "node-2"), loadavg_hangs()]);
     world.assert_converges();
 }
 
@@ -104,7 +111,7 @@ fn on_4_5_a_plugin_that_hangs_before_its_transaction_gets_no_stop() {
     let begin_us = world.now_us();
     hang_loadavg(&mut world, Hang::BeforeTransaction);
     world.run_for(120 * SECOND_US);
-    assert_eq!(problems(&world), ["plugin loadavg is blocked on node-2"]);
+    assert_eq!(problems(&world), [problem(PluginBlocked::CODE, "loadavg", "node-2")]);
     assert_only_loadavg_is_missing(&world, begin_us);
     world.configure(read(&exclusive().replace("schema: loadavg", "schema: load")));
     world.run_for(30 * SECOND_US);
@@ -120,8 +127,8 @@ fn on_4_5_a_plugin_that_fails_in_its_transaction_is_started_again() {
     let plugins_failing_in_transaction = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { plugins_failing_in_transaction, ..Conditions::default() });
     world.run_for(60 * SECOND_US);
-    assert_eq!(problems(&world), [format!("plugin loadavg {PLUGIN_STOPPED} on node-2")]);
-    assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
+    assert_eq!(problems(&world), [problem(PluginStopped::CODE, "loadavg", "node-2")]);
+    assert_eq!(recoveries(&world).len(), 0);
     recover(&mut world);
     world.run_for(60 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
@@ -167,7 +174,7 @@ fn a_maestro_that_starts_with_a_changed_configuration_finds_the_hung_plugin_firs
         world.configure(read(&TREE.replace("schema: loadavg", "schema: load")));
         world.start_maestro();
         world.run_for(40 * SECOND_US);
-        assert!(problems(&world).contains(&HANGS.to_owned()), "{imitation:?}: {:?}", problems(&world));
+        assert!(problems(&world).contains(&loadavg_hangs()), "{imitation:?}: {:?}", problems(&world));
         assert_change_is_withheld(&mut world);
         recover(&mut world);
         world.assert_converges();
@@ -182,7 +189,9 @@ fn a_plugin_is_not_said_to_sample_again_because_its_daemon_went_down() {
     world.run_for(30 * SECOND_US);
     world.kill(&name("node-2"));
     world.run_for(20 * SECOND_US);
-    assert_eq!(world.history.told(PLUGIN_RECOVERED), []);
-    assert_eq!(world.history.told("plugin loadavg was not sampling: about").len(), 1, "the loss is still counted");
+    assert_eq!(recoveries(&world).len(), 0);
+    let losses = world.history.events_of::<PluginSamplesLost>();
+    let losses: Vec<_> = losses.map(|(_, event, lost)| (lost.plugin.as_str(), event.gap.is_some())).collect();
+    assert_eq!(losses, [("loadavg", true)], "the loss is still counted");
     world.assert_converges();
 }

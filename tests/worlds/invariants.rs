@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::cluster::{AggregatorGroup, whole_of};
 use maestro::desired::{Change, Subject};
-use maestro::facts::Fact;
+use maestro::facts::catalog::events::balancing::HandoverStarted;
+use maestro::facts::catalog::events::daemons::CommandAccepted;
+use maestro::facts::catalog::{daemon_settings, daemons, metric_sets, storage};
+use maestro::facts::{ClusterEvent, Code, Condition};
 use maestro::notation::Name;
 
 use super::agent::PROBE_DEADLINE_US;
@@ -18,8 +21,6 @@ const TAKEOVER_US: u64 = 50 * MS_US;
 const ARRIVAL_US: u64 = 5 * MS_US;
 /// What is said to be lost has been missing within this time.
 const LOST_LATELY_US: u64 = 30 * SECOND_US;
-/// A mistake in the configuration was found.
-pub(crate) const FOUND: &str = "found without a cause";
 /// What hung must be collected elsewhere after the probe's deadline and this.
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 /// So long after a host has come back, its peers are told to connect anew.
@@ -28,6 +29,40 @@ const DEAD_CONNECTIONS_END_US: u64 = 15 * SECOND_US;
 const LOOKED_UP_TWICE_US: u64 = 30 * SECOND_US;
 /// An aggregator that was disturbed may be waiting for trust for so long.
 const LONGEST_TRUST_DELAY_US: u64 = 310 * SECOND_US;
+
+/// The conditions that report a mistake in the configuration or on a daemon. No fault of a world may cause one.
+pub(crate) const FINDINGS: [Code; 13] = [
+    daemon_settings::CommandIneffective::CODE,
+    daemon_settings::ConflictingWriter::CODE,
+    daemon_settings::DuplicateProducers::CODE,
+    daemon_settings::DuplicateUpdaters::CODE,
+    daemon_settings::OptionNeedsRestart::CODE,
+    daemon_settings::PluginChangeDeferred::CODE,
+    daemon_settings::SetDeletionDeferred::CODE,
+    daemon_settings::SetNamesWillChange::CODE,
+    daemons::ClockSkew::CODE,
+    metric_sets::UpdaterMatchesNothing::CODE,
+    metric_sets::UpdaterOffsetConflict::CODE,
+    storage::StoragePolicyCrashes::CODE,
+    storage::StoragePolicyMatchesNothing::CODE,
+];
+
+/// The conditions whose loss is in a store, so that they can be true while all samples arrive.
+const STORAGE_LOSSES: [Code; 8] = [
+    metric_sets::SetsNotPulled::CODE,
+    storage::DecompositionNoRows::CODE,
+    storage::DecompositionRequired::CODE,
+    storage::SchemaMismatch::CODE,
+    storage::StoragePolicyMatchesNothing::CODE,
+    storage::StoreMetricMissing::CODE,
+    storage::StoreNotWriting::CODE,
+    storage::StoreStalled::CODE,
+];
+
+/// Returns the label of the violation for one of the [`FINDINGS`].
+pub(crate) fn unexpected_finding(code: &Code) -> String {
+    format!("unexpected {code}:")
+}
 
 /// Checked while faults happen.
 impl World {
@@ -203,40 +238,39 @@ impl World {
         }
     }
 
-    /// A refusal is told once, and each end of what was told is told too.
-    pub(crate) fn check_fact(&mut self, fact: &Fact) {
-        const DOWN: [&str; 4] = ["; trying again", "; no other of ", "; others take its ", "; no producer has to move"];
-        const OUT_OF_REACH: [&str; 2] = ["maestro is cut off from it", "maestro may be cut off from them"];
-        const UP: [&str; 4] = [" answers now", " has restarted: ", " is back", " answers again"];
-        let line = fact.line();
-        let is_stored_nowhere = fact.what.contains(" store");
-        if fact.lost.is_some()
-            && !is_stored_nowhere
+    /// A new condition must have a cause: it reports no loss while all samples arrive, and no mistake of an operator.
+    pub(crate) fn check_condition(&mut self, condition: &Condition) {
+        if condition.lost.is_some()
+            && !STORAGE_LOSSES.contains(&condition.code)
             && self.samples_missing(self.now_us().saturating_sub(LOST_LATELY_US)).is_empty()
         {
-            self.violation(format!("said to be lost while everything arrives: {line}"));
+            self.violation(format!("said to be lost while everything arrives: {}", condition.line()));
         }
-        if fact.key.starts_with("found") {
-            self.violation(format!("{FOUND}: {line}"));
+        if FINDINGS.contains(&condition.code) {
+            self.violation(format!("{} {}", unexpected_finding(&condition.code), condition.line()));
         }
-        let Some(daemon) = fact.names.first().cloned() else { return };
-        let has = |words: &[&str]| words.iter().any(|words| line.contains(words));
-        if let Some((_, refused)) = line.split_once(" refuses ") {
-            let (subject, answer) = refused.split_once(": `").unwrap();
-            let code = answer.split_once("` answered ").unwrap().1.split(' ').next().unwrap().to_owned();
-            if self.history.refused.insert((daemon, subject.to_owned()), code.clone()) == Some(code) {
-                self.violation(format!("told again: {line}"));
+    }
+
+    /// A rejection is reported once, and a daemon that was reported as down is reported as up again.
+    pub(crate) fn check_event(&mut self, event: &ClusterEvent) {
+        let Some(daemon) = event.daemons.first().cloned() else { return };
+        if let Some(rejected) = event.details.get::<daemon_settings::CommandRejected>() {
+            let error = rejected.reply.split(' ').next().unwrap().to_owned();
+            if self.history.refused.insert((daemon, rejected.subject.clone()), error.clone()) == Some(error) {
+                self.violation(format!("told again: {}", event.line()));
             }
-        } else if let Some((_, subject)) = line.split_once(" has accepted ") {
-            self.history.refused.remove(&(daemon, subject.to_owned()));
-        } else if line.starts_with("handing over ") {
+        } else if let Some(accepted) = event.details.get::<CommandAccepted>() {
+            self.history.refused.remove(&(daemon, accepted.subject.clone()));
+        } else if let Some(handover) = event.details.get::<HandoverStarted>() {
             // Another move is another stop.
-            let from = &fact.moves[0].from;
+            let from = &handover.moving.from;
             self.history.refused.retain(|(daemon, subject), _| daemon != from || !subject.starts_with("stop "));
-        } else if has(&DOWN) || has(&OUT_OF_REACH) {
-            self.history.down.insert(daemon);
-        } else if has(&UP) {
-            self.history.down.remove(&daemon);
+        } else if [daemons::SamplerDown::CODE, daemons::AggregatorDown::CODE].contains(&event.code) {
+            if event.is_resolved {
+                self.history.down.remove(&daemon);
+            } else {
+                self.history.down.insert(daemon);
+            }
         }
     }
 }

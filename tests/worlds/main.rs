@@ -45,5 +45,4 @@ mod standby;
 mod status;
 mod subscriptions;
 mod truth;
-mod wording;
 mod world;

@@ -1,13 +1,14 @@
 //! Somebody else changes what no daemon shows.
 
+use maestro::facts::catalog::daemon_settings::ConflictingWriter;
+use maestro::facts::catalog::events::daemons::WriterConflictEnded;
+use maestro::facts::catalog::events::failover::StuckSetsReconnect;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Name;
 use maestro::simulation::daemon::Imitation;
 
 use super::clusters::fixture;
-use super::invariants::FOUND;
 use super::scenarios::{calm, name};
-use super::wording::CONFLICT_ENDED;
 use super::world::{SECOND_US, World};
 
 /// Samplers are probed every ten seconds.
@@ -64,12 +65,12 @@ fn a_conflict_is_reported_as_ended_after_a_quiet_period() {
     let mut world = calm(2, fixture("basic-current"));
     keep_changing_interval(&mut world, &name("sampler-3"));
     world.run_for(400 * SECOND_US);
-    assert_eq!(world.history.told(CONFLICT_ENDED), []);
+    assert_eq!(world.history.count::<WriterConflictEnded>(), 0);
 
     // The quiet period of 10 minutes starts when the last backoff ends, about 2 minutes after the last change.
     world.run_for(400 * SECOND_US);
 
-    assert_eq!(world.history.told(CONFLICT_ENDED).len(), 1);
+    assert_eq!(world.history.count::<WriterConflictEnded>(), 1);
     assert_eq!(world.faults_of_state(), [""; 0]);
     // The other writer's longer interval stayed in effect during the backoff, which the final checks count as loss.
     world.skip_convergence_check();
@@ -80,12 +81,16 @@ fn another_fight_is_told_after_the_first_contested_daemon_has_died() {
     let mut world = calm(2, fixture("basic-current"));
     for (number, sampler) in [(1, name("sampler-3")), (2, name("sampler-4"))] {
         keep_changing_interval(&mut world, &sampler);
-        assert_eq!(world.history.told("undoes again and again").len(), number);
-        assert_eq!(world.history.told(CONFLICT_ENDED), [], "a dead daemon does not show that the conflict has ended");
+        assert_eq!(world.history.count::<ConflictingWriter>(), number);
+        assert_eq!(
+            world.history.count::<WriterConflictEnded>(),
+            0,
+            "a dead daemon does not show that the conflict has ended"
+        );
         world.kill(&sampler);
         world.run_for(SECOND_US);
     }
-    world.history.violations.retain(|violation| !violation.contains(FOUND));
+    world.history.excuse_findings(&ConflictingWriter::CODE);
     world.assert_converges();
 }
 
@@ -104,7 +109,7 @@ fn a_copy_that_stands_still_because_somebody_has_collected_its_producer_twice_is
     // The level above gets nothing new from the other one.
     world.start_maestro();
     world.run_for(60 * SECOND_US);
-    assert_eq!(world.history.told("the fetches hang").len(), 1);
+    assert_eq!(world.history.count::<StuckSetsReconnect>(), 1);
     assert_eq!(world.samples_missing(world.now_us() - 10 * SECOND_US), [""; 0]);
     world.assert_converges();
 }

@@ -1,5 +1,6 @@
 //! Memory for metric sets decides who takes a producer, never whether.
 
+use maestro::facts::catalog::events::balancing::GroupBalanced;
 use maestro::simulation::daemon::Conditions;
 
 use super::clusters::{TREE, read};
@@ -29,8 +30,10 @@ fn producers_go_where_there_is_memory_for_them() {
     }
 }
 
-fn last_balance(world: &World) -> &str {
-    let mut balances =
-        world.history.facts.iter().filter_map(|(_, fact)| fact.what.strip_prefix("agg-[1-3] is balanced: "));
-    balances.next_back().unwrap()
+/// Returns the number of producers of each aggregator, from the last report that the group is balanced.
+fn last_balance(world: &World) -> String {
+    let reports = world.history.reported::<GroupBalanced>();
+    let last = reports.iter().rfind(|balanced| balanced.group == "agg-[1-3]").unwrap();
+    let loads: Vec<String> = last.loads.iter().map(|each| format!("{} {}", each.aggregator, each.producers)).collect();
+    loads.join(", ")
 }

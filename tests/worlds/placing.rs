@@ -1,5 +1,8 @@
 //! Who gets which producers, and when.
 
+use maestro::facts::catalog::daemon_settings::CommandRejected;
+use maestro::facts::catalog::events::daemons::CommandAccepted;
+use maestro::facts::catalog::events::failover::FailoverComplete;
 use maestro::ldmsd::Verb;
 use maestro::notation::{Interval, Portion};
 use maestro::simulation::daemon::{Conditions, Imitation};
@@ -90,12 +93,12 @@ fn the_end_of_a_refusal_is_told_although_the_daemon_has_restarted() {
     world.refuse(&refusing, Verb::PrdcrStartRegex);
     world.kill(&name("l1-agg-1"));
     world.run_for(10 * SECOND_US);
-    assert_eq!((world.history.told(" refuses ").len(), world.history.told(" has accepted ").len()), (1, 0));
+    assert_eq!((world.history.count::<CommandRejected>(), world.history.count::<CommandAccepted>()), (1, 0));
     world.accept(&refusing);
     world.kill(&refusing);
     world.restart(&refusing);
     world.run_for(20 * SECOND_US);
-    assert_eq!(world.history.told(" has accepted ").len(), 1);
+    assert_eq!(world.history.count::<CommandAccepted>(), 1);
     world.assert_converges();
 }
 
@@ -122,7 +125,9 @@ fn a_sampler_that_is_down_is_not_waited_for_after_a_loss() {
     world.run_for(10 * SECOND_US);
     world.kill(&name("l1-agg-2"));
     world.run_for(10 * SECOND_US);
-    assert_eq!(world.history.told("2 producers of aggregator l1-agg-2 are collected again").len(), 1);
+    let failovers = world.history.reported::<FailoverComplete>();
+    let failovers: Vec<_> = failovers.iter().map(|each| (each.aggregator.as_str(), each.producers)).collect();
+    assert_eq!(failovers, [("l1-agg-2", 2)]);
     let lost = world.status().groups[0].aggregators[1].state.clone();
     assert!(matches!(lost, DaemonState::Down { .. }), "{lost:?}");
     world.assert_converges();

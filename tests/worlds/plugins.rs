@@ -1,5 +1,8 @@
 //! What is said of plugins and stores is true, and what ldmsd gives up is put back.
 
+use maestro::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
+use maestro::facts::catalog::storage::SchemaMismatch;
+use maestro::facts::{ClusterEvent, Code};
 use maestro::ldmsd::Verb;
 use maestro::notation::Name;
 use maestro::simulation::daemon::{Conditions, Imitation};
@@ -9,9 +12,30 @@ use super::clusters::{TREE, read};
 use super::scenarios::{calm, name};
 use super::world::{SECOND_US, World};
 
-/// Everything that lasts, in the words of the operator.
-fn told(world: &World) -> Vec<String> {
-    world.status().findings.iter().map(|fact| fact.what.clone()).collect()
+/// What identifies a condition, apart from its text.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Problem {
+    code: Code,
+    object: String,
+    /// As a hostlist.
+    daemons: String,
+}
+
+pub(super) fn problem(code: Code, object: &str, daemons: &str) -> Problem {
+    Problem { code, object: object.to_owned(), daemons: daemons.to_owned() }
+}
+
+/// Returns the current conditions that the controller has raised, ordered by code.
+pub(super) fn problems(world: &World) -> Vec<Problem> {
+    let conditions = world.status().findings;
+    conditions.iter().map(|each| problem(each.code.clone(), &each.object, &each.daemons().folded())).collect()
+}
+
+/// Returns the events which report that a plugin is sampling again.
+pub(super) fn recoveries(world: &World) -> Vec<&ClusterEvent> {
+    let codes = [PluginBlocked::CODE, PluginHung::CODE, PluginIdle::CODE, PluginNoSamples::CODE, PluginStopped::CODE];
+    let events = world.history.facts.iter().map(|(_, event)| event);
+    events.filter(|event| event.is_resolved && codes.contains(&event.code)).collect()
 }
 
 fn with_failing(world: &mut World, daemon: &Name, plugins: &[&str]) {
@@ -21,10 +45,12 @@ fn with_failing(world: &mut World, daemon: &Name, plugins: &[&str]) {
 
 /// The samples that the stopped plugin cost are told once, and as many as are missing.
 fn assert_lost(world: &World, since_us: u64) {
-    let told: Vec<String> =
-        world.history.told("plugin loadavg samples again").into_iter().map(|(_, text)| text).collect();
+    let recovered = recoveries(world);
+    let [recovery] = recovered[..] else { panic!("{recovered:?}") };
+    assert_eq!(recovery.details.get::<PluginStopped>().unwrap().plugin, "loadavg");
+    let gap = recovery.gap.as_ref().unwrap();
     let (lost, _) = world.count_missing(since_us);
-    assert_eq!(told, [format!("plugin loadavg samples again: about {lost} samples of 1 sampler were lost")]);
+    assert_eq!((gap.samples, gap.samplers.len()), (lost, 1));
 }
 
 #[test]
@@ -37,7 +63,7 @@ fn a_plugin_that_an_error_has_stopped_samples_again_soon() {
     with_failing(&mut world, &node, &[]);
     world.run_for(60 * SECOND_US);
     let missing = world.samples_missing(begin_us + 20 * SECOND_US);
-    assert_eq!((missing, told(&world)), (vec![], vec![]));
+    assert_eq!((missing, problems(&world)), (vec![], vec![]));
     assert_eq!(world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::Term).count(), 0);
     assert_lost(&world, begin_us);
     world.assert_converges();
@@ -67,15 +93,15 @@ fn a_plugin_that_keeps_failing_is_told_and_loaded_anew_once_only() {
     let begin_us = world.now_us();
     with_failing(&mut world, &node, &["loadavg"]);
     world.run_for(20 * SECOND_US);
-    assert_eq!(told(&world), ["plugin loadavg has stopped on node-2"]);
+    assert_eq!(problems(&world), [problem(PluginStopped::CODE, "loadavg", "node-2")]);
     assert_eq!(world.verdict(), (Verdict::Critical, "1 metric set does not arrive".to_owned()));
     world.run_for(120 * SECOND_US);
     let sent = |verb| world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb).count();
-    assert_eq!((sent(Verb::Term), told(&world).len()), (1, 1));
+    assert_eq!((sent(Verb::Term), problems(&world).len()), (1, 1));
     assert!(sent(Verb::Start) < 8, "{}", sent(Verb::Start));
     with_failing(&mut world, &node, &[]);
     world.run_for(200 * SECOND_US);
-    assert_eq!((told(&world), world.verdict().0), (vec![], Verdict::Ok));
+    assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
     assert_lost(&world, begin_us);
     world.assert_converges();
 }
@@ -87,7 +113,7 @@ fn a_node_without_the_device_of_a_plugin_is_no_alarm() {
     world.set_conditions(&name("node-3"), refusing);
     world.start_maestro();
     world.run_for(60 * SECOND_US);
-    assert_eq!(told(&world), ["plugin loadavg finds nothing to sample on node-3"]);
+    assert_eq!(problems(&world), [problem(PluginIdle::CODE, "loadavg", "node-3")]);
     assert_eq!(world.verdict(), (Verdict::Ok, "All 6 producers are collected".to_owned()));
     world.assert_converges();
 }
@@ -108,8 +134,11 @@ fn sets_with_other_metrics_than_the_first_are_said_not_to_be_stored() {
         let mut world = World::new(1, imitation, read(&two_kinds));
         world.start_maestro();
         world.run_for(60 * SECOND_US);
-        let (told, verdict) = (told(&world), world.verdict());
-        assert!(matches!(&told[..], [what] if what.contains("stored on top")), "{imitation:?}: {told:?}");
+        let conditions = world.status().findings;
+        let [condition] = &conditions[..] else { panic!("{imitation:?}: {conditions:?}") };
+        assert_eq!(condition.code, SchemaMismatch::CODE, "{imitation:?}");
+        assert_eq!(condition.details.get::<SchemaMismatch>().unwrap().site.aggregator, "top");
+        let verdict = world.verdict();
         assert!(verdict.0 == Verdict::Critical && verdict.1.ends_with("metric sets are not stored"), "{verdict:?}");
         world.skip_convergence_check();
     }

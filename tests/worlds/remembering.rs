@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::cluster::{Cluster, PluginConfig};
-use maestro::controller::CheckpointEntries;
+use maestro::controller::{CheckpointEntries, DaemonEntry};
 use maestro::desired::DaemonRecord;
+use maestro::facts::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::notation::{Name, Permission};
 use maestro::simulation::daemon::Imitation;
@@ -83,9 +84,9 @@ fn a_takeover_of_producers_notes_none_of_them() {
     world.kill(&name("l1-agg-2"));
     world.run_for(20 * SECOND_US);
     assert_eq!(world.entries.producers, before.producers);
-    for (daemon, mut record) in world.entries.daemons.clone() {
+    for (daemon, DaemonEntry { mut record, .. }) in world.entries.daemons.clone() {
         record.cfg_cntr = before.daemons[&daemon].cfg_cntr;
-        assert_eq!(record, before.daemons[&daemon], "{daemon}");
+        assert_eq!(record, before.daemons[&daemon].record, "{daemon}");
     }
     world.assert_converges();
 }
@@ -249,23 +250,21 @@ fn a_variable_that_left_the_environment_is_told_of_and_one_that_came_is_sent() {
         sampler.environment = variables.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
         cluster
     };
-    let told = |world: &World| world.history.told("has left").into_iter().map(|(_, line)| line).collect::<Vec<_>>();
     let mut world = left_alone(Imitation::Main, edited(&[("A", "1"), ("B", "2")]));
     let sent = sent_at_return(&mut world, |cluster| *cluster = edited(&[("B", "2"), ("C", "3")]));
     assert_eq!(sent, lines(&["sampler-1 env "]));
-    assert_eq!(
-        told(&world),
-        ["environment variable A has left the configuration of sampler-1, which keeps it until it restarts"]
-    );
+    let removal = world.history.reported::<RemovalNeedsRestart>();
+    let [RemovalNeedsRestart { daemon, subject }] = removal[..] else { panic!("{removal:?}") };
+    assert_eq!((daemon.as_str(), subject.as_str()), ("sampler-1", "environment variable A"));
     world.run_for(100 * SECOND_US);
     world.kill(&name("sampler-1"));
     world.run_for(SECOND_US);
     world.restart(&name("sampler-1"));
     world.run_for(20 * SECOND_US);
-    assert_eq!(told(&world).len(), 1);
+    assert_eq!(world.history.count::<RemovalNeedsRestart>(), 1);
     world.stop_maestro();
     sent_at_return(&mut world, |_| {});
-    assert_eq!(told(&world).len(), 1, "it has restarted without the variable");
+    assert_eq!(world.history.count::<RemovalNeedsRestart>(), 1, "it has restarted without the variable");
     world.assert_converges();
 }
 
@@ -407,10 +406,11 @@ fn left_by(noted: &str) -> World {
     for (key, value) in serde_json::from_str::<BTreeMap<String, serde_json::Value>>(noted).unwrap() {
         match *key.split('/').collect::<Vec<&str>>() {
             ["daemons", daemon] => {
-                let record: DaemonRecord = serde_json::from_value(value).unwrap();
+                let mut entry: DaemonEntry = serde_json::from_value(value).unwrap();
                 // It was another run of the daemon.
-                let DaemonRecord { pid, cfg_cntr, .. } = here.daemons[&name(daemon)];
-                world.entries.daemons.insert(name(daemon), DaemonRecord { pid, cfg_cntr, ..record });
+                let DaemonRecord { pid, cfg_cntr, .. } = here.daemons[&name(daemon)].record;
+                entry.record = DaemonRecord { pid, cfg_cntr, ..entry.record };
+                world.entries.daemons.insert(name(daemon), entry);
             }
             ["producers", group, part] => {
                 let belonging = serde_json::from_value(value).unwrap();

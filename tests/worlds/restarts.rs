@@ -1,12 +1,12 @@
 //! Whole levels that restart, together and one by one, again and again: the last time costs what the first did.
 
+use maestro::facts::catalog::events::failover::CrashLoop;
 use maestro::notation::Name;
 
 use super::clusters::{TREE, read};
 use super::deletions::with_two_tops;
 use super::scenarios::{calm, name};
 use super::seeds::try_all;
-use super::wording::CRASH_LOOP;
 use super::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
@@ -38,7 +38,7 @@ fn all_aggregators_that_restart_together_are_configured_at_once_each_time() {
         aggregators().iter().for_each(|daemon| world.restart(daemon));
     });
     assert!(lost.iter().all(|of_round| *of_round <= lost[0] + 1), "{lost:?}");
-    assert_eq!(world.history.told(CRASH_LOOP), []);
+    assert_eq!(world.history.count::<CrashLoop>(), 0);
     assert_eq!(world.end(), [""; 0]);
 }
 
@@ -54,7 +54,7 @@ fn aggregators_that_restart_one_after_the_other_are_configured_at_once_each_time
         }
     });
     assert!(lost.iter().all(|of_round| *of_round <= lost[0] + 2), "{lost:?}");
-    assert_eq!(world.history.told(CRASH_LOOP), []);
+    assert_eq!(world.history.count::<CrashLoop>(), 0);
     assert_eq!(world.end(), [""; 0]);
 }
 

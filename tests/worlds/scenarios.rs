@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::cluster::{Cluster, Endpoint};
+use maestro::facts::catalog::daemon_settings::CommandRejected;
+use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
+use maestro::facts::catalog::events::daemons::CommandAccepted;
+use maestro::facts::catalog::events::failover::CrashLoop;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::notation::{Interval, Name};
 use maestro::simulation::daemon::Imitation;
@@ -10,7 +14,6 @@ use maestro::status::Verdict;
 
 use super::clusters::{TREE, fixture, generated, read};
 use super::history::Sent;
-use super::wording::{CRASH_LOOP, HANDOVER};
 use super::world::{SECOND_US, World};
 
 /// A world in which all is well.
@@ -92,8 +95,8 @@ fn an_aggregator_that_returns_gets_its_work_back_without_a_lost_sample() {
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.lost_samples(returned_us), [""; 0]);
-        let moved = world.history.facts.iter().filter(|(_, fact)| fact.what.contains(" went from "));
-        let moved = moved.flat_map(|(_, fact)| &fact.moves).map(|moving| moving.producers.len());
+        let handovers = world.history.reported::<HandoverComplete>();
+        let moved = handovers.iter().map(|handover| handover.moving.producers.len());
         assert_eq!(moved.sum::<usize>(), 4, "its own four, nobody else");
         assert_eq!(world.history.violations, [""; 0]);
         world.assert_converges();
@@ -175,7 +178,8 @@ fn a_daemon_that_dies_whenever_it_is_configured_is_left_alone_until_the_configur
         world.restart(&dying);
         world.run_for(SECOND_US);
     }
-    assert_eq!(world.history.told(&format!("has died 4 times {CRASH_LOOP}")).len(), 1);
+    let crash_loops = world.history.reported::<CrashLoop>();
+    assert!(matches!(crash_loops[..], [CrashLoop { daemon, crashes: 4, .. }] if *daemon == dying), "{crash_loops:?}");
     let told_us = world.now_us();
     world.run_for(8 * SECOND_US);
     let sent_since = |world: &World, since_us| {
@@ -205,7 +209,7 @@ fn an_aggregator_that_flaps_moves_its_producers_a_few_times_only() {
         world.restart(&flapping);
         world.run_for(9 * SECOND_US);
     }
-    let moves = world.history.told(HANDOVER).len();
+    let moves = world.history.count::<HandoverStarted>();
     // Two aggregators hand over at each return, and the first few returns are forgiven.
     assert!((1..=8).contains(&moves), "{moves} moves in ten minutes");
     let size = world.controller_size();
@@ -231,8 +235,7 @@ fn what_a_daemon_refuses_is_told_once_tried_seldom_and_stops_nothing_else() {
             let tries = commands.iter().filter(|tried| *tried == command).count();
             assert!((5..=8).contains(&tries), "{command}: {tries} tries in two minutes");
         }
-        let told = world.history.told(" refuses ").len();
-        assert!(told >= 1);
+        assert!(world.history.count::<CommandRejected>() >= 1);
         let (of_producer, _) = running(&mut world, "l2-agg");
         assert_eq!(of_producer.len(), 3, "producers run in spite of {verb}");
         let others = world.faults_of_state();
@@ -289,22 +292,24 @@ fn an_address_that_a_daemon_cannot_listen_on_is_not_said_to_work_before_it_does(
     world.network.taken_ports.insert(port);
     world.start_maestro();
     world.run_for(100 * SECOND_US);
-    let told = |world: &World| -> Vec<String> {
-        let told = world.history.told("listener").into_iter().map(|(_, line)| line);
-        told.filter(|line| line.starts_with(&*daemon)).collect()
-    };
-    let first = told(&world);
-    assert!(first.len() == 1 && first[0].contains("answered 8"), "{first:#?}");
+    let subject = format!("listener sock:{port}");
+    let counts = |world: &World| (world.history.count::<CommandRejected>(), world.history.count::<CommandAccepted>());
+    assert_eq!(counts(&world), (1, 0));
+    let rejected = world.history.reported::<CommandRejected>()[0];
+    assert_eq!((rejected.daemons.first(), &rejected.subject), (Some(&daemon), &subject));
+    assert!(rejected.reply.starts_with("8 "), "{rejected:?}");
     // The port is free again: only another run of the daemon listens there.
     world.network.taken_ports.clear();
     world.run_for(100 * SECOND_US);
-    assert_eq!(told(&world), first);
+    assert_eq!(counts(&world), (1, 0));
     world.kill(&daemon);
     world.run_for(SECOND_US);
     world.restart(&daemon);
     let begin_us = world.now_us();
     world.run_for(20 * SECOND_US);
-    assert_eq!(told(&world), [first[0].clone(), format!("{daemon} has accepted listener sock:{port}")]);
+    assert_eq!(counts(&world), (1, 1));
+    let accepted = world.history.reported::<CommandAccepted>()[0];
+    assert_eq!((&accepted.daemon, &accepted.subject), (&daemon, &subject));
     let is_tried = |sent: &&Sent| sent.daemon == daemon && sent.command.verb == Verb::Listen;
     assert_eq!(world.history.commands_since(begin_us).filter(is_tried).count(), 1);
     world.assert_converges();

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use maestro::facts::catalog::collection::Obstacle;
+use maestro::facts::catalog::metric_sets::SetsNotReady;
 use maestro::notation::Name;
 use maestro::simulation::daemon::Imitation;
 use maestro::status::{DaemonState, Uncollected, Why};
@@ -136,8 +138,9 @@ fn a_daemon_that_keeps_the_name_of_a_set_for_nobody_is_told_to_be_restarted() {
     world.run_for(SECOND_US);
     world.restart(&owner);
     world.run_for(40 * SECOND_US);
-    let told: Vec<String> = world.status().findings.iter().map(|fact| fact.line()).collect();
-    assert!(told.iter().any(|line| line.contains(" on top") && line.contains("restart its service")), "{told:?}");
+    let conditions = world.status().findings;
+    let mut not_ready = conditions.iter().filter_map(|condition| condition.details.get::<SetsNotReady>());
+    assert!(not_ready.any(|not_ready| not_ready.aggregator == "top"), "{conditions:?}");
     world.kill(&name("top"));
     world.restart(&name("top"));
     world.run_for(30 * SECOND_US);
@@ -274,9 +277,9 @@ plugins: {{ meminfo: {{ interval: 1s }} }}
 fn daemons_that_nobody_takes_are_told_with_what_keeps_them_out() {
     let mut world = advertising("regex: \"compute.*\", ", "to: \"agg-[1-2]\"");
     world.skip_convergence_check();
-    let told = "agg-[1-2] has no advertisement of theirs, or no `prdcr_listen` takes them: it has `regex: compute.*`. \
-                Another host may have the same name: `hostname` tells.";
-    assert_eq!(uncollected(&world)[0].cause, told);
+    let filters = vec!["`regex: compute.*`".to_owned()];
+    let obstacle = Obstacle::NoAdvertisement { group: name("agg-[1-2]"), filters };
+    assert_eq!(uncollected(&world)[0].cause_key, obstacle.key());
 }
 
 #[test]
@@ -285,8 +288,7 @@ fn daemons_that_know_only_the_lost_aggregator_are_told_so() {
     assert_eq!(uncollected(&world), []);
     world.kill(&name("agg-1"));
     world.run_for(30 * SECOND_US);
-    let cause = &uncollected(&world)[0].cause;
-    assert!(cause.contains("name all of the group in `advertise`"), "{cause}");
+    assert_eq!(uncollected(&world)[0].cause_key, Obstacle::NotAdvertisedToLiveAggregator.key());
     world.skip_convergence_check();
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use maestro::cluster::Cluster;
+use maestro::facts::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Name;
 use maestro::simulation::daemon::Imitation;
@@ -136,13 +137,14 @@ fn what_is_subscribed_to_no_more_is_told_of_once() {
     let mut world = calm(1, fixture("streams-current"));
     world.configure(without_subscriptions());
     world.run_for(20 * SECOND_US);
-    let told = |world: &World| -> Vec<String> {
-        world.history.told("which keeps it until it restarts").into_iter().map(|(_, line)| line).collect()
+    let told = |world: &World| -> Vec<(Name, String)> {
+        let removals = world.history.reported::<RemovalNeedsRestart>();
+        removals.iter().map(|removal| (removal.daemon.clone(), removal.subject.clone())).collect()
     };
     let first = told(&world);
     assert_eq!(first.len(), 2 * 3, "{first:#?}");
-    let expected = "subscription stream kokkos-perf-data .* has left the configuration of l1-agg-2, which keeps it until it restarts";
-    assert!(first.iter().any(|line| line == expected), "{first:#?}");
+    let expected = (name("l1-agg-2"), "subscription stream kokkos-perf-data .*".to_owned());
+    assert!(first.contains(&expected), "{first:#?}");
     world.run_for(100 * SECOND_US);
     assert_eq!(told(&world), first);
     // What comes back is not complained of any more, and sent again for those who have come meanwhile.

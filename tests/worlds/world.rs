@@ -16,7 +16,7 @@ use maestro::agent::Batch;
 use maestro::cluster::{Cluster, Exemptions};
 use maestro::controller::{CheckpointEntries, Controller, Event, Now, Settings};
 use maestro::desired::Inventory;
-use maestro::facts::Fact;
+use maestro::facts::{Condition, ConditionId};
 use maestro::ldmsd::{Command, Numbering, Verb};
 use maestro::notation::Name;
 use maestro::simulation::VirtualCluster;
@@ -63,7 +63,7 @@ pub(crate) struct World {
     controller: Option<Controller>,
     /// What maestro has noted, which outlives it.
     pub(crate) entries: CheckpointEntries,
-    facts: BTreeMap<String, Fact>,
+    facts: BTreeMap<ConditionId, Condition>,
     /// What the daemons may have of former configurations, as far as the present maestro can know.
     former: BTreeMap<Name, Inventory>,
     /// The commands that the present run of each daemon has carried out, whoever sent them.
@@ -130,7 +130,7 @@ pub(crate) enum Happening {
 #[derive(Debug, Default)]
 pub(crate) struct Instance {
     controller: Option<Controller>,
-    facts: BTreeMap<String, Fact>,
+    facts: BTreeMap<ConditionId, Condition>,
     agents: BTreeMap<Name, Agent>,
 }
 

@@ -10,6 +10,7 @@ mod past;
 use std::collections::BTreeSet;
 
 use maestro::desired::undeletable;
+use maestro::facts::catalog::events::daemons::AggregatorShared;
 use maestro::ldmsd::Attribute;
 use maestro::notation::Name;
 use maestro::simulation::daemon::Imitation;
@@ -70,7 +71,7 @@ fn made_right(past: &Past, imitation: Imitation, within_us: u64) -> Result<World
     }
     prop_assert!(!hands_over(&world), "producers are handed over for ever");
     world.run_for(within_us);
-    if !world.history.told("has the updaters of another cluster").is_empty() {
+    if world.history.count::<AggregatorShared>() > 0 {
         // Without notes, maestro may take what its predecessor left for another cluster's, and leaves that alone.
         return Err(TestCaseError::reject("taken for another cluster"));
     }

@@ -4,7 +4,7 @@ use maestro::controller::{CheckpointEntries, Event, SourceView};
 use maestro::facts::Facts;
 use maestro::notation::Name;
 use maestro::peers::{Coordinator, Liveness, Role, Steps, TRY_INTERVAL};
-use maestro::store::{LiveMember, Topic};
+use maestro::store::{Absence, LiveMember, Topic};
 
 use super::super::world::{Happening, MS_US, SECOND_US, World};
 use super::board::{Board, Call, LEASE_US};
@@ -52,7 +52,7 @@ pub(crate) enum Message {
 impl Member {
     fn liveness(&self, now_us: u64) -> Liveness {
         let is_valid = self.since_revision > 0 && now_us < self.valid_until_us;
-        let doubt = (!is_valid).then(|| "the board was not reached in time".to_owned());
+        let doubt = (!is_valid).then(|| Absence::Unknown("the board was not reached in time".to_owned()));
         Liveness { since_revision: self.since_revision, live: self.live.clone(), doubt }
     }
 }

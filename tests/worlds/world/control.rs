@@ -6,7 +6,7 @@ use std::sync::Arc;
 use maestro::agent;
 use maestro::cluster::Cluster;
 use maestro::controller::{Action, CheckpointWrite, Controller, Event};
-use maestro::facts::{Fact, Measured};
+use maestro::facts::{ClusterEvent, Measured};
 
 use super::super::agent::Agent;
 use super::super::history::Wrong;
@@ -119,10 +119,13 @@ impl World {
                 }
             }
             Action::WriteCheckpoint(write) => self.note(write),
-            Action::Emit(fact) => self.take_fact(fact),
+            Action::Emit(event) => self.record_event(event),
             Action::SetConditions(all) => {
                 let before = std::mem::replace(&mut self.facts, all.clone());
-                all.into_iter().filter(|(key, _)| !before.contains_key(key)).for_each(|(_, fact)| self.take_fact(fact));
+                for condition in all.values().filter(|condition| !before.contains_key(&condition.id())) {
+                    self.check_condition(condition);
+                    self.record_event(condition.started());
+                }
             }
             Action::Publish { daemon, source } => self.publish_source(daemon, source),
         }
@@ -144,12 +147,12 @@ impl World {
         }
     }
 
-    fn take_fact(&mut self, fact: Fact) {
-        self.history.log(self.network.now_us, || format!("told: {}", fact.line()));
-        self.check_fact(&fact);
-        if matches!(fact.measured, Some(Measured::Moves(_))) {
+    fn record_event(&mut self, event: ClusterEvent) {
+        self.history.log(self.network.now_us, || format!("{}: {}", event.code, event.line()));
+        self.check_event(&event);
+        if matches!(event.measured, Some(Measured::Moves(_))) {
             self.history.repetitions.forgive(self.network.now_us);
         }
-        self.history.facts.push((self.network.now_us, fact));
+        self.history.facts.push((self.network.now_us, event));
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use maestro::cluster::{UpdaterMode, whole_of};
-use maestro::desired::{Advertising, Assignment, DaemonConfig, DaemonRecord, Inventory, Roles, Run, Site};
+use maestro::controller::DaemonEntry;
+use maestro::desired::{Advertising, Assignment, DaemonConfig, Inventory, Roles, Run, Site};
 use maestro::ldmsd::{Numbering, Observation};
 use maestro::notation::Name;
 
@@ -86,7 +87,7 @@ impl World {
         let site = self.site();
         // Shares come and go without another configuration, and nobody can delete what has advertised itself.
         let lasts = |name: &&Name| whole_of(name).is_none() && !name.contains(':');
-        let noted = |(daemon, record): (&Name, &DaemonRecord)| {
+        let noted = |(daemon, record): (&Name, &DaemonEntry)| {
             let group = site.relations.group_of(daemon);
             let parts = self.entries.producers.iter().filter(|((of, _), _)| group == Some(of));
             let producers = parts.flat_map(|(_, part)| part.names.iter().filter(lasts).cloned()).collect();
