@@ -1,6 +1,7 @@
 //! The state behind alerts survives a restart of maestro and a change of leader.
 
 use maestro::cluster::Cluster;
+use maestro::facts::TOGETHER_MS;
 use maestro::facts::catalog::daemons::SamplerDown;
 use maestro::facts::catalog::events::daemons::{Reconfiguration, SamplerRestarted};
 use maestro::notation::Name;
@@ -10,7 +11,7 @@ use maestro::status::{Answer, DaemonState, Maestro, Status, Verdict};
 
 use super::clusters::{fixture, generated};
 use super::scenarios::{calm, name};
-use super::world::{SECOND_US, World};
+use super::world::{MS_US, SECOND_US, World};
 
 /// Returns the status of all running instances, as operators see it.
 fn joined_status(world: &mut World) -> Status {
@@ -99,6 +100,8 @@ fn down_since_survives_a_change_of_leader() {
     let daemons = ["sampler-1", "sampler-4", "sampler-8", "l1-agg-2"].map(name);
     for daemon in &daemons {
         world.kill(daemon);
+        // The status gives one time to samplers that fail together.
+        world.run_for(2 * TOGETHER_MS * MS_US);
     }
     world.run_for(30 * SECOND_US);
     let before = daemons.each_ref().map(|daemon| down_since_ms(&mut world, daemon));
