@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use maestro::facts::catalog::daemons::AggregatorDown;
 use maestro::simulation::site::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -112,7 +113,7 @@ impl World {
         for (index, member) in members.into_iter().enumerate() {
             let log = File::create(self.path(&format!("maestro-{index}.log"))).unwrap();
             let mut command = self.command(program);
-            command.args(["--cluster", "etcd.yaml", "--prefix", "bench"]).args(options);
+            command.args(["--cluster", "etcd.yaml", "--prefix", "bench", "--log-format", "json"]).args(options);
             command.args(member.iter().flat_map(|member| ["--member", member]));
             command.stdout(log.try_clone().unwrap()).stderr(log);
             self.maestros.push(Process::start(&mut command, "cargo builds it for this benchmark"));
@@ -191,10 +192,14 @@ impl World {
         let mut warned_of = BTreeMap::new();
         for index in 0..self.maestros.len() {
             let log = std::fs::read_to_string(self.path(&format!("maestro-{index}.log"))).unwrap();
-            for line in log.lines().filter(|line| line.contains("WARN")) {
-                let Some((_, after)) = line.split_once("aggregator ") else { continue };
-                let name = after.split([' ', ':', ',']).next().unwrap_or_default();
-                warned_of.entry(name.to_owned()).or_insert_with(|| line.to_owned());
+            for line in log.lines() {
+                let Ok(event) = serde_json::from_str::<serde_json::Value>(line) else { continue };
+                if event["level"] == "WARN"
+                    && event["code"] == AggregatorDown::CODE.as_str()
+                    && let Some(name) = event["daemons"].as_str()
+                {
+                    warned_of.entry(name.to_owned()).or_insert_with(|| line.to_owned());
+                }
             }
         }
         warned_of
