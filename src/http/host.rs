@@ -70,7 +70,7 @@ pub(super) async fn refuse_foreign(State(hosts): State<Arc<Hosts>>, request: Req
     if request.headers().get(HOST).is_none_or(|host| hosts.has(host.to_str().unwrap_or_default())) {
         return next.run(request).await;
     }
-    let text = "maestro does not answer under this name: use its address or the name of its machine, or start it with \
+    let text = "maestro does not accept this host name. Use its IP address or the name of its host, or start it with \
                 --listen NAME:PORT\n";
     (StatusCode::MISDIRECTED_REQUEST, text).into_response()
 }

@@ -70,7 +70,7 @@ impl Group {
 }
 
 /// Said of stores whose work no request shows.
-pub(super) const UNSEEN: &str = " (storing is not verified)";
+pub(super) const UNSEEN: &str = " (not verified)";
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Aggregator {
@@ -225,7 +225,7 @@ impl fmt::Display for Why {
             Why::Unknown => "the maestro instance for its group is not responding",
             Why::NoAggregator => "no aggregator of the group is up",
             Why::AggregatorSilent => "its aggregator is unresponsive, so collection cannot be confirmed",
-            Why::DaemonDown { reason } => return write!(f, "its daemon is down ({reason})"),
+            Why::DaemonDown { reason } => return write!(f, "the source is down ({reason})"),
             Why::NotConnected => "the aggregator is not connected",
             Why::NoSets => "connected, but the daemon has no metric sets",
             Why::NotReady => "the aggregator has not looked up the metric sets yet",

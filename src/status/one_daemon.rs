@@ -80,7 +80,7 @@ impl DaemonCondition {
     fn line(&self, now_ms: u64) -> String {
         let mut line = self.what.clone();
         if let Some(since_ms) = self.since_ms {
-            line += &format!(" ({})", lasting(now_ms.saturating_sub(since_ms)));
+            line += &format!(" (for {})", lasting(now_ms.saturating_sub(since_ms)));
         }
         if !self.doing.is_empty() {
             line += &format!(". {}", self.doing);

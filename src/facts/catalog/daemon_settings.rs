@@ -5,6 +5,14 @@ use super::wording::{list, plural};
 use crate::facts::{Condition, Phrase, Tone};
 use crate::notation::{Name, NameSet};
 
+/// Puts the daemon's text in a reply such as `22 (invalid value) text` in quotes.
+fn quote_text(reply: &str) -> String {
+    match reply.split_once(") ") {
+        Some((error, text)) => format!("{error}): \"{}\"", text.trim_end_matches('.')),
+        None => reply.to_owned(),
+    }
+}
+
 conditions! {
     /// Daemons reject a command for the same object with the same reply.
     COMMAND_REJECTED = CommandRejected {
@@ -27,12 +35,12 @@ conditions! {
         } else if command.starts_with("config ") {
             "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` in the YAML file."
         } else {
-            "maestro retries with backoff. Check the ldmsd log and the YAML file."
+            "maestro retries with backoff. Check the ldmsd log for the cause."
         };
         let effect = if *is_losing_rows { " Data is not being stored." } else { "" };
         let phrase = Phrase::new("daemon", &format!("rejected {subject}"), &format!("accepted {subject}"));
         Condition::per_daemon(tone, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
-            .advice(format!("`{command}` failed with error {}.{effect} {action}", reply.trim_end_matches('.')))
+            .advice(format!("`{command}` failed with error {}.{effect} {action}", quote_text(reply)))
             .object(subject)
             .key(format!("refused {subject}: {command} {reply}"))
     }

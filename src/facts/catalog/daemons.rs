@@ -42,7 +42,7 @@ impl Failover {
                     if *is_only_aggregator { "The group has no other aggregator" } else { "The whole group is down" };
                 format!("{group}, so {} {} not being collected.", many(*uncollected, "producer"), are(*uncollected))
             }
-            Failover::Withheld => format!("maestro has not moved {its} producers, which may still be collected."),
+            Failover::Withheld => format!("maestro has not started a failover."),
             Failover::NoActiveAggregator => "No other aggregator of the group is active.".to_owned(),
             Failover::Paused => format!("All daemons are paused, so {its} producers cannot fail over."),
             Failover::InProgress { last: None } => format!("The rest of the group is taking over {its} producers."),
@@ -99,7 +99,11 @@ conditions! {
         let down = count(aggregators);
         let mut reasons: Vec<String> = reasons.iter().map(|reason| explain_down_reason(reason)).collect();
         reasons.dedup();
-        let action = plural(down, "Check the host and restart its ldmsd.", "Check the hosts and restart their ldmsds.");
+        let action = if *failover == Failover::Withheld {
+            "Check the load on the host, and the network between it and maestro."
+        } else {
+            plural(down, "Check the host and restart its ldmsd.", "Check the hosts and restart their ldmsds.")
+        };
         Condition::per_daemon(tone, aggregators_of(group, "{are} down", "{are} up again"), aggregators, *now_ms)
             .advice(format!("{}. {} {action}", capital(&reasons.join("; ")), failover.describe(down)))
             .harmless(*has_spare)
@@ -112,7 +116,7 @@ conditions! {
     AGGREGATOR_RETURNING = AggregatorReturning { group: Name, aggregators: Cases, remaining_s: u64, now_ms: u64 } => {
         let its = plural(count(aggregators), "its", "their");
         Condition::per_daemon(Tone::Moving, aggregators_of(group, "{are} up again", ""), aggregators, *now_ms)
-            .advice(format!("maestro will move {its} producers back in {remaining_s} s."))
+            .advice(format!("{} producers will move back in {remaining_s} s.", capital(its)))
             .in_group(group)
             .object(group)
             .key(format!("back {group}"))
@@ -122,7 +126,7 @@ conditions! {
     AGGREGATOR_CANNOT_STORE = AggregatorCannotStore { group: Name, aggregators: Cases, now_ms: u64 } => {
         let its = plural(count(aggregators), "its", "their");
         Condition::per_daemon(Tone::Drained, aggregators_of(group, "cannot store data", ""), aggregators, *now_ms)
-            .advice(format!("maestro has moved {its} producers to the rest of the group until storing works again."))
+            .advice(format!("The rest of the group is collecting {its} producers until storing works again."))
             .in_group(group)
             .object(group)
             .key(format!("without work {group}"))
@@ -141,7 +145,7 @@ conditions! {
         let phrase = aggregators_of(group, "{are} drained", "");
         let condition = if *remaining > 0 {
             Condition::per_daemon(Tone::Moving, phrase, aggregators, *now_ms)
-                .advice(format!("{} {} still being handed over.", many(*remaining, "producer"), are(*remaining)))
+                .advice(format!("{} {} not handed over yet.", many(*remaining, "producer"), are(*remaining)))
         } else {
             let its = plural(count(aggregators), "its", "their");
             let advice = format!("The rest of the group is collecting {its} producers. {}", terms.join(" "));

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::configuration::SOURCE_KEY;
 use super::declare::conditions;
 use crate::facts::Condition;
-use crate::notation::words::capital;
 
 /// How long etcd may be unreachable before the overall result becomes `WARNING`: enough for a restart of etcd.
 pub const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
@@ -38,8 +37,8 @@ conditions! {
                  --ldms_config FILE`.".to_owned()
             }
         };
-        Condition::advisory("etcd is unavailable")
-            .advice(format!("{}. {effect}", capital(reason)))
+        Condition::advisory(reason)
+            .advice(effect)
             .resolution("etcd is available again")
             .key(SOURCE_KEY)
     }

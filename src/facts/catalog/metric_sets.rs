@@ -130,8 +130,8 @@ conditions! {
         let missing = sets.listed;
         sets.critical(format!("{aggregator} has run out of memory for metric sets"))
             .advice(format!(
-                "{missing} of {} {} not being collected. The ldmsd has {total_kb:.0} kB and needs about \
-                 {needed_kb:.0} kB. Restart it with {MORE_MEMORY}.",
+                "{missing} of {} {} not being collected, from {samplers}. The ldmsd has {total_kb:.0} kB and needs \
+                 about {needed_kb:.0} kB. Restart it with {MORE_MEMORY}.",
                 many(*offered, "set"),
                 are(missing)
             ))
@@ -183,8 +183,8 @@ conditions! {
         let count = many(sets.listed, "metric set");
         sets.critical(format!("{aggregator} is receiving no new samples for {count} from {samplers}"))
             .advice(format!(
-                "The samples reach the upstream aggregator, so {aggregator} is overloaded or holds stale copies of \
-                 the sets. Trace a node with `maestro_ctrl status NODE`."
+                "The samples reach the upstream aggregator, so {aggregator} may be overloaded or hold stale \
+                 copies of the sets. Trace a node with `maestro_ctrl status NODE`."
             ))
             .resolution(format!("{aggregator} is receiving new samples for all metric sets"))
             .in_group(group)

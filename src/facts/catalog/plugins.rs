@@ -8,7 +8,7 @@ use crate::notation::{Name, NameSet};
 /// Adds what all plugin conditions share. `state` is the part of the key between the plugin and the samplers.
 fn about(condition: Condition, plugin: &Name, samplers: &NameSet, state: &str) -> Condition {
     condition
-        .resolution(format!("plugin {plugin} is sampling again"))
+        .resolution(format!("plugin {plugin} is sampling again on {}", list(samplers)))
         .affecting(samplers)
         .object(plugin)
         .key(format!("found plugin {plugin} {state} on {}", list(samplers)))
@@ -19,8 +19,8 @@ conditions! {
     PLUGIN_STOPPED = PluginStopped { plugin: Name, samplers: NameSet, lost_sets: usize } => {
         let condition = Condition::critical(*lost_sets, format!("plugin {plugin} has stopped on {}", list(samplers)))
             .advice(
-                "ldmsd stops a plugin after one failed sample. maestro restarts the plugin with backoff. Check the \
-                 ldmsd log for the error.",
+                "The usual cause is a failed sample, after which ldmsd stops the plugin. maestro restarts the plugin \
+                 with backoff. Check the ldmsd log for the error.",
             );
         about(condition, plugin, samplers, "has stopped")
     }
@@ -61,7 +61,7 @@ conditions! {
     PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet } => {
         let what = format!("plugin {plugin} finds nothing to sample on {}", list(samplers));
         let condition = Condition::new(Tone::Well, what).advice(
-            "The plugin works on other nodes. This is normal if the device, mount or file that it reads is absent.",
+            "The plugin works on other nodes. No action is needed if the device, mount or file that it reads is absent.",
         );
         about(condition, plugin, samplers, "finds nothing to sample")
     }

@@ -10,7 +10,8 @@ pub fn explain_down_reason(published: &str) -> String {
         return match detail.strip_prefix("the connection broke: ") {
             Some(error) => os_error(error),
             None if detail == "the daemon closed the connection" => "connection closed".to_owned(),
-            None => format!("connection lost ({detail})"),
+            None if detail.starts_with("connection ") => detail.to_owned(),
+            None => format!("connection lost, {detail}"),
         };
     }
     let prefixes = ["cannot be reached: ", "does not answer: "];
@@ -59,7 +60,7 @@ mod tests {
             ("cannot be reached: cannot connect: Connection refused (os error 111)", "connection refused"),
             ("connection lost: the daemon closed the connection", "connection closed"),
             ("connection lost: the connection broke: Broken pipe (os error 32)", "broken pipe"),
-            ("connection lost: bad frame", "connection lost (bad frame)"),
+            ("connection lost: bad frame", "connection lost, bad frame"),
             ("does not answer: no answer to daemon_status within 1s 500ms", "no response within 1s 500ms"),
             ("does not answer: no answer within 1s, and the level above gets no samples", "no response within 1s"),
             ("cannot be reached: not connected within 5s while waiting for the host", "connection timed out after 5s"),

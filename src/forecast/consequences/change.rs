@@ -192,7 +192,7 @@ impl Consequence {
             Self::SamplesSkipped => "Samples that are taken between two updates are not collected.",
             Self::NoTakeover => "No other aggregator takes over the producers.",
             Self::KeepsRunning => "ldmsd keeps running with its current configuration until you stop it.",
-            Self::StopAfterHandover => "Stop ldmsd after maestro logs that the daemon has left the configuration.",
+            Self::StopAfterHandover => "Stop ldmsd after maestro logs that the daemon was removed (DAEMON_REMOVED).",
             Self::OldAddressInUse => {
                 "The old settings stay in use until the new ones work. Stop any ldmsd left at the old address."
             }

@@ -46,7 +46,10 @@ fn summary(first: &Condition, others: &[&Condition]) -> CodeSummary {
     let what = match &first.phrase {
         _ if others.is_empty() => first.what.clone(),
         Some(phrase) if others.iter().all(is_alike) => phrase.begun_anywhere(names.len()),
-        _ => format!("{}, and {}", first.what, many(others.len(), "similar condition")),
+        _ => match names.len() {
+            0 => format!("{} conditions of the same kind", others.len() + 1),
+            daemons => format!("{} conditions affect {}", others.len() + 1, many(daemons, "daemon")),
+        },
     };
     CodeSummary { code: first.code.clone(), tone, count: others.len() + 1, what, names }
 }

@@ -67,12 +67,12 @@ fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> 
     title.push("COLLECTS FROM".to_owned());
     let mut rows = vec![title];
     for group in &status.groups {
-        let alone = if group.aggregators.len() == 1 { ", no spare aggregator" } else { "" };
+        let alone = if group.aggregators.len() == 1 { " (no spare aggregator)" } else { "" };
         let stores = match group.stores.is_empty() {
             true => String::new(),
             false => {
                 let seen = if group.stores_unseen { UNSEEN } else { "" };
-                format!(", stores {}{seen}{alone}", fitted(&group.stores, None))
+                format!("{alone}, storage policies: {}{seen}", fitted(&group.stores, None))
             }
         };
         rows.push(vec![format!("level {}: {}{stores}", group.level, group.name)]);

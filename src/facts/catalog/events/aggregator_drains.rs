@@ -3,7 +3,7 @@
 use super::failover::{UNTIL_RESUMED, describe_paused_owners};
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::declare::events;
-use crate::facts::phrase::utc;
+use crate::facts::phrase::clock;
 use crate::notation::words::many;
 use crate::notation::{Name, NameSet};
 
@@ -22,7 +22,9 @@ impl DrainEffect {
     fn describe(self, aggregator: &Name) -> String {
         match self {
             DrainEffect::NoProducers => format!("{aggregator} has no producers, so you can safely stop it."),
-            DrainEffect::HandingOver(count) => format!("maestro is handing over its {}.", many(count, "producer")),
+            DrainEffect::HandingOver(count) => {
+                format!("maestro is handing over {} to the rest of the group.", many(count, "producer"))
+            }
             DrainEffect::Paused(count) => {
                 format!("{aggregator} is also paused, so it keeps its {} {UNTIL_RESUMED}.", many(count, "producer"))
             }
@@ -70,7 +72,7 @@ events! {
         effect: DrainEffect,
     } => {
         let cause = if *is_configured { "`drained: true` in the configuration" } else { "`maestro_ctrl drain`" };
-        let at = since_ms.map(|since_ms| format!(" at {}", utc(since_ms))).unwrap_or_default();
+        let at = since_ms.map(|since_ms| format!(" at {} UTC", clock(since_ms, 0))).unwrap_or_default();
         ClusterEvent::info(format!("aggregator {aggregator} was drained{at} by {cause}"))
             .advice(effect.describe(aggregator))
             .of([aggregator])

@@ -129,7 +129,7 @@ events! {
     /// subscribe to, while a daemon is paused, or during a `CONFLICTING_WRITER` condition.
     EXTERNAL_CHANGE = ExternalChangeDetected { daemon: Name } => {
         ClusterEvent::info(format!("{daemon} has received commands from another user or program"))
-            .advice("maestro is checking the daemon, and reverts any change to the settings in the YAML file.")
+            .advice("maestro is checking the daemon, and will restore any setting that differs from the configuration.")
             .of([daemon])
     }
 

@@ -92,11 +92,11 @@ fn is_down(aggregator: &Name, reason: &str) -> String {
 fn describe_failover(moves: &[Moving], paused: &NameSet) -> String {
     let count = many(moves.iter().map(|moving| moving.producers.len()).sum::<usize>(), "producer");
     let mut text = if let [only] = moves {
-        format!("maestro has reassigned its {count} to {}.", only.to)
+        format!("maestro has moved {count} to {}.", only.to)
     } else {
         let shares: Vec<String> =
             moves.iter().map(|moving| format!("{} to {}", moving.producers.len(), moving.to)).collect();
-        format!("maestro has reassigned its {count} ({}).", shares.join(", "))
+        format!("maestro has moved {count} ({}).", shares.join(", "))
     };
     if !paused.is_empty() {
         let verb = are(paused.len());
@@ -141,7 +141,7 @@ events! {
         let event = if *is_drained {
             ClusterEvent::info(format!("drained {}", is_down(aggregator, reason)))
         } else {
-            sentences.push("Check the host and its ldmsd.".to_owned());
+            sentences.push("Check the host and restart its ldmsd.".to_owned());
             ClusterEvent::warning(is_down(aggregator, reason))
         };
         ClusterEvent { moves: moves.clone(), ..event }
@@ -164,7 +164,7 @@ events! {
         is_only_aggregator: bool,
     } => {
         let cause = if *is_only_aggregator {
-            "Its group has no other aggregator".to_owned()
+            "The group has no other aggregator".to_owned()
         } else {
             format!("No other aggregator of {group} is up")
         };
@@ -173,7 +173,7 @@ events! {
             count => format!(", so data from {} ({}) is not being collected", many(count, "producer"), list(sources)),
         };
         ClusterEvent { uncollected: producers.clone(), ..ClusterEvent::warning(is_down(aggregator, reason)) }
-            .advice(format!("{cause}{effect}. Check the host and its ldmsd."))
+            .advice(format!("{cause}{effect}. Check the host and restart its ldmsd."))
             .of([aggregator])
             .in_group(group)
     }
@@ -229,7 +229,7 @@ events! {
     /// restart. Producers whose own daemon is down do not count.
     FAILOVER_COMPLETE = FailoverComplete { group: Name, aggregator: Name, producers: usize, elapsed: Duration } => {
         ClusterEvent::info(format!(
-            "{} of aggregator {aggregator} {} being collected again, {} after the failure",
+            "{} of aggregator {aggregator} {} being collected again, {} after the failover began",
             many(*producers, "producer"),
             are(*producers),
             in_tenths(*elapsed)
