@@ -117,7 +117,9 @@ async fn the_command_that_drain_offers_for_pasting_ends_the_drain_and_runs_nothi
         let offered = drained.split('`').nth(1).unwrap().replacen("maestro_ctrl", "\"$0\" --cluster etcd.yaml", 1);
         let pasted: Finished =
             site.command("sh").args(["-c", &offered, env!("CARGO_BIN_EXE_maestro_ctrl")]).output().unwrap().into();
-        assert_eq!(pasted.stdout, format!("no longer drained by command: {name}\n"), "{offered}: {pasted:?}");
+        assert!(pasted.code == Some(0) && pasted.stdout.contains(name), "{offered}: {pasted:?}");
+        let repeated = site.ctrl_json(&format!("--cluster etcd.yaml undrain --json -- {name}"));
+        assert_eq!(repeated["unchanged"]["count"], 1, "{offered} has not ended the drain");
         assert!(!site.path("made").exists(), "{offered}");
     }
 }

@@ -41,7 +41,7 @@ async fn every_command_does_its_work_and_keeps_its_exit_status_when_the_pipe_is_
         assert_eq!(exit_code_without_reader(&site, &line), Some(expected), "{command}");
     }
     assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 3, "the rollback is a third configuration");
-    assert_eq!(site.ctrl_ok("--cluster etcd.yaml undrain agg-1"), "no longer drained by command: agg-1\n");
+    assert_eq!(site.ctrl_json("--cluster etcd.yaml undrain agg-1 --json")["changed"]["names"], "agg-1");
     assert_eq!(exit_code_without_reader(&site, "--cluster etcd.yaml delete cluster --yes"), Some(0));
     assert!(store(&etcd).clusters().await.unwrap().is_empty());
 }

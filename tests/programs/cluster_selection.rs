@@ -4,16 +4,17 @@ use std::process::{Command, Stdio};
 
 use maestro::simulation::site::{Etcd, FreePort, Process, eventually};
 
-use crate::site::{Maestro, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, ran_in_own_network, store};
+use crate::site::{Maestro, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, has_line_with, ran_in_own_network, store};
 
 /// Changes of `cluster.yaml` that make it another cluster: the same names at other addresses.
 const OTHER_PORTS: [(&str, &str); 3] = [("10001", "11001"), ("10101", "11101"), ("10201", "11201")];
 
+/// Checks that a command fails with an error that contains all of `named`.
 #[track_caller]
-fn assert_refused(site: &Site, line: &str, reason: &str) {
+fn assert_refused(site: &Site, line: &str, named: &[&str]) {
     let finished = site.ctrl(line);
     assert_eq!(finished.code, Some(1), "{line}: {finished:?}");
-    assert!(finished.stderr.contains(reason), "{line}: {finished:?}");
+    assert!(has_line_with(&finished.stderr, named), "{line}: {finished:?}");
 }
 
 async fn is_paused(maestro: &Maestro) -> bool {
@@ -42,10 +43,11 @@ async fn an_address_and_an_etcd_of_different_clusters_stop_every_write_even_if_t
     let writes =
         ["pause", "drain agg-1", "rollback", "delete --yes --force", "--prefix cluster --ldms_config slower.yaml"];
     for command in writes {
-        assert_refused(&site, &format!("{mixed} {command}"), "does not use the etcd");
+        assert_refused(&site, &format!("{mixed} {command}"), &[&test.address, &production_etcd.endpoint()]);
     }
+    let test_address = test.address.clone();
     assert_eq!(test.end("TERM").await, Some(0));
-    assert_refused(&site, &format!("{mixed} pause"), "is run by another maestro");
+    assert_refused(&site, &format!("{mixed} pause"), &[&test_address, "`cluster`", "MAESTRO_ADDRESS"]);
     assert!(!is_paused(&production).await);
     assert_eq!(store(&production_etcd).editions("cluster").await.unwrap().len(), 2);
 
@@ -70,10 +72,10 @@ async fn a_prefix_or_a_yaml_file_of_another_cluster_stops_a_write() {
     let maestro = site.configured_maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]).await;
     let address = format!("MAESTRO_CLUSTER=etcd.yaml MAESTRO_ADDRESS={}", maestro.address);
 
-    assert_refused(&site, &format!("{address} --prefix test pause"), "runs the cluster `cluster`, not `test`");
-    assert_refused(&site, &format!("{address} --ldms_config test.yaml pause"), "describes other daemons");
+    assert_refused(&site, &format!("{address} --prefix test pause"), &[&maestro.address, "`cluster`", "`test`"]);
+    assert_refused(&site, &format!("{address} --ldms_config test.yaml pause"), &["test.yaml", "--address", "--prefix"]);
     let overwrite = "MAESTRO_PREFIX=cluster --cluster etcd.yaml --ldms_config test.yaml --max-removed 100";
-    assert_refused(&site, overwrite, "describes the cluster `test`");
+    assert_refused(&site, overwrite, &["test.yaml", "`test`", "`cluster`", "MAESTRO_PREFIX"]);
     assert!(!is_paused(&maestro).await);
     assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 1);
 
@@ -88,11 +90,15 @@ async fn delete_never_removes_another_cluster_than_the_one_that_is_named() {
     let etcd = site.start_etcd().await;
     site.load();
     for command in ["delete --prefix test --yes", "delete --yes", "delete test --yes"] {
-        assert_refused(&site, &format!("MAESTRO_PREFIX=test --cluster etcd.yaml {command}"), "no cluster `test`");
+        assert_refused(&site, &format!("MAESTRO_PREFIX=test --cluster etcd.yaml {command}"), &["`test`"]);
     }
     site.write("test.yaml", &OTHER_PORTS);
-    assert_refused(&site, "--cluster etcd.yaml --ldms_config test.yaml delete --yes", "describes other daemons");
-    assert_refused(&site, "--cluster etcd.yaml --dry-run delete cluster --yes", "nothing was done");
+    assert_refused(
+        &site,
+        "--cluster etcd.yaml --ldms_config test.yaml delete --yes",
+        &["test.yaml", "--address", "--prefix"],
+    );
+    assert_refused(&site, "--cluster etcd.yaml --dry-run delete cluster --yes", &["--dry-run"]);
     assert_eq!(store(&etcd).clusters().await.unwrap(), ["cluster"]);
     site.ctrl_ok("MAESTRO_PREFIX=test --cluster etcd.yaml delete cluster --yes");
     assert!(store(&etcd).clusters().await.unwrap().is_empty());
@@ -106,9 +112,9 @@ async fn discovery_does_not_choose_between_two_clusters() {
     let site = Site::without_daemons();
     site.write("test.yaml", &OTHER_PORTS);
     let production = site.configured_maestro(&["--ldms_config", "cluster.yaml", "--listen", "127.0.0.1:4411"]).await;
-    assert_refused(&site, "--ldms_config test.yaml pause", "describes other daemons");
+    assert_refused(&site, "--ldms_config test.yaml pause", &["test.yaml", "--address", "--prefix"]);
     let test = site.configured_maestro(&["--ldms_config", "test.yaml"]).await;
-    assert_refused(&site, "pause", &format!("--address {}", test.address));
+    assert_refused(&site, "pause", &[&format!("--address {}", test.address)]);
     site.ctrl_ok("--ldms_config test.yaml pause");
     assert_eq!((is_paused(&production).await, is_paused(&test).await), (false, true));
 }
@@ -125,7 +131,7 @@ async fn a_load_reaches_the_etcd_of_the_local_maestro_that_runs_the_cluster() {
     site.write("cluster.yaml", &[SLOWER]);
     site.ctrl_ok("--ldms_config cluster.yaml");
     site.write("test.yaml", &OTHER_PORTS);
-    assert_refused(&site, "--ldms_config test.yaml", "etcd at 127.0.0.1:2379");
+    assert_refused(&site, "--ldms_config test.yaml", &["127.0.0.1:2379"]);
     assert_eq!(store(&etcd).clusters().await.unwrap(), ["cluster"]);
     assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 2);
 }
@@ -136,7 +142,7 @@ async fn a_stale_namesake_in_the_default_etcd_is_not_written_instead_of_the_runn
         return;
     }
     let site = Site::without_daemons();
-    let _etcd = site.start_etcd().await;
+    let etcd = site.start_etcd().await;
     site.load();
     let mut default_etcd = site.command("etcd");
     default_etcd.args(["--data-dir", "default-etcd"]).stdout(Stdio::null()).stderr(Stdio::null());
@@ -145,9 +151,9 @@ async fn a_stale_namesake_in_the_default_etcd_is_not_written_instead_of_the_runn
     eventually("the default etcd has the cluster", PATIENCE, load).await;
     let maestro = site.configured_maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]).await;
     for command in ["--ldms_config cluster.yaml", "drain agg-1", "delete --yes"] {
-        assert_refused(&site, &format!("--prefix cluster {command}"), "does not use the etcd at 127.0.0.1:2379");
+        assert_refused(&site, &format!("--prefix cluster {command}"), &[&maestro.address, "127.0.0.1:2379"]);
     }
-    assert_refused(&site, "--ldms_config cluster.yaml", "Choose one with --cluster");
+    assert_refused(&site, "--ldms_config cluster.yaml", &[&etcd.endpoint(), "127.0.0.1:2379", "--cluster"]);
 
     // A spare instance with other options is not a second cluster.
     let spare = site.maestro(&WITH_ETCD);
@@ -167,7 +173,7 @@ async fn a_cluster_that_etcd_has_lost_can_be_loaded_through_another_address_of_t
     assert_eq!(first.end("TERM").await, Some(0));
     site.ctrl_ok("--cluster etcd.yaml delete cluster --yes");
     let mut maestro = site.maestro(&WITH_ETCD);
-    maestro.until("it runs from its copy", |status| status.configuration.trouble.is_some()).await;
+    maestro.until_condition("CONFIG_UNREADABLE").await;
     site.write_etcd_yaml("alias.yaml", &[etcd.endpoint().replace("127.0.0.1", "localhost")], "");
     site.ctrl_ok(&format!("--cluster alias.yaml --address {} --ldms_config cluster.yaml", maestro.address));
 }
@@ -180,7 +186,7 @@ async fn an_address_that_does_not_respond_does_not_lead_to_the_default_etcd() {
     let absent = FreePort::reserve();
     let finished = Site::without_daemons().ctrl(&format!("--address {} drain agg-1", absent.endpoint()));
     assert_eq!(finished.code, Some(1), "{finished:?}");
-    assert!(finished.stderr.contains("no maestro answers") && !finished.stderr.contains("etcd"), "{finished:?}");
+    assert!(finished.stderr.contains(&absent.endpoint()) && !finished.stderr.contains("etcd"), "{finished:?}");
 }
 
 #[tokio::test]
@@ -194,11 +200,13 @@ async fn a_drain_is_not_written_beside_a_maestro_that_sees_another_state_directo
     let mut maestro = site.maestro_behind(container, "mount --bind volume state", &WITH_FILE);
     maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
     let drain = format!("--address {} drain sampler-1", maestro.address);
-    assert_refused(&site, &drain, "in that container");
+    let state = site.path("state");
+    let named = [&maestro.address, state.to_str().unwrap()];
+    assert_refused(&site, &drain, &named);
 
     // maestro has run on the host before.
     assert!(Command::new("cp").arg("-a").args([site.path("volume/."), site.path("state")]).status().unwrap().success());
-    assert_refused(&site, &drain, "in that container");
+    assert_refused(&site, &drain, &named);
     assert!(!site.state_file("json").with_extension("drained").exists());
 }
 
@@ -210,8 +218,8 @@ async fn a_drain_that_the_running_maestro_does_not_apply_is_a_failure() {
     let mut maestro = site.configured_maestro(&WITH_ETCD).await;
     let others = [("sampler-[1-8]", "sampler-[9]"), ("NETWORK.[1-8]", "NETWORK.[9]")];
     site.save_unchecked(&etcd, &others).await;
-    maestro.until("the change is held back", |status| status.configuration.trouble.is_some()).await;
+    maestro.until_condition("CONFIG_HELD_BACK").await;
     let finished = site.ctrl("--cluster etcd.yaml drain sampler-9");
     assert_eq!((finished.code, finished.stdout.as_str()), (Some(1), ""), "{finished:?}");
-    assert!(finished.stderr.contains("has not applied it"), "{finished:?}");
+    assert!(has_line_with(&finished.stderr, &["sampler-9", "`maestro_ctrl status`"]), "{finished:?}");
 }

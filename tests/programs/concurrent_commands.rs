@@ -2,7 +2,9 @@
 
 use std::process::{Child, Stdio};
 
-use crate::site::{AGGREGATORS, Finished, Site, WITH_ETCD, WITH_FILE};
+use regex::Regex;
+
+use crate::site::{AGGREGATORS, Finished, Site, WITH_ETCD, WITH_FILE, has_line_with};
 
 fn run_together(site: &Site, lines: impl Iterator<Item = String>) -> Vec<Finished> {
     let start = |line: String| site.ctrl_command(&line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -22,7 +24,8 @@ async fn concurrent_drains_leave_a_group_its_last_aggregator() {
         for _ in 0..3 {
             let finished = run_together(&site, AGGREGATORS.iter().map(|name| format!("{place} drain {name}")));
             let refused: Vec<&Finished> = finished.iter().filter(|one| one.code != Some(0)).collect();
-            assert!(refused.len() == 1 && refused[0].stderr.contains("would drain all"), "{finished:?}");
+            assert!(refused.len() == 1 && refused[0].code == Some(1), "{finished:?}");
+            assert!(has_line_with(&refused[0].stderr, &["agg-[1-3]", "--force"]), "{finished:?}");
             site.ctrl_ok(&format!("{place} undrain agg-[1-3]"));
         }
     }
@@ -41,9 +44,10 @@ async fn concurrent_drains_are_all_stored_and_all_in_the_history() {
             run_together(&site, (first..first + 10).map(|n| format!("--cluster etcd.yaml drain sampler-{n}")));
         assert!(finished.iter().all(|one| one.code == Some(0)), "{finished:?}");
     }
-    assert_eq!(site.ctrl_ok("--cluster etcd.yaml history").matches("drained sampler-").count(), SAMPLERS);
-    let undrained = site.ctrl_ok("--cluster etcd.yaml undrain sampler-[1-120]");
-    assert_eq!(undrained, "no longer drained by command: sampler-[1-120]\n");
+    let history = site.ctrl_ok("--cluster etcd.yaml history");
+    assert_eq!(Regex::new(r"sampler-\d").unwrap().find_iter(&history).count(), SAMPLERS, "{history}");
+    let undrained = site.ctrl_json("--cluster etcd.yaml undrain sampler-[1-120] --json");
+    assert_eq!(undrained["changed"]["names"], "sampler-[1-120]");
 }
 
 #[tokio::test]
@@ -52,8 +56,9 @@ async fn a_drain_of_more_daemons_than_one_transaction_holds_is_stored_whole() {
     let _etcd = site.start_etcd().await;
     site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-150]"), ("NETWORK.[1-8]", "NETWORK.[101-250]")]);
     site.load();
-    assert!(site.ctrl_ok("--cluster etcd.yaml drain sampler-[1-150]").starts_with("drained: sampler-[1-150];"));
-    assert_eq!(site.ctrl_ok("--cluster etcd.yaml drain sampler-[1-150]"), "drained already: sampler-[1-150]\n");
+    let drain = "--cluster etcd.yaml drain sampler-[1-150] --json";
+    assert_eq!(site.ctrl_json(drain)["changed"]["names"], "sampler-[1-150]");
+    assert_eq!(site.ctrl_json(drain)["unchanged"]["names"], "sampler-[1-150]");
 }
 
 #[tokio::test]
@@ -63,10 +68,11 @@ async fn more_words_than_a_url_holds_get_the_answer_of_their_hostlist() {
     let ctrl = |line: &str| site.ctrl_ok(&format!("--address {} {line}", maestro.address));
     assert!(ctrl(&format!("status {words}")).starts_with("OK: all 3 daemons"));
     assert_eq!(ctrl(&format!("nodes --output name {words}")), "sampler-1\nsampler-2\nsampler-3\n");
-    assert!(ctrl(&format!("drain {words}")).starts_with("drained: sampler-[1-3];"));
-    assert!(ctrl(&format!("events {words}")).contains("sampler-[1-3] are out of service"));
+    let drained = site.ctrl_json(&format!("--address {} drain --json {words}", maestro.address));
+    assert_eq!(drained["changed"]["names"], "sampler-[1-3]");
+    assert!(has_line_with(&ctrl(&format!("events {words}")), &["sampler-[1-3]", "[SAMPLER_DRAINED]"]));
 
     let unknown: String = (1..=300).map(|number| format!("node-{number} ")).collect();
     let refused = site.ctrl(&format!("--address {} drain {unknown}", maestro.address));
-    assert!(refused.stderr.contains("node-1, nor 299 more"), "{refused:?}");
+    assert!(refused.code == Some(1) && has_line_with(&refused.stderr, &["node-1", " 299 "]), "{refused:?}");
 }

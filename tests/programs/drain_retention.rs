@@ -6,8 +6,9 @@ use maestro::cluster::Exemption;
 use maestro::simulation::site::eventually;
 use maestro::status::Status;
 use maestro::store::{StateKey, StateKind};
+use serde_json::Value;
 
-use crate::site::{Maestro, PATIENCE, Site, WITH_ETCD, WITH_FILE, store};
+use crate::site::{Maestro, PATIENCE, Site, WITH_ETCD, WITH_FILE, condition, has_line_with, store};
 
 /// The drain of a sampler or an aggregator, as the status shows it.
 fn drain_of(status: &Status, name: &str) -> Option<Exemption> {
@@ -20,22 +21,23 @@ fn ctrl(site: &Site, maestro: &Maestro, line: &str) -> String {
     site.ctrl_ok(&format!("--address {} {line}", maestro.address))
 }
 
-fn reports(status: &Status, text: &str) -> bool {
-    status.findings.iter().any(|finding| finding.what.contains(text))
+/// Returns the daemons that `undrain` has changed.
+fn undrain(site: &Site, maestro: &Maestro, names: &str) -> Value {
+    site.ctrl_json(&format!("--address {} undrain {names} --json", maestro.address))["changed"]["names"].take()
 }
 
 #[tokio::test]
 async fn a_second_drain_keeps_the_reason_and_the_end_that_it_does_not_replace() {
     let site = Site::without_daemons();
     let mut maestro = site.configured_maestro(&WITH_FILE).await;
-    assert!(ctrl(&site, &maestro, "drain sampler-2 --reason DIMM --for 7-00:00:00").contains("the drain ends at 2"));
+    assert!(ctrl(&site, &maestro, "drain sampler-2 --reason DIMM --for 7-00:00:00").contains(" UTC"));
     let repair = drain_of(&maestro.status().await.unwrap(), "sampler-2").unwrap();
     assert_eq!(repair.until_ms.unwrap() - repair.since_ms.unwrap(), 7 * 24 * 3_600_000);
 
-    assert!(ctrl(&site, &maestro, "drain sampler-[1-4] --until-up").contains("unchanged for sampler-2: DIMM"));
+    assert!(has_line_with(&ctrl(&site, &maestro, "drain sampler-[1-4] --until-up"), &["sampler-2", "DIMM"]));
     assert_eq!(drain_of(&maestro.status().await.unwrap(), "sampler-2"), Some(repair.clone()));
 
-    assert!(ctrl(&site, &maestro, "drain sampler-2 --reason CPU").contains("(before: DIMM"));
+    assert!(has_line_with(&ctrl(&site, &maestro, "drain sampler-2 --reason CPU"), &["sampler-2", "CPU", "DIMM"]));
     let edited = Exemption { reason: "CPU".into(), ..repair };
     maestro
         .until("only the reason has changed", |status| drain_of(status, "sampler-2").as_ref() == Some(&edited))
@@ -71,18 +73,18 @@ async fn a_drain_follows_a_daemon_that_is_renamed_while_maestro_runs_or_is_stopp
         let mut maestro = site.maestro(&source);
         maestro.until("the drain has the newest name", is_drained("agg-2b")).await;
         site.at_rest().await;
-        assert_eq!(ctrl(&site, &maestro, "undrain agg-2b"), "no longer drained by command: agg-2b\n");
+        assert_eq!(undrain(&site, &maestro, "agg-2b"), "agg-2b");
     }
 }
 
 #[tokio::test]
 async fn the_drains_of_daemons_that_left_are_reported_and_can_be_ended_by_a_hostlist() {
     let site = Site::without_daemons();
-    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    let maestro = site.configured_maestro(&WITH_FILE).await;
     ctrl(&site, &maestro, "drain sampler-[6-8]");
     site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-6]"), ("NETWORK.[1-8]", "NETWORK.[1-6]")]);
-    maestro.until_event("the configuration does not have sampler-[7-8]").await;
-    assert_eq!(ctrl(&site, &maestro, "undrain sampler-[6-8]"), "no longer drained by command: sampler-[6-8]\n");
+    maestro.until_event_of("DRAIN_ORPHANED", "sampler-[7-8]").await;
+    assert_eq!(undrain(&site, &maestro, "sampler-[6-8]"), "sampler-[6-8]");
 }
 
 #[tokio::test]
@@ -117,10 +119,10 @@ async fn a_drain_of_a_path_that_was_used_before_the_last_run_does_not_return() {
 #[tokio::test]
 async fn renumbering_a_drained_daemon_is_reported() {
     let site = Site::without_daemons();
-    let mut maestro = site.configured_maestro(&WITH_FILE).await;
+    let maestro = site.configured_maestro(&WITH_FILE).await;
     ctrl(&site, &maestro, "drain sampler-2");
     site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[0-7]")]);
-    maestro.until_event("the drain or pause of sampler-2 now applies to another address").await;
+    maestro.until_event_of("DRAIN_ADDRESS_CHANGED", "sampler-2").await;
 }
 
 #[tokio::test]
@@ -131,10 +133,12 @@ async fn a_damaged_drain_file_is_reported_and_kept_and_ends_no_drain() {
     let file = site.state_file("drained");
     let intact = fs::read(&file).unwrap();
     let assert_damage_is_handled = async |maestro: &mut Maestro, content: &[u8]| {
-        let status = maestro.until("the damage is reported", |status| reports(status, "cannot be read")).await;
+        let status = maestro
+            .until("the damage is reported", |status| condition(status, "STATE_FILE_UNREADABLE").is_some())
+            .await;
         assert!(drain_of(&status, "sampler-1").is_some(), "{status:?}");
         let refused = site.ctrl(&format!("--address {} drain sampler-2", maestro.address));
-        assert!(refused.code == Some(1) && refused.stderr.contains("Repair the file"), "{refused:?}");
+        assert!(refused.code == Some(1) && refused.stderr.contains(file.to_str().unwrap()), "{refused:?}");
         assert_eq!(fs::read(&file).unwrap(), content);
     };
 
@@ -148,7 +152,7 @@ async fn a_damaged_drain_file_is_reported_and_kept_and_ends_no_drain() {
     assert_damage_is_handled(&mut maestro, cut).await;
 
     fs::write(&file, &intact).unwrap();
-    maestro.until("the report ends", |status| !reports(status, "cannot be read")).await;
+    maestro.until_cleared("STATE_FILE_UNREADABLE").await;
     ctrl(&site, &maestro, "drain sampler-2");
 }
 
@@ -158,7 +162,7 @@ async fn a_damaged_checkpoint_is_reported_and_kept() {
     assert_eq!(maestro.end("TERM").await, Some(0));
     let cut = fs::read(site.state_file("checkpoint")).unwrap()[..20].to_vec();
     fs::write(site.state_file("checkpoint"), &cut).unwrap();
-    site.maestro(&WITH_FILE).until_event("is damaged").await;
+    site.maestro(&WITH_FILE).until_event("CHECKPOINT_UNREADABLE").await;
     assert_eq!(fs::read(site.state_file("damaged")).unwrap(), cut);
 }
 
@@ -171,9 +175,9 @@ async fn a_copy_of_the_configuration_that_could_not_be_written_is_written_later(
     fs::remove_file(&copy).unwrap();
     fs::create_dir(&copy).unwrap();
     site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-9]"), ("NETWORK.[1-8]", "NETWORK.[1-9]")]);
-    maestro.until("the failure is reported", |status| reports(status, "cannot keep a copy")).await;
+    maestro.until_condition("CONFIG_COPY_FAILED").await;
     fs::remove_dir(&copy).unwrap();
-    maestro.until("the report ends", |status| !reports(status, "cannot keep a copy")).await;
+    maestro.until_cleared("CONFIG_COPY_FAILED").await;
     ctrl(&site, &maestro, "drain sampler-9");
 }
 
@@ -201,7 +205,7 @@ async fn stored_times_after_the_year_9999_crash_neither_program() {
         let mut maestro = site.maestro(&source);
         maestro.until_well().await;
         let status = ctrl(&site, &maestro, "status");
-        assert!(status.contains("Until 9999-12-31"), "{status}");
+        assert!(status.contains("9999-12-31"), "{status}");
         for command in ["status sampler-1", "nodes --output wide", "events", "undrain agg-1 sampler-1", "resume"] {
             ctrl(&site, &maestro, command);
         }

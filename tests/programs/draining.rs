@@ -1,8 +1,11 @@
 //! Aggregators that the operator takes out of service, and gives their work back.
 
+use maestro::cli::operator;
 use maestro::status::Verdict;
 
-use crate::site::{AGGREGATORS, Finished, HOME, Maestro, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
+use crate::site::{
+    AGGREGATORS, Finished, HOME, Maestro, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with,
+};
 
 #[tokio::test]
 async fn a_drained_aggregator_stays_drained_until_the_operator_ends_it() {
@@ -65,12 +68,12 @@ async fn a_node_in_repair_is_missed_by_nobody_with_etcd_and_without() {
         let mut maestro = start();
         maestro.until("it is out of service", |status| status.out_of_service.len() == 1).await;
         let said = ctrl(&maestro, "status");
-        assert!(said.stdout.contains("sampler-3 is out of service") && said.stdout.contains("DIMM, says "), "{said:?}");
+        assert!(has_line_with(&said.stdout, &["sampler-3", "[SAMPLER_DRAINED]", "DIMM", &operator()]), "{said:?}");
         site.order("start", &["sampler-3"]);
         maestro.until("it is in service", |status| status.out_of_service.is_empty()).await;
         if with_etcd {
             let history = ctrl(&maestro, "history");
-            assert!(history.stdout.contains(": drained sampler-3: DIMM, until "), "{history:?}");
+            assert!(has_line_with(&history.stdout, &["sampler-3", "DIMM", " UTC"]), "{history:?}");
         }
     }
 }
@@ -88,6 +91,6 @@ async fn a_pause_leaves_daemons_alone_and_ends_by_itself() {
     assert_eq!(ctrl(&["pause", "agg-1", "--reason", "by hand"]).code, Some(0));
     maestro.until("one is paused", |status| status.paused.len() == 1).await;
     let ended = ctrl(&["resume"]);
-    assert_eq!(ended.stdout, "no longer paused: agg-1\n", "{ended:?}");
+    assert!(ended.code == Some(0) && ended.stdout.contains("agg-1"), "{ended:?}");
     maestro.until("none is paused", |status| status.paused.is_empty()).await;
 }

@@ -1,28 +1,32 @@
 //! etcd.yaml says with what maestro may talk to etcd, and the answer to what is missing there says what to write.
 
+use std::collections::BTreeSet;
+
 use maestro::simulation::site::{Etcd, tls_file};
 
-use crate::site::{Site, WITH_ETCD, WITH_FILE};
+use crate::site::{Site, WITH_ETCD, WITH_FILE, has_line_with};
 
 #[tokio::test]
 async fn a_user_needs_its_password_and_maestro_does_not_wait_for_what_only_the_operator_can_change() {
     let site = Site::without_daemons();
     let etcd = Etcd::start_with_authentication().await;
-    let refuses = format!("etcd at {} refuses access: ", etcd.endpoint());
-    for (login, answer) in [
+    let endpoint = etcd.endpoint();
+    // The reasons are etcd's own messages.
+    let no_user = "user name is empty";
+    for (login, reason) in [
         ("user: maestro\npassword: opensesame\n", None),
-        ("user: maestro\npassword: hunter2\n", Some("authentication failed, invalid user ID or password\n")),
-        ("", Some("user name is empty\n")),
+        ("user: maestro\npassword: hunter2\n", Some("authentication failed, invalid user ID or password")),
+        ("", Some(no_user)),
     ] {
         site.write_etcd_yaml("etcd.yaml", &[etcd.endpoint()], login);
-        let load = [&WITH_ETCD[..], &WITH_FILE, &["--prefix", "orion"]].concat();
-        let told = site.maestro_ctrl(&load).stderr;
-        assert_eq!(answer.is_some(), told.contains(&refuses), "{told}");
-        assert!(told.contains(answer.unwrap_or("added")) && !told.contains("hunter2"), "{told}");
+        let load = site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE, &["--prefix", "orion"]].concat());
+        assert_eq!(load.code, Some(i32::from(reason.is_some())), "{load:?}");
+        assert!(reason.is_none_or(|reason| has_line_with(&load.stderr, &[&endpoint, reason])), "{load:?}");
+        assert!(!load.stderr.contains("hunter2"), "{load:?}");
     }
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--prefix", "orion"]].concat());
     assert_eq!(maestro.process.exit_code_within(crate::site::PATIENCE).await, Some(1));
-    assert!(maestro.log().contains(&format!("maestro: {refuses}")), "{}", maestro.log());
+    assert!(has_line_with(&maestro.log(), &[&endpoint, no_user]), "{}", maestro.log());
 }
 
 #[tokio::test]
@@ -30,21 +34,29 @@ async fn tls_needs_the_right_files() {
     let site = Site::without_daemons();
     let (secured, plain) = (Etcd::start_with_tls().await, Etcd::start().await);
     let ours = [("ca", "ca.pem"), ("cert", "client.pem"), ("key", "client.key")];
-    for (etcd, files, answer) in [
-        (&secured, &ours[..], "218 added"),
-        (&secured, &[], "say `ca` in etcd.yaml"),
-        (&secured, &[("ca", "other-ca.pem")], "no authority in the file `ca` vouches for it"),
-        (&secured, &ours[..1], "if it wants a certificate of yours, say `cert` and `key`"),
-        (&secured, &ours[..2], "`cert` and `key` belong together"),
-        (&secured, &ours[1..], "which needs `ca`"),
-        (&secured, &[ours[0], ("cert", "client.key"), ours[2]], "client.key: it holds no certificate"),
-        (&secured, &[ours[0], ours[1], ("key", "client.pem")], "client.pem: it holds no private key"),
-        (&secured, &[ours[0], ours[1], ("key", "server.key")], "client.pem: keys may not be consistent: KeyMismatch"),
-        (&plain, &ours[..1], "if it does not talk TLS, say no `ca`"),
-    ] {
+    let load = |etcd: &Etcd, files: &[(&str, &str)]| {
         let line = |(key, name): &(&str, &str)| format!("{key}: {}\n", tls_file(name).display());
         site.write_etcd_yaml("etcd.yaml", &[etcd.endpoint()], &files.iter().map(line).collect::<String>());
-        let told = site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE].concat()).stderr;
-        assert!(told.contains(answer), "{answer:?} is not in: {told}");
+        site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE].concat())
+    };
+    let loaded = load(&secured, &ours);
+    assert_eq!(loaded.code, Some(0), "{loaded:?}");
+
+    let mut messages = BTreeSet::new();
+    for (etcd, files, named) in [
+        (&secured, &[][..], &["TLS", "`ca`", "etcd.yaml"][..]),
+        (&secured, &[("ca", "other-ca.pem")], &["certificate", "`ca`"]),
+        (&secured, &ours[..1], &["`cert`", "`key`", "etcd.yaml"]),
+        (&secured, &ours[..2], &["etcd.yaml:", "`cert`", "`key`"]),
+        (&secured, &ours[1..], &["etcd.yaml:", "`cert`", "`key`", "`ca`"]),
+        (&secured, &[ours[0], ("cert", "client.key"), ours[2]], &["client.key", "certificate"]),
+        (&secured, &[ours[0], ours[1], ("key", "client.pem")], &["client.pem", "private key"]),
+        (&secured, &[ours[0], ours[1], ("key", "server.key")], &["client.pem", "KeyMismatch"]),
+        (&plain, &ours[..1], &["TLS", "`ca`", "etcd.yaml"]),
+    ] {
+        let failed = load(etcd, files);
+        assert!(failed.code == Some(1) && has_line_with(&failed.stderr, named), "{files:?}: {failed:?}");
+        let message = failed.stderr.replace(&etcd.endpoint(), "");
+        assert!(messages.insert(message), "{files:?} gets the message of another mistake: {failed:?}");
     }
 }

@@ -4,7 +4,7 @@ use etcd_client::DeleteOptions;
 use maestro::simulation::site::{FreePort, eventually};
 
 use crate::http::get;
-use crate::site::{HOME, MISTYPED, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, list};
+use crate::site::{HOME, MISTYPED, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with, list};
 
 #[tokio::test]
 async fn without_etcd_or_its_cluster_maestro_works_with_its_copy_and_then_takes_what_is_loaded() {
@@ -51,11 +51,9 @@ async fn a_full_etcd_is_told_before_maestro_has_to_write() {
     maestro.until_well().await;
     tokio::time::sleep(std::time::Duration::from_secs(3)).await;
     etcd.run_out_of_space(true).await;
-    let is_told =
-        |status: &maestro::status::Status| format!("{:?}", status.findings).contains("etcd has no space left");
-    maestro.until("it is told", is_told).await;
+    maestro.until_condition("ETCD_FULL").await;
     etcd.run_out_of_space(false).await;
-    maestro.until("it is over", |status| !is_told(status)).await;
+    maestro.until_cleared("ETCD_FULL").await;
 }
 
 #[tokio::test]
@@ -100,7 +98,8 @@ async fn without_a_copy_and_as_one_of_several_maestro_waits_for_etcd_and_says_so
     ] {
         let mut maestro = site.maestro(arguments);
         let status = maestro.until("it waits", |status| status.configuration.trouble.is_some()).await;
-        assert!(status.configuration.trouble.is_some_and(|trouble| trouble.contains("etcd")));
+        assert!(status.configuration.trouble.is_some_and(|trouble| trouble.contains(&etcd.endpoint())));
+        maestro.until_event("ETCD_UNREACHABLE").await;
         assert!(get(&maestro.address, "/livez", "").0.starts_with("HTTP/1.0 200 "));
         assert!(get(&maestro.address, "/readyz", "").0.starts_with("HTTP/1.0 503 "));
         assert_eq!(maestro.end("TERM").await, Some(0), "it ends at once");
@@ -120,6 +119,6 @@ async fn maestro_ctrl_finds_maestro_by_etcd_and_also_while_that_is_away() {
     etcd.stop();
     let told = status();
     assert!(told.code == Some(0) && told.stdout.starts_with("OK: All 8 producers are collected\n"), "{told:?}");
-    let found = format!("; the maestro at {} answers without it\n", maestro.address);
-    assert!(told.stdout.ends_with(&found), "{told:?}");
+    let last_line = told.stdout.lines().last().unwrap();
+    assert!(has_line_with(last_line, &[&etcd.endpoint(), &maestro.address]), "{told:?}");
 }

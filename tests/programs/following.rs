@@ -1,5 +1,7 @@
 //! maestro follows the file of the cluster, and reads etcd.yaml again when it is told to.
 
+use serde_json::json;
+
 use crate::http::get;
 use crate::site::{SLOWER, Site, WITH_ETCD};
 
@@ -9,10 +11,10 @@ async fn a_file_is_followed_and_a_mistake_in_it_changes_nothing() {
     let counters = site.at_rest().await;
     // Without etcd, a new one is compared with the one that maestro has in force.
     site.write("new.yaml", &[SLOWER]);
-    let told = site.maestro_ctrl(&["--ldms_config", "new.yaml", "--diff", "--address", &maestro.address]);
-    assert!(told.code == Some(0) && told.stdout.contains("interval from 200ms to 500ms"), "{told:?}");
+    let diff = site.ctrl_json(&format!("--ldms_config new.yaml --diff --json --address {}", maestro.address));
+    assert_eq!(diff["changes"][0]["options"], json!([{ "name": "interval", "old": "200ms", "new": "500ms" }]));
     site.write("cluster.yaml", &[SLOWER, ("container: all, schema: meminfo", "contanier: all, schema: meminfo")]);
-    maestro.until("the mistake is told", |status| status.configuration.trouble.is_some()).await;
+    maestro.until_condition("CONFIG_INVALID").await;
     assert_eq!(site.counters().await, counters);
     site.write("cluster.yaml", &[SLOWER]);
     site.until_sampled_every("meminfo", 500).await;
@@ -33,7 +35,7 @@ async fn a_signal_has_etcd_yaml_read_again() {
     site.write_text("etcd.yaml", "members:\n  - host: 127.0.0.1\n    prot: 2379\n");
     maestro.process.signal("HUP");
     // The mistake leaves the way to etcd as it is, and is quoted in the log only.
-    maestro.until_event("going on with the former way to etcd (the log of maestro says more)").await;
+    assert!(maestro.until_event("ETCD_SETTINGS_NOT_RELOADED").await.is_warning);
     assert!(!get(&maestro.address, "/events", "").1.contains("prot"));
     // Then etcd has moved, and its cluster has changed.
     let _moved = site.start_etcd().await;

@@ -4,7 +4,7 @@ use std::fs::{File, read_to_string};
 
 use maestro::simulation::site::{Process, eventually};
 
-use crate::site::{PATIENCE, Site};
+use crate::site::{PATIENCE, Site, has_line_with};
 
 #[tokio::test]
 async fn what_happens_is_shown_once_while_it_happens() {
@@ -18,7 +18,8 @@ async fn what_happens_is_shown_once_while_it_happens() {
         site.order("kill", &[lost]);
         eventually("its loss is shown", PATIENCE, async || {
             let shown = read_to_string(site.path("shown")).unwrap();
-            let count = shown.matches(&format!("aggregator {lost} connection lost")).count();
+            let parts = [&format!(" {lost} "), "[AGGREGATOR_DOWN]"];
+            let count = shown.lines().filter(|line| has_line_with(line, &parts)).count();
             assert!(count <= 1, "{shown}");
             (count == 1).then_some(())
         })

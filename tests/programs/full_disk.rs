@@ -20,9 +20,7 @@ async fn a_full_disk_is_told_until_it_has_room_again() {
     let container = Path::new(&seen_by_maestro);
     fs::create_dir(container).unwrap();
     fs::write(container.join("meminfo"), vec![b'1'; 1 << 20]).unwrap_err();
-    let is_full =
-        |status: &maestro::status::Status| format!("{:?}", status.findings).contains("the disk of top is full");
-    maestro.until("it is full", is_full).await;
+    assert_eq!(maestro.until_condition("DISK_FULL").await.names.folded(), "top");
     fs::remove_file(container.join("meminfo")).unwrap();
-    maestro.until("it has room", |status| !is_full(status)).await;
+    maestro.until_cleared("DISK_FULL").await;
 }

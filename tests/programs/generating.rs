@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
-use crate::site::{Site, WITH_ETCD, WITH_FILE};
+use crate::site::{Site, WITH_ETCD, WITH_FILE, has_line_with, numbers_in};
 
 const GENERATE: [&str; 2] = ["--generate-config-path", "conf/v4"];
 
@@ -44,8 +44,10 @@ async fn only_files_that_change_are_written_and_those_of_daemons_that_left_stay_
     site.load();
     fs::rename(site.path("conf/v4/sampler-8.conf"), site.path("conf/v4/sampler-9.conf")).unwrap();
     let told = generate(WITH_ETCD);
-    assert!(told.contains("of no daemon of this cluster, and stays: sampler-9.conf\n"), "{told}");
-    assert!(told.contains("1 written, 11 as they were"), "{told}");
+    assert!(has_line_with(&told, &["warning: ", "sampler-9.conf"]), "{told}");
+    assert!(site.path("conf/v4/sampler-9.conf").exists());
+    let summary = told.lines().find_map(|line| line.strip_prefix("conf/v4: ")).unwrap();
+    assert_eq!(numbers_in(summary), [1, 11], "written and unchanged files: {told}");
 }
 
 #[test]
@@ -54,7 +56,7 @@ fn a_file_that_cannot_be_written_is_named_and_none_is_left_half() {
     fs::create_dir_all(site.path("conf/v4/agg-2.conf/occupied")).unwrap();
     let failed = site.maestro_ctrl(&[WITH_FILE, GENERATE].concat());
     assert_eq!((failed.code, failed.stdout.as_str()), (Some(1), ""));
-    assert!(failed.stderr.contains("cannot write conf/v4/agg-2.conf: "), "{}", failed.stderr);
+    assert!(failed.stderr.contains("conf/v4/agg-2.conf"), "{}", failed.stderr);
     fs::remove_dir_all(site.path("conf/v4/agg-2.conf")).unwrap();
     assert!(files(&site).iter().all(|(name, (text, _))| !name.starts_with('.') && text.ends_with('\n')));
 }

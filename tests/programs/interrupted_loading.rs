@@ -76,11 +76,11 @@ async fn a_load_that_is_interrupted_says_so_changes_nothing_and_blocks_nobody() 
         eventually("it writes", PATIENCE, async || (revision().await >= begin + 5).then_some(())).await;
         load.0.signal(signal);
         let told = load.ends_with(1).await;
-        assert_eq!(told, "interrupted: for its readers, nothing has changed in cluster; load again to go on\n");
+        assert!(told.lines().count() == 1 && told.contains("cluster"), "{told}");
+        assert_eq!(etcd.client().await.get(LOCK, None).await.unwrap().count(), 0, "the lock is released");
         assert!(store(&etcd).load("cluster").await.unwrap().unwrap().tree == small, "a mixture of two configurations");
     }
-    let told = Running::start(&site, LOAD, None).ends_with(0).await;
-    assert!(!told.contains("waiting"), "{told}");
+    Running::start(&site, LOAD, None).ends_with(0).await;
 }
 
 #[tokio::test]
@@ -89,10 +89,8 @@ async fn at_a_terminal_one_sees_what_a_load_waits_for_and_is_asked_before_a_clus
     let lease = client.lease_grant(300, None).await.unwrap().id();
     client.put(LOCK, "process 4711 on node-9", Some(PutOptions::new().with_lease(lease))).await.unwrap();
     let (mut plain, mut watched) = (Running::start(&site, LOAD, None), Running::start(&site, LOAD, Some("")));
-    eventually("it is told", PATIENCE, async || {
-        watched.output().contains("waiting for another maestro_ctrl (process 4711 on node-9)").then_some(())
-    })
-    .await;
+    eventually("it is told", PATIENCE, async || watched.output().contains("process 4711 on node-9").then_some(()))
+        .await;
     client.delete(LOCK, None).await.unwrap();
     watched.ends_with(0).await;
     assert_eq!(

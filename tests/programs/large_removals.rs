@@ -1,26 +1,21 @@
 //! A mistake in a file empties no cluster: what removes much is held back until an operator says that it is meant.
 
-use crate::site::{HOME, MISTYPED, Maestro, SLOWER, Site, WITH_ETCD, WITH_FILE};
+use crate::site::{HOME, MISTYPED, SLOWER, Site, WITH_ETCD, WITH_FILE};
 
 const ONE_LEFT: [&[usize]; 3] = [&[1], &[], &[]];
-
-async fn until_held_back(maestro: &mut Maestro) {
-    let is_held_back = |trouble: &String| trouble.contains("held back");
-    maestro.until("it is held back", |status| status.configuration.trouble.as_ref().is_some_and(is_held_back)).await;
-}
 
 #[tokio::test]
 async fn a_mistyped_file_changes_nothing_before_a_signal_says_so() {
     let (site, mut maestro) = Site::at_work().await;
     let counters = site.at_rest().await;
     site.write_text("cluster.yaml", site.yaml(&[]).split_once("\nsamplers:").unwrap().0);
-    until_held_back(&mut maestro).await;
+    maestro.until_condition("CONFIG_HELD_BACK").await;
     // The signal is about the file as it is, not about what was held back.
     site.write("cluster.yaml", &[]);
     maestro.process.signal("HUP");
     maestro.until_well().await;
     site.write("cluster.yaml", &MISTYPED);
-    until_held_back(&mut maestro).await;
+    maestro.until_condition("CONFIG_HELD_BACK").await;
     assert_eq!(site.counters().await, counters);
     maestro.process.signal("HUP");
     site.until_placed(ONE_LEFT).await;
@@ -35,12 +30,12 @@ async fn what_others_write_to_etcd_is_held_back_also_by_the_next_maestro() {
     maestro.until_well().await;
     let counters = site.at_rest().await;
     site.save_unchecked(&etcd, &MISTYPED).await;
-    until_held_back(&mut maestro).await;
+    maestro.until_condition("CONFIG_HELD_BACK").await;
     // The next one has a copy of the configuration that was in force. The one after it finds that in etcd.
     for copies in ["state/maestro", "nowhere"] {
         assert_eq!(maestro.end("TERM").await, Some(0));
         maestro = site.maestro(&[&WITH_ETCD[..], &["--state-dir", copies]].concat());
-        until_held_back(&mut maestro).await;
+        maestro.until_condition("CONFIG_HELD_BACK").await;
     }
     assert_eq!(site.at_rest().await, counters);
 
@@ -60,7 +55,7 @@ async fn what_others_write_to_etcd_is_held_back_also_by_the_next_maestro() {
 async fn a_wrong_digit_in_the_ports_takes_nothing_away_and_the_rest_of_the_file_is_in_force() {
     let (site, mut maestro) = Site::at_work().await;
     site.write("cluster.yaml", &[("ports: 10001", "ports: 10009"), SLOWER]);
-    maestro.until_event("do not answer at their new addresses").await;
+    assert_eq!(maestro.until_condition("ADDRESS_CHANGE_PENDING").await.names.folded(), "sampler-[1-8]");
     site.until_sampled_every("meminfo", 500).await;
     site.until_placed(HOME).await;
 }

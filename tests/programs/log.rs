@@ -5,8 +5,9 @@ use std::process::{Command, Stdio};
 
 use maestro::cli::{LogFormat, LogLevel, Logging, run_daemon};
 use maestro::simulation::site::{Process, eventually};
+use serde_json::Value;
 
-use crate::site::{HOME, PATIENCE, Site, WITH_FILE, WITHOUT_SECOND};
+use crate::site::{HOME, PATIENCE, Site, WITH_FILE, WITHOUT_SECOND, has_line_with};
 
 /// Set for the process that has a defect.
 const HAS_DEFECT: &str = "MAESTRO_TEST_DEFECT";
@@ -19,9 +20,33 @@ async fn for_programs_it_has_an_object_a_line() {
     let log = maestro.log();
     // The last line may be on its way.
     for line in log[..=log.rfind('\n').unwrap()].lines() {
-        let line: serde_json::Value = serde_json::from_str(line).unwrap();
+        let line: Value = serde_json::from_str(line).unwrap();
         assert!(["timestamp", "level", "message"].iter().all(|key| line[key].is_string()), "{line}");
     }
+}
+
+#[tokio::test]
+async fn json_lines_have_the_code_the_daemons_and_the_group() {
+    let site = Site::start().await;
+    let mut maestro = site.maestro(&[&WITH_FILE[..], &["--log-format", "json"]].concat());
+    maestro.until_well().await;
+    let until_line = async |code: &str, is_resolved: bool| {
+        eventually(code, PATIENCE, async || {
+            let log = maestro.log();
+            // The last line may be incomplete.
+            let mut lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+            lines.find(|line| line["code"] == code && (line["resolved"] == true) == is_resolved)
+        })
+        .await
+    };
+    for (order, level, is_resolved) in [("kill", "WARN", false), ("start", "INFO", true)] {
+        site.order(order, &["agg-2"]);
+        let line = until_line("AGGREGATOR_DOWN", is_resolved).await;
+        assert_eq!([&line["level"], &line["daemons"], &line["group"]], [level, "agg-2", "agg-[1-3]"], "{line}");
+    }
+    site.order("kill", &["sampler-3"]);
+    let line = until_line("SAMPLER_DOWN", false).await;
+    assert!(line["daemons"] == "sampler-3" && line.get("group").is_none(), "{line}");
 }
 
 /// Starts a maestro whose log goes into a pipe that is full already.
@@ -41,7 +66,7 @@ async fn if_nobody_reads_it_maestro_works_and_ends_all_the_same_and_tells_later_
     site.order("kill", &["agg-2"]);
     site.until_placed(WITHOUT_SECOND).await;
     let (told, mut lines) = tokio::sync::mpsc::unbounded_channel();
-    let is_loss = |line: &String| line.contains("aggregator agg-2 ");
+    let is_loss = |line: &String| has_line_with(line, &[" agg-2 ", "[AGGREGATOR_DOWN]"]);
     let mut log = BufReader::new(reader).lines().map_while(Result::ok).filter(is_loss);
     std::thread::spawn(move || log.try_for_each(|line| told.send(line)));
     eventually("the loss is told", PATIENCE, async || lines.try_recv().ok()).await;
@@ -64,7 +89,7 @@ fn a_panic_in_a_task_is_in_it_with_its_place_and_ends_the_process() {
     let ended = command.args(["--exact", "--nocapture", name]).env(HAS_DEFECT, "1").output().unwrap();
     let log = String::from_utf8(ended.stderr).unwrap();
     assert_eq!(ended.status.code(), Some(101), "{log}");
-    let expected = ["INFO started", "ERROR ", "tests/programs/log.rs:", "the answer is 42"];
+    let expected = ["INFO started", "ERROR ", "[INTERNAL_ERROR]", "tests/programs/log.rs:", "the answer is 42"];
     assert!(expected.iter().all(|text| log.contains(text)), "{log}");
 }
 

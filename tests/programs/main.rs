@@ -35,3 +35,4 @@ mod status_check;
 mod systemd;
 mod two_clusters;
 mod two_maestros;
+mod unapplied_changes;

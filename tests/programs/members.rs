@@ -7,8 +7,8 @@ use maestro::simulation::site::{Etcd, FreePort, Proxy};
 use maestro::status::Status;
 
 use crate::http::get;
-use crate::notifying::{NOTED, RUN_FROM_NOW_ON};
-use crate::site::{Counters, HOME, Maestro, Site, WITHOUT_SECOND, list};
+use crate::notifying::NOTED;
+use crate::site::{Counters, HOME, Maestro, Site, WITHOUT_SECOND, list, numbers_in};
 
 /// Three of each, of which the first maestro, which leads, reaches etcd through proxies.
 struct Members {
@@ -177,15 +177,15 @@ async fn each_tells_what_all_know_and_one_that_ends_gives_up_its_place_at_once()
     assert!(summary.starts_with("OK: All 8 producers are collected\n"), "{summary}");
 
     // The leader alone tells the operator's command what is not OK, and the next one knows what has been told.
-    members.maestros.get_mut(&0).unwrap().until_event(RUN_FROM_NOW_ON).await;
+    members.maestros[&0].until_event("NOTIFICATIONS_ENABLED").await;
     members.site.order("kill", &["agg-2"]);
     members.site.until_told_of_loss(&["begins"]).await;
     assert_eq!(members.maestros.remove(&0).unwrap().end("TERM").await, Some(0));
     members.until_leads(1).await;
-    members.maestros.get_mut(&1).unwrap().until_event(RUN_FROM_NOW_ON).await;
+    members.maestros[&1].until_event("NOTIFICATIONS_ENABLED").await;
     members.site.order("start", &["agg-2"]);
     members.site.until_told_of_loss(&["begins", "ends"]).await;
     assert_eq!(members.maestros.remove(&2).unwrap().end("TERM").await, Some(0));
     let reason = members.until_suspended(1).await;
-    assert!(reason.starts_with("1 of 3 instances alive, 2 are needed; nothing is sent"), "{reason}");
+    assert_eq!(numbers_in(&reason), [1, 3, 2], "instances that are up, configured and required: {reason}");
 }

@@ -24,6 +24,26 @@ fn each_alert_fires_when_it_should_and_no_other_does() {
     }
 }
 
+#[tokio::test]
+async fn the_conditions_metric_counts_a_condition_until_it_clears() {
+    let (site, maestro) = Site::at_work().await;
+    let until_nonzero_series = async |wanted: &[&str]| {
+        eventually(&format!("the series above 0 are {wanted:?}"), PATIENCE, async || {
+            let metrics = get(&maestro.address, "/metrics", "").1;
+            let series = metrics.lines().filter_map(|line| line.strip_prefix("maestro_conditions"));
+            let (zero, nonzero): (Vec<&str>, Vec<&str>) = series.partition(|line| line.ends_with(" 0.0"));
+            assert!(zero.contains(&r#"{code="SAMPLER_DOWN",severity="warning"} 0.0"#), "{metrics}");
+            (nonzero == wanted).then_some(())
+        })
+        .await;
+    };
+    until_nonzero_series(&[]).await;
+    site.order("kill", &["agg-2"]);
+    until_nonzero_series(&[r#"{code="AGGREGATOR_DOWN",severity="warning"} 1.0"#]).await;
+    site.order("start", &["agg-2"]);
+    until_nonzero_series(&[]).await;
+}
+
 /// The expressions in the rules or in the dashboard, with its variables filled in.
 fn expressions(value: &Value) -> Vec<String> {
     match value {

@@ -5,17 +5,18 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use maestro::simulation::site::eventually;
 use serde_json::Value;
 
-use crate::site::{HOME, Maestro, PATIENCE, Site, WITH_FILE};
+use crate::site::{HOME, Maestro, PATIENCE, Site, WITH_FILE, numbers_in};
 
 /// A command that writes down what it is told.
 pub(crate) const NOTED: &str = "cat >> told";
 
-/// The message of a maestro that has found out what lasts already.
-pub(crate) const RUN_FROM_NOW_ON: &str = "is run from now on when something begins or ends that is not OK";
+/// The `key` of notifications about samplers that are down.
+const SAMPLERS_DOWN: &str = "samplers";
 
 impl Site {
     /// Writes `notify.sh`, the command.
@@ -27,10 +28,20 @@ impl Site {
 
     /// Waits until the command has been told this of lost aggregators, and nothing else.
     pub(crate) async fn until_told_of_loss(&self, wanted: &[&str]) -> Vec<Value> {
+        self.until_notified("down agg-[1-3]", wanted).await
+    }
+
+    /// Returns all notifications that the command has recorded.
+    fn notifications(&self) -> Vec<Value> {
+        let told = read_to_string(self.path("told")).unwrap_or_default();
+        told.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// Waits until the notifications with this key have exactly these values of `event`, and returns them.
+    async fn until_notified(&self, key: &str, wanted: &[&str]) -> Vec<Value> {
         eventually("the command is told", PATIENCE, async || {
-            let told = read_to_string(self.path("told")).unwrap_or_default();
-            let mut told: Vec<Value> = told.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-            told.retain(|news| news["key"] == "down agg-[1-3]");
+            let mut told = self.notifications();
+            told.retain(|news| news["key"] == key);
             let events: Vec<&str> = told.iter().map(|news| news["event"].as_str().unwrap()).collect();
             assert!(wanted.starts_with(&events), "{told:?}");
             (events == wanted).then_some(told)
@@ -40,9 +51,8 @@ impl Site {
 
     /// A maestro that runs the command, and has found out what lasts already.
     async fn notifying(&self) -> Maestro {
-        let mut maestro =
-            self.maestro(&[&WITH_FILE[..], &["--notify", "./notify.sh", "--notify-after", "1s"]].concat());
-        maestro.until_event(RUN_FROM_NOW_ON).await;
+        let maestro = self.maestro(&[&WITH_FILE[..], &["--notify", "./notify.sh", "--notify-after", "1s"]].concat());
+        maestro.until_event("NOTIFICATIONS_ENABLED").await;
         maestro
     }
 }
@@ -59,13 +69,19 @@ async fn what_begins_and_ends_is_told_once_whatever_becomes_of_maestro() {
     let _maestro = site.notifying().await;
     site.order("start", &["agg-2"]);
     let told = site.until_told_of_loss(&["begins", "ends"]).await;
-    assert_eq!((&told[0]["what"], &told[0]["tone"]), (&"agg-2 is down".into(), &"warning".into()));
-    site.write_text("news", &told[1].to_string());
-    send_by_examples(&site);
+    for news in &told {
+        assert_eq!([&news["code"], &news["tone"], &news["group"]], ["AGGREGATOR_DOWN", "warning", "agg-[1-3]"]);
+        assert!(news["what"].as_str().unwrap().contains("agg-2"), "{news}");
+    }
+    assert_eq!(told[0]["since"], told[1]["since"]);
+    send_by_examples(&site, &told[1]);
 }
 
 /// The examples make a mail of the end of a loss, and a message in a chat.
-fn send_by_examples(site: &Site) {
+fn send_by_examples(site: &Site, news: &Value) {
+    site.write_text("news", &news.to_string());
+    let what = news["what"].as_str().unwrap();
+    let doing = news["doing"].as_str().unwrap();
     let example = |name: &str| {
         let mut command = site.command(Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(name));
         command.stdin(File::open(site.path("news")).unwrap());
@@ -74,7 +90,7 @@ fn send_by_examples(site: &Site) {
     site.write_command("cat > mail");
     let mailed = example("mail.sh").env("SENDMAIL", "./notify.sh").env("MAIL_TO", "ops").status();
     let mail = read_to_string(site.path("mail")).unwrap();
-    assert!(mailed.unwrap().success() && mail.starts_with("To: ops\nSubject: OVER: agg-2 is up again\n"), "{mail}");
+    assert!(mailed.unwrap().success() && mail.starts_with(&format!("To: ops\nSubject: OVER: {what}\n")), "{mail}");
 
     let chat = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/hook", chat.local_addr().unwrap());
@@ -86,7 +102,7 @@ fn send_by_examples(site: &Site) {
     assert!(writing.wait().unwrap().success());
     let request = String::from_utf8(request).unwrap();
     let message: Value = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();
-    assert_eq!(message["text"], "OVER: agg-2 is up again (cluster.yaml)\nIt is over.");
+    assert_eq!(message["text"], format!("OVER: {what} (cluster.yaml)\n{doing}"));
 }
 
 #[tokio::test]
@@ -111,13 +127,52 @@ async fn a_command_that_hangs_is_ended_with_what_it_has_started_and_delays_nothi
 async fn a_command_that_is_missing_or_fails_is_told_of_until_it_works() {
     let site = Site::start().await;
     let mut maestro = site.notifying().await;
-    maestro.until_event("tells nobody by --notify: there is no program `./notify.sh`").await;
-    site.write_command("cat >> told; exit 7");
-    maestro.until_event("`./notify.sh` is there now").await;
+    assert!(maestro.until_condition("NOTIFICATION_FAILED").await.doing.contains("./notify.sh"));
+    site.write_command("exit 7");
+    maestro.until_cleared("NOTIFICATION_FAILED").await;
     site.order("kill", &["agg-2"]);
-    maestro.until_event("`./notify.sh` has failed (exit status: 7)").await;
+    let failure = maestro.until_condition("NOTIFICATION_FAILED").await;
+    assert!(failure.doing.contains("./notify.sh") && numbers_in(&failure.doing) == [7], "{failure:?}");
     site.write_command(NOTED);
+    maestro.until_cleared("NOTIFICATION_FAILED").await;
+    site.until_told_of_loss(&["begins"]).await;
     site.order("start", &["agg-2"]);
-    maestro.until_event("`./notify.sh` works again").await;
     site.until_told_of_loss(&["begins", "ends"]).await;
+}
+
+#[tokio::test]
+async fn a_notification_that_fails_once_is_delivered_by_a_retry() {
+    let site = Site::start().await;
+    site.write_command("if [ -e rejected ]; then cat >> told; else cat > rejected; exit 1; fi");
+    let mut maestro = site.notifying().await;
+    let killed = Instant::now();
+    site.order("kill", &["agg-2"]);
+    let delivered = site.until_told_of_loss(&["begins"]).await;
+    assert!(killed.elapsed() > Duration::from_secs(5), "the retry came after {:?}", killed.elapsed());
+    let rejected: Value = serde_json::from_str(&read_to_string(site.path("rejected")).unwrap()).unwrap();
+    for field in ["event", "code", "key", "since"] {
+        assert_eq!(delivered[0][field], rejected[field], "{field}");
+    }
+    maestro.until_cleared("NOTIFICATION_FAILED").await;
+    assert_eq!(site.notifications(), delivered);
+}
+
+#[tokio::test]
+async fn a_sampler_that_is_drained_after_its_notification_is_silent_until_it_is_up() {
+    let site = Site::start().await;
+    site.write_command(NOTED);
+    let mut maestro = site.notifying().await;
+    site.order("kill", &["sampler-3"]);
+    site.until_notified(SAMPLERS_DOWN, &["begins"]).await;
+    site.ctrl_ok(&format!("--address {} drain sampler-3", maestro.address));
+    maestro.until_cleared("SAMPLER_DOWN").await;
+    // Several times as long as `--notify-after`.
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert_eq!(site.notifications().len(), 1, "{:?}", site.notifications());
+
+    site.order("start", &["sampler-3"]);
+    let told = site.until_notified(SAMPLERS_DOWN, &["begins", "ends"]).await;
+    assert!(told.iter().all(|news| news["code"] == "SAMPLER_DOWN"), "{told:?}");
+    assert_eq!(told[0]["since"], told[1]["since"]);
+    assert_eq!(site.notifications(), told);
 }

@@ -4,7 +4,7 @@ use std::net::TcpListener;
 
 use maestro::simulation::site::FreePort;
 
-use crate::site::{AGGREGATORS, HOME, Site, WITH_ETCD, WITH_FILE};
+use crate::site::{AGGREGATORS, HOME, Maestro, Site, WITH_ETCD, WITH_FILE};
 
 /// Restarts maestro with the same configuration, and then with one that has changed while no maestro ran.
 async fn restart(with: [&str; 2]) {
@@ -48,16 +48,41 @@ async fn with_etcd_a_restart_touches_no_daemon_and_changes_made_meanwhile_reach_
 }
 
 #[tokio::test]
+async fn the_time_since_which_daemons_are_down_survives_a_restart() {
+    for source in [WITH_FILE, WITH_ETCD] {
+        let site = Site::start().await;
+        let _etcd = site.start_etcd().await;
+        site.load();
+        let down_since = async |maestro: &mut Maestro| {
+            let sampler = maestro.until_condition("SAMPLER_DOWN").await;
+            let aggregator = maestro.until_condition("AGGREGATOR_DOWN").await;
+            [sampler.since_ms.unwrap(), aggregator.since_ms.unwrap()]
+        };
+        let mut maestro = site.maestro(&source);
+        maestro.until_well().await;
+        site.order("kill", &["sampler-3", "agg-2"]);
+        let before = down_since(&mut maestro).await;
+        site.at_rest().await;
+        assert_eq!(maestro.end("TERM").await, Some(0));
+
+        let after = down_since(&mut site.maestro(&source)).await;
+        // Converting between clocks is not exact. Coming to rest has taken 1.5 s or more.
+        let is_same = before.iter().zip(after).all(|(before, after)| before.abs_diff(after) < 500);
+        assert!(is_same, "{source:?}: {before:?} became {after:?}");
+    }
+}
+
+#[tokio::test]
 async fn without_a_port_and_a_directory_for_notes_maestro_works_and_says_so_once() {
     let site = Site::start().await;
     site.write_text("state", "no directory");
     let port = FreePort::reserve();
     let taken = TcpListener::bind(port.endpoint()).unwrap();
-    let mut maestro = site.maestro(&[&WITH_FILE[..], &["--listen", &port.endpoint()]].concat());
+    let maestro = site.maestro(&[&WITH_FILE[..], &["--listen", &port.endpoint()]].concat());
     site.until_placed(HOME).await;
     drop(taken);
-    maestro.until_event("cannot listen at ").await;
-    assert_eq!(maestro.log().matches("the checkpoint cannot be written").count(), 1, "{}", maestro.log());
+    maestro.until_event("LISTEN_FAILED").await;
+    assert_eq!(maestro.count_in_log("CHECKPOINT_WRITE_FAILED"), 1, "{}", maestro.log());
 }
 
 #[tokio::test]

@@ -25,12 +25,12 @@ async fn a_wrong_secret_concerns_its_daemon_only_is_told_once_and_may_be_put_rig
 
     // From now on everybody but the daemon itself reads another secret.
     write_secret(&site, "staple-staple-staple");
-    let mut maestro = site.maestro(&WITH_FILE);
+    let maestro = site.maestro(&WITH_FILE);
     site.until("the others are at work", |reports| reports["agg-1"].ready_sets == 6).await;
-    let reason = "authentication domain top: the daemon did not prove that it knows the secret";
-    maestro.until_event(reason).await;
+    let event = maestro.until_event_of("AGGREGATOR_DOWN", "top").await;
+    assert!(event.text.contains("secret"), "{event:?}");
     tokio::time::sleep(std::time::Duration::from_secs(2)).await;
-    assert_eq!(maestro.log().matches(reason).count(), 1, "{}", maestro.log());
+    assert_eq!(maestro.count_in_log("AGGREGATOR_DOWN"), 1, "{}", maestro.log());
     write_secret(&site, "correct-horse-battery");
     site.until_placed(HOME).await;
 }
@@ -42,11 +42,11 @@ async fn a_password_is_in_no_log_and_a_mistake_next_to_it_is_quoted_there_only()
     maestro.until_well().await;
     assert!(maestro.log().contains("password=(hidden)") && !maestro.log().contains("hunter2"), "{}", maestro.log());
     site.write("cluster.yaml", &[PASSWORD, ("interval: 200ms, config", "interval: 200xs, config")]);
-    maestro.until("the mistake is told", |status| status.configuration.trouble.is_some()).await;
+    maestro.until_condition("CONFIG_INVALID").await;
     assert!(maestro.log().contains("hunter2"), "{}", maestro.log());
     for path in ["/status", "/events"] {
         let (_, told) = get(&maestro.address, path, "");
-        assert!(told.contains("cluster.yaml has an error at line ") && !told.contains("hunter2"), "{told}");
+        assert!(told.contains("CONFIG_INVALID") && !told.contains("hunter2"), "{told}");
     }
 }
 
@@ -62,8 +62,8 @@ fn a_file_with_a_password_that_others_can_read_is_warned_of_once() {
         }
         let told = site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE].concat()).stderr;
         for file in ["etcd.yaml", "cluster.yaml"] {
-            let warning = format!("warning: other users can read {file}, which holds ");
-            assert_eq!(told.matches(&warning).count(), warnings, "{told}");
+            let remedy = format!("chmod 600 {file}");
+            assert_eq!(told.matches(&remedy).count(), warnings, "{told}");
         }
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use maestro::facts::LoggedEvent;
+use maestro::facts::{Condition, LoggedEvent};
 use maestro::http::{self, AskError};
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::client::{Client, ClientError, ConnectOptions};
@@ -16,6 +16,7 @@ use maestro::status::{Status, Verdict};
 use maestro::store::{EtcdOptions, EtcdStore};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tempfile::TempDir;
 
 /// Long enough for any step on a busy machine; a step that takes it has failed.
@@ -195,6 +196,12 @@ impl Site {
         let finished = self.ctrl(line);
         assert_eq!(finished.code, Some(0), "{line}: {finished:?}");
         finished.stdout
+    }
+
+    /// Runs [`Site::ctrl_command`], which must succeed, and parses its standard output.
+    #[track_caller]
+    pub(crate) fn ctrl_json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.ctrl_ok(line)).unwrap()
     }
 
     /// The only file with this extension that a maestro without etcd keeps in its state directory.
@@ -389,6 +396,21 @@ pub(crate) fn store(etcd: &Etcd) -> EtcdStore {
     EtcdStore::new(&EtcdOptions { endpoints: vec![etcd.endpoint()], ..EtcdOptions::default() }).unwrap()
 }
 
+/// Returns the most severe current condition with this code.
+pub(crate) fn condition<'s>(status: &'s Status, code: &str) -> Option<&'s Condition> {
+    status.assessment.matters.iter().find(|condition| condition.code.as_str() == code)
+}
+
+/// Returns whether one line of a text contains all of these names, paths or options.
+pub(crate) fn has_line_with(text: &str, parts: &[&str]) -> bool {
+    text.lines().any(|line| parts.iter().all(|part| line.contains(part)))
+}
+
+/// Returns the whole numbers in a message, in order.
+pub(crate) fn numbers_in(message: &str) -> Vec<u64> {
+    message.split(|character: char| !character.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
+}
+
 /// A program that has ended.
 #[derive(Debug)]
 pub(crate) struct Finished {
@@ -419,6 +441,11 @@ impl Maestro {
         std::fs::read_to_string(&self.log).unwrap()
     }
 
+    /// Returns the number of log lines with this code, excluding resolutions.
+    pub(crate) fn count_in_log(&self, code: &str) -> usize {
+        self.log().matches(&format!(" [{code}]\n")).count()
+    }
+
     pub(crate) async fn status(&self) -> Result<Status, AskError> {
         http::ask(&self.address, "/status", None, PATIENCE).await
     }
@@ -446,13 +473,43 @@ impl Maestro {
         self.until("all is well", is_well).await
     }
 
-    /// Waits until something has happened, as the list of events tells it.
-    pub(crate) async fn until_event(&mut self, text: &str) {
-        let tells = async || {
-            let events: Vec<LoggedEvent> = http::ask(&self.address, "/events", None, PATIENCE).await.ok()?;
-            events.iter().any(|event| event.text.contains(text)).then_some(())
-        };
-        eventually(text, PATIENCE, tells).await;
+    /// Waits until the status has a condition with this code, and returns the condition.
+    pub(crate) async fn until_condition(&mut self, code: &str) -> Condition {
+        let status = self.until(code, |status| condition(status, code).is_some()).await;
+        condition(&status, code).unwrap().clone()
+    }
+
+    /// Waits until the status has no condition with this code.
+    pub(crate) async fn until_cleared(&mut self, code: &str) {
+        self.until(&format!("{code} has cleared"), |status| condition(status, code).is_none()).await;
+    }
+
+    /// Waits for an event with this code that is not a resolution, and returns the event.
+    pub(crate) async fn until_event(&self, code: &str) -> LoggedEvent {
+        self.until_event_matching(code, |event| !event.is_resolved).await
+    }
+
+    /// Waits for an event with this code about one daemon that is not a resolution, and returns the event.
+    pub(crate) async fn until_event_of(&self, code: &str, daemon: &str) -> LoggedEvent {
+        self.until_event_matching(code, |event| !event.is_resolved && event.daemons.folded() == daemon).await
+    }
+
+    /// Waits for the event that resolves the problem with this code.
+    pub(crate) async fn until_resolved(&self, code: &str) {
+        self.until_event_matching(code, |event| event.is_resolved).await;
+    }
+
+    async fn until_event_matching(&self, code: &str, wanted: impl Fn(&LoggedEvent) -> bool) -> LoggedEvent {
+        let give_up = Instant::now() + PATIENCE;
+        loop {
+            let events: Vec<LoggedEvent> =
+                http::ask(&self.address, "/events", None, PATIENCE).await.unwrap_or_default();
+            if let Some(event) = events.into_iter().find(|event| event.code.as_str() == code && wanted(event)) {
+                return event;
+            }
+            assert!(Instant::now() < give_up, "no matching {code} event; the log has\n{}", self.log());
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
     }
 
     /// Waits until it only waits for the end of another maestro.

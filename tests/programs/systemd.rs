@@ -50,7 +50,7 @@ async fn it_is_told_how_the_cluster_is_and_that_maestro_is_at_work() {
     site.load();
     etcd.stop();
     let (systemd, maestro) = Systemd::start(&site, &WITH_ETCD);
-    let before = systemd.until_told("does not answer").await;
+    let before = systemd.until_told(&etcd.endpoint()).await;
     assert!(!before.iter().any(|message| message.contains("READY")), "{before:?}");
     etcd.restart().await;
     systemd.until_told("READY=1").await;

@@ -16,7 +16,7 @@ async fn the_second_maestro_waits_for_the_end_of_the_first_and_not_for_its_lease
     let mut second = site.maestro(&arguments);
     second.until_waiting().await;
     let told = site.maestro_ctrl(&["status", "--address", &second.address]);
-    assert!(told.stdout.contains(" only waits to take over from another one"), "{told:?}");
+    assert!(told.code == Some(3) && told.stdout.contains(&second.address), "{told:?}");
     let counters = site.at_rest().await;
     let address = Some(first.address.clone());
     assert_eq!(first.end("TERM").await, Some(0));
@@ -72,9 +72,9 @@ async fn a_maestro_that_cannot_write_to_etcd_works_all_the_same_and_says_why() {
     let etcd = site.start_etcd().await;
     site.load();
     etcd.run_out_of_space(true).await;
-    let mut maestro = site.maestro(&WITH_ETCD);
-    maestro.until_event("etcd has no space left and refuses all writes").await;
+    let maestro = site.maestro(&WITH_ETCD);
+    maestro.until_event("ETCD_FULL").await;
     site.until_placed(HOME).await;
     etcd.run_out_of_space(false).await;
-    maestro.until_event("other maestros can see in etcd again that this one manages").await;
+    maestro.until_resolved("INSTANCE_NOT_REGISTERED").await;
 }

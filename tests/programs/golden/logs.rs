@@ -11,8 +11,8 @@ use crate::site::{MISTYPED, Maestro, PATIENCE, SLOWER, Site, WITH_ETCD, list};
 /// No daemon, and no maestro either, is taken for dead on a busy machine.
 pub(super) const PATIENT: [&str; 6] = ["--timeout", "60", "--probe-deadline", "30s", "--member-lease", "10s"];
 
-/// The messages of a maestro that has placed all producers.
-const BALANCED: [&str; 2] = ["agg-[1-3] is balanced", "top is balanced"];
+/// The codes that maestro logs when it has placed the producers of both groups.
+const BALANCED: [&str; 2] = ["GROUP_BALANCED"; 2];
 
 /// A log is at rest that has been the same for so long.
 const REST: Duration = Duration::from_secs(1);
@@ -25,12 +25,17 @@ impl Followed {
         Followed(site.maestro(&[&PATIENT, arguments].concat()), 0)
     }
 
-    /// Writes down what maestro logs because of something, once all these texts are there and nothing more comes.
-    async fn tells(&mut self, seen: &mut Transcript<'_>, cause: &str, texts: &[&str]) {
+    /// Writes down what maestro logs because of something, once all these codes are there and nothing more comes. A code
+    /// that is listed twice must be logged twice.
+    async fn tells(&mut self, seen: &mut Transcript<'_>, cause: &str, codes: &[&str]) {
         let (mut length, mut since) = (0, Instant::now());
-        let log = eventually(&format!("{texts:?} is logged"), PATIENCE, async || {
+        let log = eventually(&format!("{codes:?} is logged"), PATIENCE, async || {
             let log = self.0.log();
-            if log.len() != length || !texts.iter().all(|text| log[self.1..].contains(text)) {
+            let is_logged = |code: &&str| {
+                let wanted = codes.iter().filter(|other| *other == code).count();
+                log[self.1..].matches(&format!("[{code}]")).count() >= wanted
+            };
+            if log.len() != length || !codes.iter().all(is_logged) {
                 (length, since) = (log.len(), Instant::now());
             }
             (since.elapsed() > REST).then_some(log)
@@ -48,21 +53,21 @@ async fn configuration_in_a_file() {
     let mut maestro = Followed::start(&site, &["--ldms_config", "cluster.yaml"]);
     maestro.tells(seen, "a maestro starts", &BALANCED).await;
     site.write("cluster.yaml", &[("container: all, schema: meminfo", "contanier: all, schema: meminfo")]);
-    maestro.tells(seen, "the file has a mistake", &["keeping the last configuration"]).await;
+    maestro.tells(seen, "the file has a mistake", &["CONFIG_INVALID"]).await;
     site.write("cluster.yaml", &MISTYPED);
-    maestro.tells(seen, "the file has most samplers no more", &["is held back"]).await;
+    maestro.tells(seen, "the file has most samplers no more", &["CONFIG_HELD_BACK"]).await;
     site.write("cluster.yaml", &[]);
-    maestro.tells(seen, "the file is whole again", &["as it was before"]).await;
+    maestro.tells(seen, "the file is whole again", &["CONFIG_HELD_BACK resolved"]).await;
     std::fs::rename(site.path("cluster.yaml"), site.path("away.yaml")).unwrap();
-    maestro.tells(seen, "the file is away", &["cannot read"]).await;
+    maestro.tells(seen, "the file is away", &["CONFIG_UNREADABLE"]).await;
     std::fs::rename(site.path("away.yaml"), site.path("cluster.yaml")).unwrap();
-    maestro.tells(seen, "the file is back", &["can be read"]).await;
+    maestro.tells(seen, "the file is back", &["CONFIG_UNREADABLE resolved"]).await;
     maestro.0.process.signal("HUP");
-    maestro.tells(seen, "SIGHUP", &["as it was before"]).await;
+    maestro.tells(seen, "SIGHUP", &["CONFIG_UNCHANGED"]).await;
     site.write("cluster.yaml", &[SLOWER]);
-    maestro.tells(seen, "the file has another interval", &["configuration taken", "changes its interval"]).await;
+    maestro.tells(seen, "the file has another interval", &["CONFIG_APPLIED", "CONFIG_CHANGE"]).await;
     maestro.0.process.signal("TERM");
-    maestro.tells(seen, "SIGTERM", &["stopping"]).await;
+    maestro.tells(seen, "SIGTERM", &["MAESTRO_STOPPING"]).await;
     compare("programs/configuration-in-a-file.txt", seen.text());
 }
 
@@ -76,27 +81,27 @@ async fn configuration_in_etcd() {
     let mut first = start();
     first.tells(seen, "a maestro starts", &BALANCED).await;
     site.save_unchecked(&etcd, &MISTYPED).await;
-    first.tells(seen, "etcd has most samplers no more", &["is held back"]).await;
+    first.tells(seen, "etcd has most samplers no more", &["CONFIG_HELD_BACK"]).await;
     site.load();
-    first.tells(seen, "all are loaded again", &["as it was before"]).await;
+    first.tells(seen, "all are loaded again", &["CONFIG_HELD_BACK resolved"]).await;
     let mut client = etcd.client().await;
     client.put("/cluster/daemons/agg-1/endpoints/agg-1-ep/port", "none", None).await.unwrap();
     client.put("/cluster/last_updated", "1", None).await.unwrap();
-    first.tells(seen, "a key is damaged", &["cannot be used"]).await;
+    first.tells(seen, "a key is damaged", &["CONFIG_INVALID"]).await;
     site.load();
-    first.tells(seen, "the file is loaded again", &["can be used again"]).await;
+    first.tells(seen, "the file is loaded again", &["CONFIG_INVALID resolved"]).await;
     site.write_text("etcd.yaml.right", &std::fs::read_to_string(site.path("etcd.yaml")).unwrap());
     site.write_text("etcd.yaml", "members:\n  - host: 127.0.0.1\n    prot: 2379\n");
     first.0.process.signal("HUP");
-    first.tells(seen, "etcd.yaml has a mistake, and SIGHUP", &["prot"]).await;
+    first.tells(seen, "etcd.yaml has a mistake, and SIGHUP", &["ETCD_SETTINGS_NOT_RELOADED"]).await;
     std::fs::rename(site.path("etcd.yaml.right"), site.path("etcd.yaml")).unwrap();
     etcd.stop();
-    first.tells(seen, "etcd stops", &["does not answer"]).await;
+    first.tells(seen, "etcd stops", &["ETCD_UNREACHABLE"]).await;
     etcd.restart().await;
-    first.tells(seen, "etcd is back", &["answers again"]).await;
+    first.tells(seen, "etcd is back", &["ETCD_UNREACHABLE resolved"]).await;
 
     let mut second = start();
-    second.tells(seen, "a second maestro starts", &["configuration taken", "waiting to take over"]).await;
+    second.tells(seen, "a second maestro starts", &["CONFIG_APPLIED", "INSTANCE_WAITING"]).await;
     assert_eq!(first.0.end("TERM").await, Some(0));
     second.tells(seen, "the first one has ended", &BALANCED).await;
     assert_eq!(second.0.end("TERM").await, Some(0));
@@ -127,18 +132,18 @@ async fn several_maestros() {
         seen.name(member, &format!("<maestro {number}>"));
     }
     // Two maestros with different lists may both have a daemon, and then one of them may see what the other does.
-    seen.replace(r"\n.* somebody else has changed .*", "");
+    seen.replace(r"\n.* \[EXTERNAL_CHANGE\]", "");
     let mut first = start(0, &WITH_ETCD);
-    first.tells(seen, "the first of three maestros starts", &["configuration taken", "SUSPENDED"]).await;
+    first.tells(seen, "the first of three maestros starts", &["CONFIG_APPLIED", "INSTANCE_SUSPENDED"]).await;
     let second = start(1, &["--cluster", "two.yaml"]);
-    let texts = [&BALANCED[..], &["have different `maestro_members`"]].concat();
-    first.tells(seen, "the second one starts, with another list", &texts).await;
+    let codes = [&BALANCED[..], &["INSTANCE_MISMATCH"]].concat();
+    first.tells(seen, "the second one starts, with another list", &codes).await;
     let third = start(2, &["--cluster", "etcd.yaml", "--standby"]);
-    let texts = [&BALANCED[..], &["(3 of 3", "have different options"]].concat();
-    first.tells(seen, "the third one starts, with another option", &texts).await;
-    for (member, number, texts) in [(third, "third", "is down"), (second, "second", "SUSPENDED")] {
+    let codes = [&BALANCED[..], &["INSTANCE_DOWN resolved", "INSTANCE_MISMATCH"]].concat();
+    first.tells(seen, "the third one starts, with another option", &codes).await;
+    for (member, number, code) in [(third, "third", "INSTANCE_DOWN"), (second, "second", "INSTANCE_SUSPENDED")] {
         assert_eq!(member.0.end("TERM").await, Some(0));
-        first.tells(seen, &format!("the {number} one ends"), &[texts]).await;
+        first.tells(seen, &format!("the {number} one ends"), &[code]).await;
     }
     compare("programs/members.txt", seen.text());
 }

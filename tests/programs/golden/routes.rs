@@ -12,7 +12,7 @@ use super::compare::compare;
 use super::logs::PATIENT;
 use super::transcript::Transcript;
 use crate::http::get;
-use crate::site::{HOME, Maestro, PATIENCE, Site, WITH_ETCD};
+use crate::site::{HOME, Maestro, PATIENCE, Site, WITH_ETCD, condition};
 
 /// A busy machine keeps up with these intervals.
 const CALM: [(&str, &str); 2] = [
@@ -36,9 +36,9 @@ async fn until_calm(site: &Site, maestro: &Maestro, seen: &Transcript<'_>, place
         let knows_all =
             status.groups.iter().all(|group| group.aggregators.iter().map(|one| one.sets).sum::<usize>() == 16);
         let text = serde_json::to_string(&status).unwrap();
-        // The reason of a loss is soon another one: nobody listens there.
+        // The published reason of a loss is soon another one: nobody listens there.
         let is_settled =
-            knows_all && !text.contains("waiting for the first samples") && !text.contains("connection lost");
+            knows_all && condition(&status, "WAITING_FOR_SAMPLES").is_none() && !text.contains("\"connection lost");
         let told = maestro.log() + &seen.seen(&text);
         if told != before || !is_settled {
             (before, since) = (told, Instant::now());
@@ -97,6 +97,12 @@ fn steady(metrics: &str) -> String {
         let series = line.rsplit_once(' ').filter(|_| is_unsteady).map(|(series, _)| format!("{series} <value>"));
         families.last_mut().unwrap().push(series.unwrap_or_else(|| line.to_owned()));
     }
+    // The zeros of one code stand for all, so that a new code does not change the golden file.
+    for family in &mut families {
+        family.retain(|line| {
+            !line.starts_with("maestro_conditions{") || !line.ends_with(" 0.0") || line.contains("AGGREGATOR_DOWN")
+        });
+    }
     families.iter_mut().for_each(|family| family[2..].sort());
     families.concat().join("\n")
 }
@@ -153,7 +159,7 @@ async fn a_cluster_at_work() {
     let mut seen = Transcript::of(site);
     seen.replace(r#""revision": ?(\d+)"#, "<revision>");
     // The number that is left while one waits depends on the moment.
-    seen.replace(r"\n! producers (?:left|on their way).*", "");
+    seen.replace(r"\n! .*\b\d+ producers?\b.*", "");
     until_calm(site, &maestro, &seen, HOME).await;
     changed("after maestro has made the daemons right").await;
 

@@ -12,21 +12,22 @@ use crate::site::{Finished, Site};
 /// A word for whatever matches. Of a match with groups, the word takes the place of the last one.
 type Rule = (Regex, String);
 
-/// Parts of the messages that come in any order, because daemons take their time.
-const UNORDERED: [&str; 13] = [
-    " have different ",
-    " changes its interval",
-    "waiting to take over",
-    "meanwhile, trying again",
-    " state changed ",
-    " instance ",
-    " is started (pid ",
-    "tells status and metrics",
-    "configuration taken",
-    " is balanced",
-    " went from ",
-    " collected again",
-    " has handed over everything",
+/// The codes of the messages that come in any order, because daemons take their time.
+const UNORDERED: [&str; 14] = [
+    "[CONFIG_APPLIED]",
+    "[CONFIG_CHANGE]",
+    "[DRAIN_COMPLETE]",
+    "[ETCD_UNREACHABLE]",
+    "[FAILOVER_COMPLETE]",
+    "[GROUP_BALANCED]",
+    "[HANDOVER_IN_PROGRESS resolved]",
+    "[HTTP_LISTENING]",
+    "[INSTANCE_DOWN]",
+    "[INSTANCE_DOWN resolved]",
+    "[INSTANCE_MISMATCH]",
+    "[INSTANCE_ROLE_CHANGED]",
+    "[INSTANCE_SUSPENDED]",
+    "[INSTANCE_WAITING]",
 ];
 
 /// All that the users of a site have seen.
@@ -49,8 +50,8 @@ impl<'s> Transcript<'s> {
             (literal(env!("CARGO_MANIFEST_DIR")), "<project>"),
             (literal(&site.network()), "<network>"),
             // The number of lost samples depends on the moment at which an aggregator is killed.
-            (r": about \d+ samples? of \d+ samplers? (?:was|were) lost".into(), ""),
-            (r#"\n *lost(?: within a day)?: about .*|"lost(?: within a day)?: about [^"]*","#.into(), ""),
+            (r" About \d+ samples? from \d+ samplers? (?:was|were) lost\.".into(), ""),
+            (r#"\n *lost(?: in the last 24 h)?: about .*|"lost(?: in the last 24 h)?: about [^"]*","#.into(), ""),
             (r#""(?:incidents|samples|last_ms)": ?(\d+)"#.into(), "<number>"),
             (r"lost_samples_total (\d+)".into(), "<number>"),
             (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z".into(), "<time>"),
@@ -60,13 +61,7 @@ impl<'s> Transcript<'s> {
             (r#""(?:at|since)_ms": ?(\d+)"#.into(), "<time>"),
             // The network of a site is written with more digits or fewer.
             (r#""yaml_bytes": ?(\d+)"#.into(), "<size>"),
-            (
-                format!(
-                    r#"(?:"|\bmaestro |\bmaestro on |\bruns it on |\bprocess <pid> on )({})\b"#,
-                    regex::escape(host)
-                ),
-                "<host>",
-            ),
+            (format!(r#"(?:"|\b(?:maestro|instance|leader:|on) )({})\b"#, regex::escape(host)), "<host>"),
             (r"\b\d+(?:\.\d+)? (?:s|min)\b".into(), "<age>"),
             // Times of different length move the events, and what belongs to them.
             (r"(?m)^( +)<age> ago".into(), "  "),
@@ -74,7 +69,7 @@ impl<'s> Transcript<'s> {
             // Of several producers, another one is the newest each time.
             (r#""producer": ?"([^"]*)",\s*"age_ms""#.into(), "<producer>"),
             (r#""age_ms": ?(\d+)"#.into(), "<age>"),
-            (r"this machine is (\S+ \([^)]*\))".into(), "<host and its addresses>"),
+            (r"this host, (\S+ \([^)]*\))".into(), "<host and its addresses>"),
         ];
         let rules = rules.into_iter().map(|(pattern, word)| (Regex::new(&pattern).unwrap(), word.to_owned()));
         Transcript { site, rules: rules.collect(), gaps: Regex::new(r"(\S) {2,}").unwrap(), text: String::new() }
