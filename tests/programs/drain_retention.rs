@@ -1,6 +1,7 @@
 //! Drains survive other drains, renames, damaged files and values that earlier releases stored.
 
 use std::fs;
+use std::time::{Duration, UNIX_EPOCH};
 
 use maestro::cluster::Exemption;
 use maestro::simulation::site::eventually;
@@ -30,9 +31,11 @@ fn undrain(site: &Site, maestro: &Maestro, names: &str) -> Value {
 async fn a_second_drain_keeps_the_reason_and_the_end_that_it_does_not_replace() {
     let site = Site::without_daemons();
     let mut maestro = site.configured_maestro(&WITH_FILE).await;
-    assert!(ctrl(&site, &maestro, "drain sampler-2 --reason DIMM --for 7-00:00:00").contains(" UTC"));
+    let output = ctrl(&site, &maestro, "drain sampler-2 --reason DIMM --for 7-00:00:00");
     let repair = drain_of(&maestro.status().await.unwrap(), "sampler-2").unwrap();
     assert_eq!(repair.until_ms.unwrap() - repair.since_ms.unwrap(), 7 * 24 * 3_600_000);
+    let end = UNIX_EPOCH + Duration::from_millis(repair.until_ms.unwrap());
+    assert!(output.contains(&humantime::format_rfc3339_seconds(end).to_string()), "{output}");
 
     assert!(has_line_with(&ctrl(&site, &maestro, "drain sampler-[1-4] --until-up"), &["sampler-2", "DIMM"]));
     assert_eq!(drain_of(&maestro.status().await.unwrap(), "sampler-2"), Some(repair.clone()));

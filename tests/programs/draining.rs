@@ -68,7 +68,8 @@ async fn a_node_in_repair_is_missed_by_nobody_with_etcd_and_without() {
         let mut maestro = start();
         maestro.until("it is out of service", |status| status.out_of_service.len() == 1).await;
         let said = ctrl(&maestro, "status");
-        assert!(has_line_with(&said.stdout, &["sampler-3", "[SAMPLER_DRAINED]", "DIMM", &operator()]), "{said:?}");
+        assert!(has_line_with(&said.stdout, &["sampler-3", "[SAMPLER_DRAINED]"]), "{said:?}");
+        assert!(has_line_with(&said.stdout, &["DIMM", &operator()]), "{said:?}");
         site.order("start", &["sampler-3"]);
         maestro.until("it is in service", |status| status.out_of_service.is_empty()).await;
         if with_etcd {

@@ -102,7 +102,7 @@ fn send_by_examples(site: &Site, news: &Value) {
     assert!(writing.wait().unwrap().success());
     let request = String::from_utf8(request).unwrap();
     let message: Value = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();
-    assert_eq!(message["text"], format!("OVER: {what} (cluster.yaml)\n{doing}"));
+    assert_eq!(message["text"], format!("OVER: {what} (cluster.yaml)\n{doing}\nCode: AGGREGATOR_DOWN"));
 }
 
 #[tokio::test]
@@ -143,16 +143,20 @@ async fn a_command_that_is_missing_or_fails_is_told_of_until_it_works() {
 #[tokio::test]
 async fn a_notification_that_fails_once_is_delivered_by_a_retry() {
     let site = Site::start().await;
-    site.write_command("if [ -e rejected ]; then cat >> told; else cat > rejected; exit 1; fi");
+    // On a busy host, the failover takes long enough to cause other notifications.
+    site.write_command(
+        "grep AGGREGATOR_DOWN > news || exit 0
+        if [ -e rejected ]; then cat news >> told; else mv news rejected; exit 1; fi",
+    );
     let mut maestro = site.notifying().await;
     let killed = Instant::now();
     site.order("kill", &["agg-2"]);
     let delivered = site.until_told_of_loss(&["begins"]).await;
-    assert!(killed.elapsed() > Duration::from_secs(5), "the retry came after {:?}", killed.elapsed());
     let rejected: Value = serde_json::from_str(&read_to_string(site.path("rejected")).unwrap()).unwrap();
     for field in ["event", "code", "key", "since"] {
-        assert_eq!(delivered[0][field], rejected[field], "{field}");
+        assert_eq!(delivered[0][field], rejected[field], "{rejected}");
     }
+    assert!(killed.elapsed() > Duration::from_secs(5), "the retry came after {:?}", killed.elapsed());
     maestro.until_cleared("NOTIFICATION_FAILED").await;
     assert_eq!(site.notifications(), delivered);
 }

@@ -62,7 +62,7 @@ fn a_file_with_a_password_that_others_can_read_is_warned_of_once() {
         }
         let told = site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE].concat()).stderr;
         for file in ["etcd.yaml", "cluster.yaml"] {
-            let remedy = format!("chmod 600 {file}");
+            let remedy = format!("chmod o-r {file}");
             assert_eq!(told.matches(&remedy).count(), warnings, "{told}");
         }
     }

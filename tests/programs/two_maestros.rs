@@ -16,7 +16,7 @@ async fn the_second_maestro_waits_for_the_end_of_the_first_and_not_for_its_lease
     let mut second = site.maestro(&arguments);
     second.until_waiting().await;
     let told = site.maestro_ctrl(&["status", "--address", &second.address]);
-    assert!(told.code == Some(3) && told.stdout.contains(&second.address), "{told:?}");
+    assert!(told.code == Some(2) && told.stdout.contains(&second.address), "{told:?}");
     let counters = site.at_rest().await;
     let address = Some(first.address.clone());
     assert_eq!(first.end("TERM").await, Some(0));

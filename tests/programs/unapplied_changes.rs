@@ -8,6 +8,7 @@ use crate::site::{MISTYPED, PATIENCE, Site, condition};
 /// Checks that a change of `cluster.yaml` causes a warning with this code, until the change is reverted.
 async fn assert_warns_until_reverted(change: &[(&str, &str)], code: &str) {
     let (site, mut maestro) = Site::at_work().await;
+    maestro.until("the first samples have arrived", |status| status.assessment.matters.is_empty()).await;
     let status_command = format!("status --address {}", maestro.address);
     let label = format!("[{code}]");
 

@@ -25,8 +25,8 @@ impl Followed {
         Followed(site.maestro(&[&PATIENT, arguments].concat()), 0)
     }
 
-    /// Writes down what maestro logs because of something, once all these codes are there and nothing more comes. A code
-    /// that is listed twice must be logged twice.
+    /// Writes down what maestro logs because of something, once all these codes are there and nothing more comes.
+    /// A code that is listed twice must be logged twice.
     async fn tells(&mut self, seen: &mut Transcript<'_>, cause: &str, codes: &[&str]) {
         let (mut length, mut since) = (0, Instant::now());
         let log = eventually(&format!("{codes:?} is logged"), PATIENCE, async || {

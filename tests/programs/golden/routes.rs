@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use etcd_client::{GetOptions, KeyValue};
 use maestro::simulation::site::{Etcd, eventually};
+use maestro::status::DaemonState;
 use regex::Regex;
 use serde_json::Value;
 
@@ -36,9 +37,13 @@ async fn until_calm(site: &Site, maestro: &Maestro, seen: &Transcript<'_>, place
         let knows_all =
             status.groups.iter().all(|group| group.aggregators.iter().map(|one| one.sets).sum::<usize>() == 16);
         let text = serde_json::to_string(&status).unwrap();
-        // The published reason of a loss is soon another one: nobody listens there.
-        let is_settled =
-            knows_all && condition(&status, "WAITING_FOR_SAMPLES").is_none() && !text.contains("\"connection lost");
+        // The reason of a loss is soon another one: nobody listens there.
+        let mut aggregators = status.groups.iter().flat_map(|group| &group.aggregators);
+        let has_final_reasons = aggregators.all(|aggregator| match &aggregator.state {
+            DaemonState::Down { reason } => reason.contains("connection refused"),
+            _ => true,
+        });
+        let is_settled = knows_all && has_final_reasons && condition(&status, "WAITING_FOR_SAMPLES").is_none();
         let told = maestro.log() + &seen.seen(&text);
         if told != before || !is_settled {
             (before, since) = (told, Instant::now());

@@ -50,7 +50,7 @@ impl<'s> Transcript<'s> {
             (literal(env!("CARGO_MANIFEST_DIR")), "<project>"),
             (literal(&site.network()), "<network>"),
             // The number of lost samples depends on the moment at which an aggregator is killed.
-            (r" About \d+ samples? from \d+ samplers? (?:was|were) lost\.".into(), ""),
+            (r"\. About \d+ samples? from \d+ samplers? (?:was|were) lost\.".into(), ""),
             (r#"\n *lost(?: in the last 24 h)?: about .*|"lost(?: in the last 24 h)?: about [^"]*","#.into(), ""),
             (r#""(?:incidents|samples|last_ms)": ?(\d+)"#.into(), "<number>"),
             (r"lost_samples_total (\d+)".into(), "<number>"),
