@@ -4,7 +4,6 @@ use std::collections::HashSet;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Context;
 use clap::Args;
 
 use super::Selection;
@@ -13,6 +12,7 @@ use super::name_query::ask_about;
 use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
 use crate::cli::time::parse_time_ago;
+use crate::cluster::UnknownNames;
 use crate::facts::{Asked, Code, Gap, LoggedEvent, in_ms, now_ms, select, utc};
 use crate::http::AskError;
 use crate::notation::printable::printable_lines;
@@ -71,9 +71,11 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     };
     let mut events = match ask(maestro, arguments.since, &arguments.names).await {
         Err(error) if !matches!(error.downcast_ref(), Some(AskError::Refused(_))) => {
-            let events = read(maestro, arguments)
-                .await
-                .with_context(|| format!("{error:#}\ncannot read the events from etcd either"))?;
+            let events = match read(maestro, arguments).await {
+                Ok(events) => events,
+                Err(unknown) if unknown.is::<UnknownNames>() => return Err(unknown),
+                Err(other) => return Err(other.context(format!("{error:#}\ncannot read the events from etcd either"))),
+            };
             errln!("{error:#}\nShowing the events that the maestro instances have saved in etcd.");
             events
         }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{anyhow, bail};
 
+use super::target::NOTHING_WRITTEN;
 use crate::cli::output::errln;
 use crate::cluster::Cluster;
 use crate::notation::printable::shell_quoted;
@@ -19,8 +20,7 @@ pub(super) async fn check_for_twin(
     yaml: &Path,
     is_name_given: bool,
 ) -> anyhow::Result<()> {
-    let twin =
-        twin(store, name, cluster).await.map_err(|error| anyhow!("{error}; nothing was written; {WITHOUT_ETCD}"));
+    let twin = twin(store, name, cluster).await.map_err(|error| anyhow!("{NOTHING_WRITTEN}: {error}. {WITHOUT_ETCD}"));
     let Some(twin) = twin? else { return Ok(()) };
     let found = format!("cluster `{name}` is not in etcd yet, but cluster `{twin}` has mostly the same daemons");
     if !is_name_given {

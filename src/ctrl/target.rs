@@ -18,7 +18,7 @@ use crate::notation::printable::shell_quoted;
 use crate::runtime::{ExemptionStore, cluster_name, name_of_copy, read_from_etcd};
 use crate::store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
 
-const NOTHING_WRITTEN: &str = "nothing was written";
+pub(super) const NOTHING_WRITTEN: &str = "nothing was written";
 
 pub(super) enum Target {
     Etcd(EtcdTarget),

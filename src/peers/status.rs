@@ -51,7 +51,7 @@ impl Coordinator {
             None => {
                 let up = self.live(seen).len();
                 let all = self.members.len();
-                format!("{up} of {all} instances {} up, and a majority of {} is required", are(up), majority(all))
+                format!("{up} of {all} instances {} up, but at least {} must be up", are(up), majority(all))
             }
         }
     }

@@ -71,7 +71,7 @@ events! {
 
     /// The instance for which this instance has been waiting no longer manages the cluster.
     INSTANCE_WAITING = TakingOver { cluster: String } => {
-        ClusterEvent::resolved(format!("the other maestro instance of {cluster} has stopped"))
+        ClusterEvent::resolved(format!("the other maestro instance of cluster `{cluster}` has stopped"))
             .advice("This instance is taking over.")
     }
 
