@@ -3,21 +3,21 @@
 use maestro::simulation::site::eventually;
 use maestro::status::Status;
 
-use crate::site::{MISTYPED, PATIENCE, Site, condition};
+use crate::site::{Finished, MISTYPED, PATIENCE, Site, condition};
 
 /// Checks that a change of `cluster.yaml` causes a warning with this code, until the change is reverted.
 async fn assert_warns_until_reverted(change: &[(&str, &str)], code: &str) {
     let (site, mut maestro) = Site::at_work().await;
-    maestro.until("the first samples have arrived", |status| status.assessment.matters.is_empty()).await;
     let status_command = format!("status --address {}", maestro.address);
     let label = format!("[{code}]");
 
     site.write("cluster.yaml", change);
     maestro.until_condition(code).await;
-    let text = site.ctrl(&status_command);
-    assert_eq!(text.code, Some(1), "{text:?}");
-    assert!(text.stdout.starts_with("WARNING: All 8 producers are collected\n"), "{text:?}");
-    assert!(text.stdout.contains(&label), "{text:?}");
+    // After it has applied a configuration, maestro waits for samples for a moment.
+    let is_collected = |finished: &Finished| finished.stdout.starts_with("WARNING: All 8 producers are collected\n");
+    let warning = async || Some(site.ctrl(&status_command)).filter(is_collected);
+    let text = eventually("the status is a warning without a loss", PATIENCE, warning).await;
+    assert!(text.code == Some(1) && text.stdout.contains(&label), "{text:?}");
     let json = site.ctrl(&format!("{status_command} --json"));
     assert_eq!(json.code, Some(1), "{json:?}");
     let status: Status = serde_json::from_str(&json.stdout).unwrap();
