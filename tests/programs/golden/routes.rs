@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use etcd_client::{GetOptions, KeyValue};
 use maestro::simulation::site::{Etcd, eventually};
+use maestro::status::DaemonState;
 use regex::Regex;
 use serde_json::Value;
 
@@ -12,7 +13,7 @@ use super::compare::compare;
 use super::logs::PATIENT;
 use super::transcript::Transcript;
 use crate::http::get;
-use crate::site::{HOME, Maestro, PATIENCE, Site, WITH_ETCD};
+use crate::site::{HOME, Maestro, PATIENCE, Site, WITH_ETCD, condition};
 
 /// A busy machine keeps up with these intervals.
 const CALM: [(&str, &str); 2] = [
@@ -37,8 +38,12 @@ async fn until_calm(site: &Site, maestro: &Maestro, seen: &Transcript<'_>, place
             status.groups.iter().all(|group| group.aggregators.iter().map(|one| one.sets).sum::<usize>() == 16);
         let text = serde_json::to_string(&status).unwrap();
         // The reason of a loss is soon another one: nobody listens there.
-        let is_settled =
-            knows_all && !text.contains("waiting for the first samples") && !text.contains("connection lost");
+        let mut aggregators = status.groups.iter().flat_map(|group| &group.aggregators);
+        let has_final_reasons = aggregators.all(|aggregator| match &aggregator.state {
+            DaemonState::Down { reason } => reason.contains("connection refused"),
+            _ => true,
+        });
+        let is_settled = knows_all && has_final_reasons && condition(&status, "WAITING_FOR_SAMPLES").is_none();
         let told = maestro.log() + &seen.seen(&text);
         if told != before || !is_settled {
             (before, since) = (told, Instant::now());
@@ -97,6 +102,12 @@ fn steady(metrics: &str) -> String {
         let series = line.rsplit_once(' ').filter(|_| is_unsteady).map(|(series, _)| format!("{series} <value>"));
         families.last_mut().unwrap().push(series.unwrap_or_else(|| line.to_owned()));
     }
+    // The zeros of one code stand for all, so that a new code does not change the golden file.
+    for family in &mut families {
+        family.retain(|line| {
+            !line.starts_with("maestro_conditions{") || !line.ends_with(" 0.0") || line.contains("AGGREGATOR_DOWN")
+        });
+    }
     families.iter_mut().for_each(|family| family[2..].sort());
     families.concat().join("\n")
 }
@@ -153,7 +164,7 @@ async fn a_cluster_at_work() {
     let mut seen = Transcript::of(site);
     seen.replace(r#""revision": ?(\d+)"#, "<revision>");
     // The number that is left while one waits depends on the moment.
-    seen.replace(r"\n! producers (?:left|on their way).*", "");
+    seen.replace(r"\n! .*\b\d+ producers?\b.*", "");
     until_calm(site, &maestro, &seen, HOME).await;
     changed("after maestro has made the daemons right").await;
 
