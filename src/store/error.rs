@@ -73,7 +73,7 @@ pub enum StoreError {
     )]
     LockLost { prefix: String },
 
-    #[error("the configuration of {prefix} was not changed: {reason}")]
+    #[error("the configuration of `{prefix}` was not changed: {reason}")]
     Objected { prefix: String, reason: String },
 
     #[error(

@@ -53,13 +53,16 @@ impl Own {
     pub(super) fn tell_of(&self, live: &Name, holder: &str) -> String {
         match &**live {
             ALONE if *live == self.me => {
-                format!("another maestro instance ({holder}) is managing {}", self.keys.prefix())
+                format!("another maestro instance ({holder}) is managing cluster `{}`", self.keys.prefix())
             }
             ALONE => {
-                format!("a maestro instance without `maestro_members` ({holder}) is managing {}", self.keys.prefix())
+                format!(
+                    "a maestro instance without `maestro_members` ({holder}) is managing cluster `{}`",
+                    self.keys.prefix()
+                )
             }
             member if *live == self.me => format!("another maestro ({holder}) is already running as instance {member}"),
-            member => format!("maestro instance {member} ({holder}) is managing {}", self.keys.prefix()),
+            member => format!("maestro instance {member} ({holder}) is managing cluster `{}`", self.keys.prefix()),
         }
     }
 
