@@ -10,6 +10,7 @@ use super::finding::{Extent, Finding};
 use super::state::ClusterState;
 use crate::facts::catalog::daemon_settings::ConflictingWriter;
 use crate::facts::catalog::daemons::while_paused;
+use crate::facts::catalog::plugins::PluginIdle;
 use crate::facts::{Condition, ConditionId};
 use crate::notation::time::earlier;
 use crate::notation::{MonoTime, Name, Now};
@@ -105,6 +106,10 @@ impl Conditions {
                 continue;
             }
             if affects_only(&condition, |daemon| state.drains.is_paused(daemon)) {
+                // A paused daemon has no metric sets if its plugins were never started.
+                if condition.code == PluginIdle::CODE {
+                    continue;
+                }
                 condition = while_paused(condition);
             }
             conditions.insert(condition.id(), condition);

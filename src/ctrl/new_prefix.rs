@@ -4,12 +4,14 @@ use std::path::Path;
 
 use anyhow::{anyhow, bail};
 
-use super::target::NOTHING_WRITTEN;
 use crate::cli::output::errln;
 use crate::cluster::Cluster;
 use crate::notation::printable::shell_quoted;
 use crate::runtime::WITHOUT_ETCD;
 use crate::store::{EtcdStore, StoreError, layout};
+
+/// The start of each error that stops a command before it changes anything.
+pub(super) const NOTHING_WRITTEN: &str = "nothing was written";
 
 /// Refuses to create the cluster `name` if etcd has mostly the same daemons under another name: a copy of a file would
 /// become a second cluster. If the name comes from `--prefix`, this is only a warning.

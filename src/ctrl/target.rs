@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 
 use super::finder::{Finder, NOT_LISTENING, Route};
-use super::new_prefix::{check_for_twin, check_yaml_is_not_for_another};
+use super::new_prefix::{NOTHING_WRITTEN, check_for_twin, check_yaml_is_not_for_another};
 use super::running::Running;
 use super::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
@@ -17,8 +17,6 @@ use crate::http::AskError;
 use crate::notation::printable::shell_quoted;
 use crate::runtime::{ExemptionStore, cluster_name, name_of_copy, read_from_etcd};
 use crate::store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
-
-pub(super) const NOTHING_WRITTEN: &str = "nothing was written";
 
 pub(super) enum Target {
     Etcd(EtcdTarget),

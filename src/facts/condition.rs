@@ -33,6 +33,9 @@ pub struct Condition {
     /// The affected group of aggregators, if there is exactly one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<Name>,
+    /// The aggregator on which metric sets of `names` go missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub aggregator: Option<Name>,
     /// Distinguishes independent conditions with the same code: a plugin, a storage policy or a path, for example.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub object: String,
@@ -207,6 +210,10 @@ impl Condition {
 
     pub(super) fn in_group(self, group: &Name) -> Condition {
         Condition { group: Some(group.clone()), ..self }
+    }
+
+    pub(super) fn on_aggregator(self, aggregator: &Name) -> Condition {
+        Condition { aggregator: Some(aggregator.clone()), ..self }
     }
 
     pub(super) fn harmless(self, is_harmless: bool) -> Condition {

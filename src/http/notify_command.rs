@@ -114,6 +114,9 @@ impl Notifier {
         if leader.name != *me {
             // The leader changes the stored state, so this copy becomes outdated.
             self.state = None;
+            if !self.is_program_missing {
+                self.facts.withdraw(NotificationFailed::CODE);
+            }
         }
         leader.name == *me
     }

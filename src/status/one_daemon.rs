@@ -423,7 +423,7 @@ mod tests {
             assert_eq!(stories[0].about.iter().filter(|line| line.ends_with(&format!(" [{code}]"))).count(), 1);
             assert_eq!(count(&stories[1], &code), usize::from(code == CommandRejected::CODE), "{code}");
         }
-        assert!(stories[0].about.iter().any(|line| line.contains("(42 s)")), "{:?}", stories[0].about);
+        assert!(stories[0].about.iter().any(|line| line.contains("42 s")), "{:?}", stories[0].about);
     }
 
     #[test]

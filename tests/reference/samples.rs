@@ -58,6 +58,7 @@ fn condition() -> Condition {
         doing: text(),
         names: names(),
         group: Some("agg-[1-2]".into()),
+        aggregator: Some(text().into()),
         object: text(),
         resolution: text(),
         lost: Some(1),

@@ -99,8 +99,8 @@ impl Obstacle {
                  overloaded aggregator."
             }
             Obstacle::DaemonPaused => {
-                "Each of these daemons is paused and is not sampling, and maestro does not configure paused \
-                 daemons. Run `maestro_ctrl resume` with the daemon's name."
+                "The daemon is not sampling, and maestro does not configure it while it is paused. Run \
+                 `maestro_ctrl resume NAME`."
             }
             Obstacle::FailoverPaused => {
                 "The aggregator is down, and failover is disabled while all daemons are paused. Run \

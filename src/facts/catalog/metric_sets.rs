@@ -137,6 +137,7 @@ conditions! {
             ))
             .resolution(format!("{aggregator} has enough memory for its metric sets"))
             .in_group(group)
+            .on_aggregator(aggregator)
             .object(aggregator)
             .key(format!(
                 "found there is no memory left on {aggregator} for metric sets: {missing} of {offered} {} missing, of \
@@ -173,6 +174,7 @@ conditions! {
             ))
             .resolution(format!("{aggregator} has looked up all metric sets"))
             .in_group(group)
+            .on_aggregator(aggregator)
             .object(aggregator)
             .key(format!("found {count} of {samplers} {verb} not get ready on {aggregator}"))
     }
@@ -188,6 +190,7 @@ conditions! {
             ))
             .resolution(format!("{aggregator} is receiving new samples for all metric sets"))
             .in_group(group)
+            .on_aggregator(aggregator)
             .object(aggregator)
             .key(format!(
                 "found no new samples of {count} of {samplers} arrive on {aggregator}, though they do on the level \

@@ -22,6 +22,7 @@ impl StoreSite {
         sets.critical(format!("{aggregator} is not storing {}", sets.data()))
             .resolution(format!("{aggregator} is storing data through {store} again"))
             .in_group(group)
+            .on_aggregator(aggregator)
             .object(format!("{store} on {aggregator}"))
             .key(format!("found {} is not stored on {aggregator}", sets.in_key()))
     }

@@ -29,6 +29,12 @@ pub(super) struct Case {
     /// The problem has been notified and is no longer reported, but the recovery is not confirmed.
     #[serde(skip)]
     pub(super) is_suspended: bool,
+    /// When the problem was reported again after the last suspension; 0 if there was none.
+    #[serde(skip)]
+    pub(super) resumed_ms: u64,
+    /// Until when the absence of an audited problem is no recovery. `None` until this process has updated the case.
+    #[serde(skip)]
+    pub(super) awaited_until_ms: Option<u64>,
 }
 
 impl Case {

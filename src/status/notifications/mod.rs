@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use snapshot::Snapshot;
 
 use self::problem::{Problem, is_audited};
+use crate::facts::catalog::instances::Unclassified;
 use crate::facts::{Condition, Tone, in_ms};
 
 /// The rate limit for warnings allows a burst of this size.
@@ -115,15 +116,21 @@ impl NotificationState {
     /// Some condition keys list the affected daemons. A problem keeps the key that it began with when that list changes.
     fn key_for(&self, condition: &Condition) -> String {
         let key = notification_key(&condition.key);
-        if self.problems.contains_key(&key) || !is_audited(&key) {
+        if !is_audited(&key) {
             return key;
         }
-        let mut open = self.problems.iter().filter(|(_, problem)| problem.is_active());
-        let existing = open.find(|(_, problem)| match &problem.id {
-            Some(id) => *id == condition.id(),
-            // A release without codes stored the summary from which it would have derived the current key.
-            None => notification_key(&format!("found {}", problem.what)).eq_ignore_ascii_case(&key),
-        });
+        let id = condition.id();
+        let is_same = |problem: &Problem| {
+            // A release without codes has left only the summary, from which it would have derived the current key.
+            let has_same_summary = || notification_key(&format!("found {}", problem.what)).eq_ignore_ascii_case(&key);
+            problem.is_active()
+                && (problem.id.as_ref() == Some(&id) || (problem.code() == Unclassified::CODE && has_same_summary()))
+        };
+        let has_own_problem = |problem: &Problem| is_same(problem) || (problem.is_active() && problem.id.is_none());
+        if self.problems.get(&key).is_some_and(has_own_problem) {
+            return key;
+        }
+        let existing = self.problems.iter().find(|(_, problem)| is_same(problem));
         existing.map_or(key, |(existing, _)| existing.clone())
     }
 }

@@ -30,7 +30,7 @@ pub struct Notification {
 #[serde(rename_all = "snake_case")]
 pub enum Transition {
     Begins,
-    /// More daemons are affected, some have recovered, or the problem has become critical.
+    /// More daemons are affected, some have recovered, or the severity or the code has changed.
     Changes,
     /// The problem has cleared for all daemons, except those that are drained or cannot be checked.
     Ends,

@@ -17,7 +17,7 @@ use crate::notation::{ExponentialBackoff, Name, NameSet, printable};
 const RETRY_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
 
-/// How long a new process may take to find an audited problem again. Until then, its absence is no recovery.
+/// How long maestro may take to find an audited problem again, after a restart or after the daemon has returned.
 const REDISCOVERY_TIMEOUT_MS: u64 = 90_000;
 
 /// Returns whether a key belongs to a problem that maestro finds by periodic checks, and not from the state of its
@@ -33,6 +33,11 @@ pub(super) struct Problem {
     pub(super) id: Option<ConditionId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     group: Option<Name>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    aggregator: Option<Name>,
+    /// Whether another condition with the same key has replaced the one that was notified.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_replaced: bool,
     /// The severity in the last notification.
     tone: Tone,
     #[serde(rename = "called_ms")]
@@ -48,9 +53,6 @@ pub(super) struct Problem {
     /// A problem that affects no particular daemon has one case, with an empty name.
     #[serde(with = "case")]
     cases: BTreeMap<Name, Case>,
-    /// Until when this process waits for a stored problem to be found again. `None` before the first update.
-    #[serde(skip)]
-    awaited_until_ms: Option<u64>,
     /// The number of failed deliveries in a row.
     #[serde(skip)]
     failures: u32,
@@ -82,7 +84,7 @@ impl Problem {
         self.id.get_or_insert_with(|| condition.id());
     }
 
-    fn code(&self) -> Code {
+    pub(super) fn code(&self) -> Code {
         self.id.as_ref().map_or(Unclassified::CODE, |id| id.code.clone())
     }
 
@@ -97,31 +99,33 @@ impl Problem {
     pub(super) fn update(&mut self, key: &str, conditions: &[&Condition], snapshot: &Snapshot<'_>) {
         let now_ms = snapshot.now_ms;
         if let Some(worst) = conditions.first() {
-            self.id = Some(worst.id());
-            self.group.clone_from(&worst.group);
-            self.phrase.clone_from(&worst.phrase);
-            self.what.clone_from(&worst.what);
-            self.resolution.clone_from(&worst.resolution);
-            self.awaited_until_ms = Some(now_ms);
+            self.describe(worst);
         }
-        let awaited_until_ms = *self.awaited_until_ms.get_or_insert(now_ms + REDISCOVERY_TIMEOUT_MS);
-        let is_awaited = is_audited(key) && now_ms < awaited_until_ms;
-
         let affected = self.affected(conditions, snapshot);
         self.name_unnamed_case(&affected);
         for (name, since_ms) in &affected {
             let case = self.cases.entry(name.clone()).or_insert(Case::new(*since_ms, now_ms));
-            case.is_suspended = false;
+            if std::mem::take(&mut case.is_suspended) {
+                case.resumed_ms = now_ms;
+            }
             if case.recovered_ms.take().is_some() && !case.is_notified {
                 *case = Case { recoveries: case.recoveries, ..Case::new(*since_ms, now_ms) };
             }
+            case.awaited_until_ms = Some(0);
         }
-        let code = self.code();
+        let id = self.id.clone().unwrap_or_default();
         self.cases.retain(|name, case| {
             if affected.contains_key(name) {
                 return true;
             }
-            if !case.is_notified || (!is_awaited && snapshot.confirms_recovery(&code, name)) {
+            if !case.is_notified {
+                return case.record_recovery(now_ms);
+            }
+            let is_confirmed = snapshot.confirms_recovery(&id, self.aggregator.as_ref(), name);
+            if !is_confirmed || case.awaited_until_ms.is_none() {
+                case.awaited_until_ms = Some(if is_audited(key) { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
+            }
+            if is_confirmed && case.awaited_until_ms <= Some(now_ms) {
                 return case.record_recovery(now_ms);
             }
             case.is_suspended = true;
@@ -131,13 +135,28 @@ impl Problem {
         });
     }
 
+    /// Copies the identity and the texts of the problem's most severe condition.
+    fn describe(&mut self, condition: &Condition) {
+        let is_notified = self.cases.get(&unnamed()).is_some_and(|case| case.is_notified);
+        if is_notified && ![Unclassified::CODE, condition.code.clone()].contains(&self.code()) {
+            self.is_replaced = true;
+        }
+        self.id = Some(condition.id());
+        self.group.clone_from(&condition.group);
+        self.aggregator.clone_from(&condition.aggregator);
+        self.phrase.clone_from(&condition.phrase);
+        self.what.clone_from(&condition.what);
+        self.resolution.clone_from(&condition.resolution);
+    }
+
     /// Returns the daemons for which the problem is reported and not muted, each with the start time or 0.
     fn affected(&self, conditions: &[&Condition], snapshot: &Snapshot<'_>) -> BTreeMap<Name, u64> {
         let has_begun = self.cases.values().any(Case::is_ongoing);
         let mut affected = BTreeMap::new();
         for condition in conditions {
+            let inhibited = snapshot.inhibited(condition);
             let mut add = |name: &Name, since_ms: u64| {
-                if !snapshot.is_muted(&condition.code, name) {
+                if !snapshot.drained.contains(name) && !inhibited.is_some_and(|names| names.contains(name)) {
                     affected.insert(name.clone(), since_ms);
                 }
             };
@@ -177,9 +196,9 @@ impl Problem {
         let tone = self.current_tone(conditions);
         let has_lasted = |since_ms: u64| now_ms >= since_ms.saturating_add(delay_ms);
         let has_changed = |case: &Case| {
-            (case.is_new() && has_lasted(case.began_ms()))
+            (case.is_new() && has_lasted(case.began_ms().max(case.resumed_ms)))
                 || case.is_resolved(delay_ms, now_ms)
-                || (case.is_notified && case.is_ongoing() && tone < self.tone)
+                || (case.is_notified && case.is_ongoing() && (tone < self.tone || self.is_replaced))
         };
         let may_send = now_ms >= self.retry_at_ms && (has_lasted(self.notified_ms) || tone == Tone::Alarm);
         (may_send && self.cases.values().any(has_changed)).then_some(tone.min(self.tone))
@@ -207,7 +226,7 @@ impl Problem {
         };
         let listed = match event {
             Transition::Ends => &changes.recovered,
-            // Only the severity has changed.
+            // Only the severity or the code has changed.
             _ if changes.new.is_empty() && changes.recovered.is_empty() => &changes.unchanged,
             _ => &changes.new,
         };
@@ -219,6 +238,7 @@ impl Problem {
         self.tone = self.current_tone(conditions);
         self.notified_ms = now_ms;
         self.failures = 0;
+        self.is_replaced = false;
         if event == Transition::Ends {
             // The receiver now considers the problem closed, so a suspended case has to reopen it.
             for case in self.cases.values_mut().filter(|case| case.is_suspended) {

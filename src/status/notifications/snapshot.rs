@@ -1,11 +1,12 @@
 //! The part of the status that notifications depend on.
 
-use crate::facts::catalog::collection::{CollectionUnknown, ProducersNotCollected};
+use crate::facts::catalog::collection::{CollectionUnknown, Obstacle, ProducersNotCollected};
 use crate::facts::catalog::daemon_settings::CommandRejected;
 use crate::facts::catalog::daemons::{AggregatorDown, ClusterPaused, SamplerDown};
+use crate::facts::catalog::instances::InstanceUnreachable;
 use crate::facts::catalog::notifier;
 use crate::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginNoSamples, PluginStopped};
-use crate::facts::{Code, Condition};
+use crate::facts::{Condition, ConditionId};
 use crate::notation::{Name, NameSet};
 use crate::status::{DaemonState, Status};
 
@@ -16,8 +17,12 @@ pub struct Snapshot<'s> {
     pub(super) conditions: Vec<&'s Condition>,
     /// The daemons that an operator or the configuration has drained.
     pub(super) drained: NameSet,
-    /// The daemons that are down, or whose state is not known yet.
+    /// The daemons and maestro instances that are down, or whose state is not known yet.
     pub(super) not_up: NameSet,
+    /// All daemons that are known to be up, if the status lacks the daemons of an unreachable instance.
+    pub(super) known_up: Option<NameSet>,
+    /// The aggregators that maestro has drained because they cannot store.
+    pub(super) unable_to_store: NameSet,
     pub(super) uncollected: NameSet,
     /// The daemons that reject any command, including drained ones.
     pub(super) rejecting: NameSet,
@@ -39,17 +44,24 @@ impl<'s> Snapshot<'s> {
         let mut drained: NameSet = status.out_of_service.iter().flat_map(|drain| &drain.daemons).cloned().collect();
         let mut not_up = status.samplers.unknown.clone();
         not_up.extend(status.samplers.down.iter().flat_map(|down| &down.daemons).cloned());
+        let dead_instances = status.maestros.iter().filter(|instance| !instance.is_alive);
+        not_up.extend(dead_instances.map(|instance| instance.name.clone()));
+        let mut unable_to_store = NameSet::default();
         for aggregator in status.aggregators() {
-            // If maestro has drained an aggregator because it cannot store, operators still need to know.
-            if aggregator.drained.as_ref().is_some_and(|drain| !drain.is_unable) {
-                drained.insert(aggregator.name.clone());
+            if let Some(drain) = &aggregator.drained {
+                let list = if drain.is_unable { &mut unable_to_store } else { &mut drained };
+                list.insert(aggregator.name.clone());
             }
             if matches!(aggregator.state, DaemonState::Down { .. } | DaemonState::Unknown) {
                 not_up.insert(aggregator.name.clone());
             }
         }
+        let is_incomplete = status.maestros.iter().any(|instance| instance.silent.is_some());
+        let aggregators = status.aggregators().map(|aggregator| &aggregator.name);
         Snapshot {
             now_ms: status.at_ms,
+            known_up: is_incomplete.then(|| status.samplers.up.iter().chain(aggregators).cloned().collect()),
+            unable_to_store,
             not_sampling: faults.flat_map(|fault| &fault.names).cloned().collect(),
             conditions,
             drained,
@@ -59,16 +71,24 @@ impl<'s> Snapshot<'s> {
         }
     }
 
-    /// Returns whether a condition is not notified for a daemon: the daemon is drained, or the condition only follows
-    /// from another one.
-    pub(super) fn is_muted(&self, code: &Code, daemon: &Name) -> bool {
-        self.drained.contains(daemon) || (*code == ProducersNotCollected::CODE && self.not_sampling.contains(daemon))
+    /// Returns the daemons for which a condition only follows from another one, and so is not notified.
+    pub(super) fn inhibited(&self, condition: &Condition) -> Option<&NameSet> {
+        if condition.code == CollectionUnknown::CODE {
+            return Some(&self.not_up);
+        }
+        let obstacle = condition.details.get::<ProducersNotCollected>()?.obstacle.key();
+        let symptoms = [Obstacle::Connecting, Obstacle::NoSets, Obstacle::Stale, Obstacle::DaemonPaused];
+        symptoms.iter().any(|symptom| symptom.key() == obstacle).then_some(&self.not_sampling)
     }
 
     /// Returns whether a daemon has recovered from a problem that is no longer reported for it. A problem also
-    /// disappears when the daemon is drained, or when a worse problem hides it.
-    pub(super) fn confirms_recovery(&self, code: &Code, daemon: &Name) -> bool {
-        if self.not_up.contains(daemon) {
+    /// disappears when a daemon is drained, or when a worse problem hides it.
+    ///
+    /// `aggregator` is the place where the problem was observed, if that is not the daemon itself.
+    pub(super) fn confirms_recovery(&self, id: &ConditionId, aggregator: Option<&Name>, daemon: &Name) -> bool {
+        let ConditionId { code, object } = id;
+        let is_missing = !daemon.is_empty() && self.known_up.as_ref().is_some_and(|up| !up.contains(daemon));
+        if self.not_up.contains(daemon) || is_missing || aggregator.is_some_and(|name| self.is_inactive(name)) {
             return false;
         }
         let is_drained = self.drained.contains(daemon);
@@ -78,9 +98,21 @@ impl<'s> Snapshot<'s> {
             !(is_drained && self.rejecting.contains(daemon))
         } else if [ProducersNotCollected::CODE, CollectionUnknown::CODE].contains(code) {
             !self.uncollected.contains(daemon)
+        } else if *code == InstanceUnreachable::CODE {
+            !self.not_up.contains(&Name::from(object.as_str()))
         } else {
             // The other problems are not checked on drained samplers, and most need samples to be observed.
-            !is_drained && !self.uncollected.contains(daemon)
+            !is_drained && !self.uncollected.contains(daemon) && !self.has_other_problem(id, daemon)
         }
+    }
+
+    fn is_inactive(&self, aggregator: &Name) -> bool {
+        [&self.not_up, &self.drained, &self.unable_to_store].iter().any(|names| names.contains(aggregator))
+    }
+
+    /// Returns whether the same object now has another problem, as when a nearly full disk has become full.
+    fn has_other_problem(&self, id: &ConditionId, daemon: &Name) -> bool {
+        let is_successor = |other: &&Condition| other.object == id.object && other.names.contains(daemon);
+        !id.object.is_empty() && self.conditions.iter().any(is_successor)
     }
 }

@@ -5,10 +5,14 @@ use serde_json::json;
 use super::Transition::{Begins, Changes, Ends};
 use super::*;
 use crate::facts::catalog::collection::{Obstacle, ProducersNotCollected};
+use crate::facts::catalog::configuration::{FileInvalid, FileUnreadable};
 use crate::facts::catalog::daemon_settings::CommandRejected;
 use crate::facts::catalog::daemons::SamplerDown;
+use crate::facts::catalog::host::{DiskFull, DiskNearlyFull};
 use crate::facts::catalog::instances::{InstanceUnreachable, Unclassified};
+use crate::facts::catalog::metric_sets::AffectedSets;
 use crate::facts::catalog::plugins::PluginStopped;
+use crate::facts::catalog::storage::{StoreNotWriting, StoreSite};
 use crate::notation::{Name, NameSet, hostlist};
 
 const DELAY: Duration = Duration::from_secs(30);
@@ -25,6 +29,7 @@ struct Site {
     conditions: Vec<Condition>,
     drained: NameSet,
     not_up: NameSet,
+    known_up: Option<NameSet>,
     uncollected: NameSet,
     rejecting: NameSet,
     not_sampling: NameSet,
@@ -49,6 +54,8 @@ impl Site {
                 conditions: self.conditions.iter().collect(),
                 drained: self.drained.clone(),
                 not_up: self.not_up.clone(),
+                known_up: self.known_up.clone(),
+                unable_to_store: NameSet::default(),
                 uncollected: self.uncollected.clone(),
                 rejecting: self.rejecting.clone(),
                 not_sampling: self.not_sampling.clone(),
@@ -229,6 +236,93 @@ fn stopped_plugin_is_one_notification_even_if_its_producer_is_stale() {
     site.conditions = vec![plugin_stopped("n1"), not_collected("n1")];
     site.not_sampling = names("n1");
     assert_eq!(site.expect(&[(Begins, "n1", "")])[0].code, PluginStopped::CODE);
+}
+
+#[test]
+fn stopped_plugin_does_not_hide_a_lost_connection() {
+    let mut site = Site::new();
+    site.conditions = vec![plugin_stopped("n1")];
+    site.not_sampling = names("n1");
+    site.expect(&[(Begins, "n1", "")]);
+    let producers = vec![(0, names("n1"))];
+    let obstacle = Obstacle::NotConnected;
+    let lost = ProducersNotCollected { group: "agg".into(), producers, obstacle, severity: Tone::Alarm, now_ms: 0 };
+    site.conditions.push(lost.into());
+    assert_eq!(site.expect(&[(Begins, "n1", "")])[0].code, ProducersNotCollected::CODE);
+}
+
+#[test]
+fn nearly_full_disk_does_not_end_by_becoming_full() {
+    let mut site = Site::new();
+    site.conditions = vec![DiskNearlyFull { aggregators: names("top"), path: "/data".into() }.into()];
+    site.expect(&[(Begins, "top", "")]);
+    site.conditions = vec![DiskFull { aggregators: names("top"), path: "/data".into() }.into()];
+    site.expect(&[(Begins, "top", "")]);
+    site.conditions.clear();
+    site.expect(&[(Ends, "top", ""), (Ends, "top", "")]);
+}
+
+#[test]
+fn store_problem_does_not_end_while_its_aggregator_is_down() {
+    let store = StoreSite { group: "top".into(), aggregator: "top".into(), store: "csv".into() };
+    let sets = AffectedSets { samplers: names("n1"), ..AffectedSets::default() };
+    let mut site = Site { conditions: vec![StoreNotWriting { site: store, sets }.into()], ..Site::new() };
+    site.expect(&[(Begins, "n1", "")]);
+    site.conditions.clear();
+    site.not_up = names("top");
+    site.expect(&[]);
+    site.not_up.clear();
+    assert_eq!(site.run(80), [], "maestro may still find the problem again");
+    site.expect(&[(Ends, "n1", "")]);
+}
+
+#[test]
+fn sampler_of_an_unreachable_instance_does_not_count_as_recovered() {
+    let mut site = Site::new();
+    site.set_down("n1");
+    site.expect(&[(Begins, "n1", "")]);
+    site.set_down("");
+    site.known_up = Some(names("n2"));
+    site.expect(&[]);
+    site.known_up = None;
+    site.expect(&[(Ends, "n1", "")]);
+}
+
+#[test]
+fn problem_that_returns_briefly_after_a_drain_is_not_notified_again() {
+    let mut site = Site { conditions: vec![not_collected("n1")], uncollected: names("n1"), ..Site::new() };
+    site.expect(&[(Begins, "n1", "")]);
+    site.drained = names("n1");
+    site.expect(&[]);
+    site.drained.clear();
+    assert_eq!(site.run(20), []);
+    site.conditions.clear();
+    site.uncollected.clear();
+    site.expect(&[(Ends, "n1", "")]);
+}
+
+#[test]
+fn other_configuration_problem_under_the_same_key_is_a_change() {
+    let mut site = Site::new();
+    site.conditions = vec![FileInvalid { path: "c.yaml".into(), errors: 1, first_line: 1 }.into()];
+    site.expect(&[(Begins, "", "")]);
+    site.conditions = vec![FileUnreadable { path: "c.yaml".into(), reason: "gone".into() }.into()];
+    assert_eq!(site.expect(&[(Changes, "", "")])[0].code, FileUnreadable::CODE);
+}
+
+#[test]
+fn open_problem_is_not_taken_over_by_the_key_of_an_ended_one() {
+    let mut site = Site::new();
+    for (samplers, expected) in [
+        ("n1", (Begins, "n1", "")),
+        ("", (Ends, "n1", "")),
+        ("n2", (Begins, "n2", "")),
+        ("n[1-2]", (Changes, "n1", "")),
+        ("n1", (Changes, "", "n2")),
+    ] {
+        site.conditions = if samplers.is_empty() { Vec::new() } else { vec![plugin_stopped(samplers)] };
+        site.expect(&[expected]);
+    }
 }
 
 #[test]
