@@ -5,9 +5,14 @@ mod keeper;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
 
-use keeper::{Machine, is_alive, kill_daemon};
+use keeper::{Keeper, Machine, has_words, is_alive, kill_daemon};
 use maestro::desired::startup::{OptionError, StartupError};
+use maestro::facts::catalog::events::supervision::{
+    LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, LdmsdStartedElsewhere, SigtermIgnored, SupervisionStarted,
+    VariablesIgnored,
+};
 use maestro::simulation::site::{Etcd, Process};
 
 /// Makes the first daemon an aggregator of the second.
@@ -17,6 +22,13 @@ aggregators:
     peers:
       - { endpoints: sampler-1-e, reconnect: 1s, updaters: [ { interval: 1s } ] }
 ";
+
+/// Waits until the keeper has logged the exit of a daemon, and then its restart.
+async fn until_restarted(machine: &Machine, keeper: &Keeper, daemon: &str) {
+    keeper.until_event(&LdmsdExited::CODE, &[daemon]).await;
+    let pid = machine.until_up(&[daemon]).await[daemon];
+    keeper.until_entry(LdmsdStarted { daemon: daemon.into(), pid, is_restart: true }).await;
+}
 
 #[tokio::test]
 async fn the_daemons_of_this_machine_are_started_and_all_are_gone_after_ctrl_c() {
@@ -32,8 +44,7 @@ async fn the_daemons_of_this_machine_are_started_and_all_are_gone_after_ctrl_c()
         assert_eq!(fs::metadata(path("conf")).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(fs::read_to_string(path("log")).unwrap(), "up, with HOSTNAME and LABEL=of-the-YAML\n");
     }
-    let text = keeper.log();
-    assert!(text.contains("keeping 2 of 4 daemons") && text.contains(files.to_str().unwrap()), "{text}");
+    keeper.until_entry(SupervisionStarted { local: 2, all: 4, directory: files }).await;
 
     keeper.interrupt_its_group();
     assert_eq!(keeper.exit_code().await, Some(0));
@@ -49,8 +60,8 @@ async fn a_daemon_that_is_killed_comes_back_alone() {
     let mut keeper = machine.keep(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     kill_daemon(pids["agg"]);
-    keeper.until_it_says("agg was killed by SIGKILL").await;
-    keeper.until_it_says("agg is started again").await;
+    keeper.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
+    until_restarted(&machine, &keeper, "agg").await;
     let now = machine.until_up(&["agg", "sampler-1"]).await;
     assert_ne!(now["agg"], pids["agg"]);
     assert_eq!(now["sampler-1"], pids["sampler-1"]);
@@ -67,12 +78,10 @@ async fn a_daemon_that_does_not_come_up_is_shown_with_its_last_words() {
     fs::write(machine.path("files/agg.log"), "of last week\n").unwrap();
     machine.behave("agg", "echo 'no plugin nosuch' >&2; exit 2");
     let mut keeper = machine.keep(&[]);
-    keeper.until_it_says("agg exited with status 2").await;
+    // The exit status, and the seconds until the restart.
+    keeper.until_event(&LdmsdExited::CODE, &["agg", "2", "1"]).await;
     let text = keeper.log();
-    assert!(
-        text.contains("it is started again in 1 s; its log ends:") && text.contains("    no plugin nosuch"),
-        "{text}"
-    );
+    assert!(text.contains(&format!("[{}]\n    no plugin nosuch\n", LdmsdExited::CODE)), "{text}");
     assert!(!text.contains("of last week"), "{text}");
     // Mended, it comes up.
     machine.behave("agg", "");
@@ -103,7 +112,7 @@ async fn a_daemon_that_is_deaf_is_killed_in_time() {
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     keeper.signal("TERM");
     assert_eq!(keeper.exit_code().await, Some(0));
-    assert!(keeper.log().contains("agg has not ended within 10 s of SIGTERM: it is killed"), "{}", keeper.log());
+    keeper.until_entry(SigtermIgnored { daemon: "agg".into(), waited: Duration::from_secs(10) }).await;
     assert!(!is_alive(pids["agg"]));
 }
 
@@ -112,12 +121,14 @@ async fn a_daemon_that_has_stayed_up_is_forgiven() {
     let machine = Machine::new();
     machine.behave("agg", "exit 2");
     let mut keeper = machine.keep(&[]);
-    keeper.until_it_says("3 failures in a row").await;
+    // The third failure in a row.
+    keeper.until_event(&LdmsdExited::CODE, &["agg", "3"]).await;
     machine.behave("agg", "");
-    keeper.until_it_says("agg stays up now").await;
+    keeper.until_entry(LdmsdRecovered { daemon: "agg".into() }).await;
     kill_daemon(machine.until_up(&["agg"]).await["agg"]);
-    keeper.until_it_says("agg was killed by SIGKILL").await;
-    assert_eq!(keeper.log().matches("it is started again in 1 s").count(), 2, "{}", keeper.log());
+    keeper.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
+    // The restart delay is 1 s again, as after the first failure.
+    assert_eq!(keeper.events(&LdmsdExited::CODE, &["agg", "1"]).len(), 2, "{}", keeper.log());
     keeper.signal("TERM");
     assert_eq!(keeper.exit_code().await, Some(0));
 }
@@ -134,9 +145,9 @@ async fn what_a_killed_run_has_left_is_kept_while_it_is_right() {
     // The configuration of one has changed meanwhile.
     machine.replace("[10001]", "[10003]");
     let mut second = machine.keep(&[]);
-    second.until_it_says("sampler-1 runs already as it should").await;
-    second.until_it_says("agg runs with another configuration").await;
-    second.until_it_says("agg is started").await;
+    second.until_entry(LdmsdAdopted { daemon: "sampler-1".into(), pid: pids["sampler-1"], is_outdated: false }).await;
+    second.until_entry(LdmsdAdopted { daemon: "agg".into(), pid: pids["agg"], is_outdated: true }).await;
+    second.until_event(&LdmsdStarted::CODE, &["agg"]).await;
     let now = machine.until_up(&["agg", "sampler-1"]).await;
     assert_eq!(now["sampler-1"], pids["sampler-1"]);
     assert!(now["agg"] != pids["agg"] && !is_alive(pids["agg"]), "{}", second.log());
@@ -144,13 +155,13 @@ async fn what_a_killed_run_has_left_is_kept_while_it_is_right() {
 
     // One that is not our child is seen to end, too.
     kill_daemon(pids["sampler-1"]);
-    second.until_it_says("sampler-1 is started again").await;
+    until_restarted(&machine, &second, "sampler-1").await;
     let now = machine.until_up(&["agg", "sampler-1"]).await;
     second.signal("KILL");
     second.exit_code().await;
     let mut third = machine.keep(&[]);
     for daemon in ["agg", "sampler-1"] {
-        third.until_it_says(&format!("{daemon} runs already as it should")).await;
+        third.until_entry(LdmsdAdopted { daemon: daemon.into(), pid: now[daemon], is_outdated: false }).await;
     }
     third.signal("TERM");
     assert_eq!(third.exit_code().await, Some(0));
@@ -190,7 +201,8 @@ async fn nobody_else_keeps_the_same_daemons() {
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     let mut second = machine.keep(&[]);
     assert_eq!(second.exit_code().await, Some(1));
-    assert!(second.log().contains("agg.pid is locked: another maestro keeps this daemon"), "{}", second.log());
+    let locked = machine.path("files/agg.pid");
+    assert!(has_words(&second.log(), &["agg", locked.to_str().unwrap(), "maestro_ctrl"]), "{}", second.log());
     assert_eq!(machine.until_up(&["agg", "sampler-1"]).await, pids);
     first.signal("TERM");
     assert_eq!(first.exit_code().await, Some(0));
@@ -215,15 +227,17 @@ async fn a_link_in_place_of_a_file_is_not_followed() {
     fs::create_dir(machine.path("files")).unwrap();
     let precious = machine.path("precious");
     fs::write(&precious, "12345\n").unwrap();
-    for (file, complaint) in
-        [("agg.pid", "agg.pid: it is a symbolic link"), ("agg.log", "agg.log: it is a symbolic link")]
-    {
+    for (file, exit_code) in [("agg.pid", 1), ("agg.log", 0)] {
         let link = machine.path("files").join(file);
         std::os::unix::fs::symlink(&precious, &link).unwrap();
         let mut keeper = machine.keep(&[]);
-        keeper.until_it_says(complaint).await;
-        keeper.signal("TERM");
-        keeper.exit_code().await;
+        // The keeper needs the PID file to begin, but the log only to start the daemon, which it retries.
+        if exit_code == 0 {
+            keeper.until_event(&LdmsdExited::CODE, &["agg", link.to_str().unwrap()]).await;
+            keeper.signal("TERM");
+        }
+        assert_eq!(keeper.exit_code().await, Some(exit_code), "{}", keeper.log());
+        assert!(has_words(&keeper.log(), &[link.to_str().unwrap()]), "{}", keeper.log());
         assert_eq!(fs::read_to_string(&precious).unwrap(), "12345\n", "{file}");
         assert_eq!(machine.starts("agg"), []);
         fs::remove_file(link).unwrap();
@@ -238,7 +252,7 @@ async fn the_configuration_loads_no_foreign_code_into_a_daemon() {
     let mut keeper = machine.keep(&[]);
     machine.until_it_logs("agg", "preloads <> finds </opt/ovis/lib>").await;
     assert_eq!(keeper.log().matches("LD_PRELOAD").count(), 1, "{}", keeper.log());
-    assert!(keeper.log().contains("the configuration sets LD_PRELOAD of agg,sampler-1: "), "{}", keeper.log());
+    assert_eq!(keeper.events(&VariablesIgnored::CODE, &["LD_PRELOAD", "agg,sampler-1"]).len(), 1, "{}", keeper.log());
     keeper.signal("TERM");
     assert_eq!(keeper.exit_code().await, Some(0));
 }
@@ -257,7 +271,7 @@ async fn a_terminal_that_goes_stops_the_daemons_but_not_under_nohup() {
     keeper.signal("HUP");
     let now = machine.until_up(&["agg", "sampler-1"]).await;
     kill_daemon(now["agg"]);
-    keeper.until_it_says("agg is started again").await;
+    until_restarted(&machine, &keeper, "agg").await;
     keeper.signal("TERM");
     assert_eq!(keeper.exit_code().await, Some(0));
 }
@@ -268,7 +282,7 @@ async fn without_ldmsd_or_without_daemons_nothing_is_done() {
     let mut keeper = machine.keep(&[("PATH", "/nowhere/bin:/nowhere/sbin")]);
     assert_eq!(keeper.exit_code().await, Some(1));
     let text = keeper.log();
-    assert!(text.contains("ldmsd was not found in PATH (/nowhere/bin:/nowhere/sbin)"), "{text}");
+    assert!(has_words(&text, &["ldmsd", "PATH", "/nowhere/bin:/nowhere/sbin"]), "{text}");
 
     machine.replace("127.0.0.2", "198.51.100.2");
     machine.replace("localhost", "198.51.100.3");
@@ -276,7 +290,7 @@ async fn without_ldmsd_or_without_daemons_nothing_is_done() {
     assert_eq!(keeper.exit_code().await, Some(1));
     let text = keeper.log();
     let host_name = fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
-    assert!(text.contains(&format!("no daemon lives here: this machine is {}", host_name.trim())), "{text}");
+    assert!(has_words(&text, &[host_name.trim()]), "{text}");
     assert!(text.contains("198.51.100.2, 198.51.100.3, 198.51.100.4, 198.51.100.5"), "{text}");
 
     assert!(!machine.path("files").exists());
@@ -337,14 +351,14 @@ async fn maestro_starts_the_aggregators_of_its_machine_and_leaves_them_running()
     assert!(machine.starts("sampler-1").is_empty(), "samplers are not its business");
 
     kill_daemon(pids["agg"]);
-    maestro.until_it_says("agg is started again").await;
+    until_restarted(&machine, &maestro, "agg").await;
     let pids = machine.until_up(&["agg"]).await;
     maestro.signal("TERM");
     assert_eq!(maestro.exit_code().await, Some(0));
     assert!(is_alive(pids["agg"]), "data go on without maestro");
 
     let mut next = machine.maestro_that_starts_aggregators();
-    next.until_it_says("agg runs already as it should").await;
+    next.until_entry(LdmsdAdopted { daemon: "agg".into(), pid: pids["agg"], is_outdated: false }).await;
     assert_eq!(machine.until_up(&["agg"]).await, pids);
     next.signal("TERM");
     assert_eq!(next.exit_code().await, Some(0));
@@ -357,7 +371,7 @@ async fn maestro_leaves_an_aggregator_alone_that_somebody_else_runs() {
     let somebody = std::net::TcpListener::bind("127.0.0.2:0").unwrap();
     machine.replace("[10001]", &format!("[{}]", somebody.local_addr().unwrap().port()));
     let mut maestro = machine.maestro_that_starts_aggregators();
-    maestro.until_it_says("agg runs already, and was not started by maestro").await;
+    maestro.until_entry(LdmsdStartedElsewhere { daemon: "agg".into() }).await;
     maestro.signal("TERM");
     assert_eq!(maestro.exit_code().await, Some(0));
     assert!(machine.starts("agg").is_empty());

@@ -9,11 +9,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use maestro::ldmsd::auth::{Auth, AuthMethod};
+use maestro::ldmsd::auth::{Auth, AuthError, AuthMethod, MungeError};
 use maestro::ldmsd::observation::{
     ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PluginSets, ProducerState,
     UpdaterMatches,
 };
+use maestro::ldmsd::session::SessionError;
 use maestro::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetState};
 use maestro::ldmsd::{Attribute, Client, ClientError, Command, ConnectOptions, Numbering, Response, Verb};
 use maestro::simulation::site::{FreePort, Munged, RealDaemon, eventually, real_ldmsd};
@@ -37,6 +38,14 @@ async fn connect(daemon: &RealDaemon, method: AuthMethod) -> Result<Client, Clie
     options.connect_timeout = PATIENCE;
     options.request_timeout = PATIENCE;
     Client::connect(options).await
+}
+
+/// The error that ends the handshake of a client with the wrong credentials.
+async fn handshake_error(daemon: &RealDaemon, method: AuthMethod) -> SessionError {
+    match connect(daemon, method).await.unwrap_err() {
+        ClientError::Handshake(error) => error,
+        error => panic!("{error:?}"),
+    }
 }
 
 /// Connects as soon as the daemon listens and says that it is ready.
@@ -104,8 +113,8 @@ async fn naive_is_believed() {
     let mut stranger = connected(&daemon, method("naive", &[("uid", "65533"), ("gid", "65533")])).await;
     expect(&mut stranger, 0, "plugn_status").await;
     expect(&mut stranger, 1, "term name=vmstat").await;
-    let error = connect(&daemon, AuthMethod::None).await.unwrap_err().to_string();
-    assert!(error.contains("Auth mismatch"), "{error}");
+    let error = handshake_error(&daemon, AuthMethod::None).await;
+    assert!(matches!(&error, SessionError::Rejected { reason, .. } if reason.contains("Auth mismatch")), "{error}");
 }
 
 #[tokio::test]
@@ -119,9 +128,17 @@ async fn ovis_takes_the_right_secret() {
     let with = |path: &Path| method("ovis", &[("conf", path.to_str().unwrap())]);
     let mut client = connected(&daemon, with(&right)).await;
     expect(&mut client, 0, "load name=meminfo").await;
-    let error = connect(&daemon, with(&wrong)).await.unwrap_err().to_string();
-    assert!(error.contains("secret"), "{error}");
-    assert!(!error.contains("battery"), "{error}");
+    let error = handshake_error(&daemon, with(&wrong)).await;
+    // Either side may notice first.
+    assert!(
+        matches!(
+            error,
+            SessionError::Auth { source: AuthError::WrongSecret, .. }
+                | SessionError::ClosedDuringAuthentication { plugin: "ovis", .. }
+        ),
+        "{error}"
+    );
+    assert!(!error.to_string().contains("battery"), "{error}");
     expect(&mut client, 0, "daemon_status").await;
 }
 
@@ -137,8 +154,16 @@ async fn munge_vouches_for_both() {
     let mut client = connected(&daemon, method("munge", &[("socket", &socket)])).await;
     // The daemon's own user is privileged.
     expect(&mut client, 0, "load name=meminfo").await;
-    let error = connect(&daemon, method("munge", &[("socket", &other_socket)])).await.unwrap_err().to_string();
-    assert!(error.contains("munge"), "{error}");
+    let error = handshake_error(&daemon, method("munge", &[("socket", &other_socket)])).await;
+    // Either side may notice first.
+    assert!(
+        matches!(
+            error,
+            SessionError::Auth { source: AuthError::Munge(MungeError::Credential(_)), .. }
+                | SessionError::ClosedDuringAuthentication { plugin: "munge", .. }
+        ),
+        "{error}"
+    );
     expect(&mut client, 0, "daemon_status").await;
     assert!(daemon.is_running());
 }

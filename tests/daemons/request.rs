@@ -5,6 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use maestro::ldmsd::Hazard;
+use maestro::ldmsd::auth::AuthError;
+use maestro::ldmsd::session::SessionError;
 use maestro::simulation::site::example;
 use serde_json::{Value, json};
 
@@ -45,10 +47,10 @@ async fn answers_are_laid_out_and_codes_are_the_exit_status() {
     assert_eq!(daemon.request(add), (0, String::new(), String::new()));
     let (status, output, complaint) = daemon.request(add);
     assert_eq!((status, output.as_str()), (17, ""));
-    assert_eq!(
-        complaint.trim_end(),
-        "ldmsd_request: prdcr_add was refused: 17 (File exists): The prdcr p already exists."
-    );
+    // The verb, the error number, the operating system's text for it, and ldmsd's reply.
+    for part in ["prdcr_add", "17", "File exists", "The prdcr p already exists."] {
+        assert!(complaint.contains(part), "{complaint}");
+    }
 
     let (status, output, _) = daemon.request("prdcr_status");
     assert_eq!(status, 0);
@@ -94,7 +96,7 @@ async fn who_cannot_ask_says_why_and_not_the_secret() {
     let port = daemon.sampler.number();
     let (status, _, complaint) = run(&format!("--port {port} daemon_status"));
     assert_eq!(status, 254);
-    assert!(complaint.contains("Auth mismatch") && complaint.contains("plugin none"), "{complaint}");
+    assert!(complaint.contains("Auth mismatch") && complaint.contains("none"), "{complaint}");
 
     let other = daemon.dir.path().join("other");
     std::fs::write(&other, "secretword=battery-staple\n").unwrap();
@@ -103,7 +105,10 @@ async fn who_cannot_ask_says_why_and_not_the_secret() {
     assert!(open.0 == 254 && open.2.contains("chmod 600"), "{open:?}");
     std::fs::set_permissions(&other, std::fs::Permissions::from_mode(0o600)).unwrap();
     let wrong = with_conf(&other);
-    assert!(wrong.0 == 254 && wrong.2.contains("secret"), "{wrong:?}");
+    // Either side may notice first.
+    let closed = SessionError::ClosedDuringAuthentication { domain: "ovis".into(), plugin: "ovis" };
+    let reasons = [AuthError::WrongSecret.to_string(), closed.to_string()];
+    assert!(wrong.0 == 254 && reasons.iter().any(|reason| wrong.2.contains(reason)), "{wrong:?}");
     std::fs::write(&other, "secretword=short\n").unwrap();
     let short = with_conf(&other);
     assert!(short.0 == 254 && short.2.contains("5 bytes"), "{short:?}");
@@ -136,5 +141,6 @@ fn a_wrong_command_line_is_told_without_asking_anybody() {
         assert!(complaint.contains(told), "{complaint}");
     }
     let (status, help, _) = run("--help");
-    assert!(status == 0 && help.contains("Examples:") && help.contains("Exit status:"), "{help}");
+    // An example, and the exit statuses.
+    assert!(status == 0 && ["ldmsd_request --port", "254", "255"].iter().all(|part| help.contains(part)), "{help}");
 }

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
+use maestro::facts::{ClusterEvent, Code};
 use maestro::simulation::site::{Process, eventually};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
@@ -214,8 +215,26 @@ impl Keeper {
         fs::read_to_string(&self.log).unwrap()
     }
 
-    pub(crate) async fn until_it_says(&self, text: &str) {
-        eventually(text, PATIENCE, async || self.log().contains(text).then_some(())).await;
+    /// The log lines of events with this code that contain all of these names and numbers, except resolved events.
+    pub(crate) fn events(&self, code: &Code, words: &[&str]) -> Vec<String> {
+        let suffix = format!(" [{code}]");
+        let matches = |line: &&str| line.ends_with(&suffix) && has_words(line, words);
+        self.log().lines().filter(matches).map(str::to_owned).collect()
+    }
+
+    /// Waits until [`Keeper::events`] finds a line.
+    pub(crate) async fn until_event(&self, code: &Code, words: &[&str]) {
+        let look = async || self.events(code, words).pop();
+        eventually(&format!("{code} with {words:?}"), PATIENCE, look).await;
+    }
+
+    /// Waits until this catalog entry is logged. This distinguishes entries that have the same code and names.
+    pub(crate) async fn until_entry(&self, entry: impl Into<ClusterEvent>) {
+        let event: ClusterEvent = entry.into();
+        let suffix = format!(" [{}{}]", event.code, if event.is_resolved { " resolved" } else { "" });
+        let matches = |line: &str| line.ends_with(&suffix) && line.contains(&event.what);
+        let look = async || self.log().lines().any(matches).then_some(());
+        eventually(&format!("{}{suffix}", event.what), PATIENCE, look).await;
     }
 
     pub(crate) fn signal(&self, name: &str) {
@@ -230,6 +249,12 @@ impl Keeper {
     pub(crate) async fn exit_code(&mut self) -> Option<i32> {
         self.process.exit_code_within(PATIENCE).await
     }
+}
+
+/// Whether each of `words` is a whole word of `text`, apart from surrounding punctuation.
+pub(crate) fn has_words(text: &str, words: &[&str]) -> bool {
+    let bare = text.split_whitespace().map(|word| word.trim_matches(['(', ')', '`', ',', '.', ':', ';']));
+    words.iter().all(|word| bare.clone().any(|found| found == *word))
 }
 
 /// Sends SIGKILL.

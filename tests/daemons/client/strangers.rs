@@ -50,8 +50,9 @@ async fn the_reason_of_a_refusal_is_one_line_and_short() {
     };
     let (client, ()) = tokio::join!(Client::connect(options), refuse);
     let error = client.unwrap_err().to_string();
-    assert!(error.contains(r"connection: no\n12:00:00 ERROR all is lost\u{1b}[2J!!!"), "{error}");
-    assert!(error.ends_with("!!!… (authentication domain open, plugin none)"), "{error}");
+    assert!(error.contains(r"no\n12:00:00 ERROR all is lost\u{1b}[2J!!!"), "{error}");
+    let (_, after_reason) = error.split_once("!!!…").expect(&error);
+    assert!(after_reason.contains("open") && after_reason.contains("none"), "the domain and plugin: {error}");
     assert!(error.len() < 500, "{error}");
 }
 

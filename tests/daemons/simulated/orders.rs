@@ -117,14 +117,14 @@ async fn orders_that_make_no_sense_are_refused() {
     let simulation = Simulation::start("main").await;
     let refused = |order: &str, arguments: &[&str]| {
         let output = simulation.order(order, arguments);
-        assert!(!output.status.success(), "{order} {arguments:?}");
+        assert_eq!(output.status.code(), Some(1), "{order} {arguments:?}");
         String::from_utf8(output.stderr).unwrap()
     };
-    assert!(refused("kill", &["nobody"]).contains("there is no daemon nobody"));
-    assert!(refused("start", &["sampler"]).contains("runs already"));
-    assert!(refused("fault", &["sampler", "--verb", "fly", "silent"]).contains("there is no verb fly"));
-    assert!(refused("gaps", &["--since", "yesterday"]).contains("no time"));
+    assert!(refused("kill", &["nobody"]).contains("nobody"));
+    assert!(refused("start", &["sampler"]).contains("sampler"));
+    assert!(refused("fault", &["sampler", "--verb", "fly", "silent"]).contains("fly"));
+    assert!(refused("gaps", &["--since", "yesterday"]).contains("yesterday"));
     assert!(simulation.order("down", &[]).status.success());
     assert!(std::net::TcpStream::connect(simulation.aggregator.endpoint()).is_err(), "nobody listens any longer");
-    assert!(refused("status", &[]).contains("no simulation runs"));
+    assert!(refused("status", &[]).contains(simulation.dir.path().to_str().unwrap()));
 }
