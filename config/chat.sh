@@ -5,12 +5,14 @@ message=$(jq --compact-output '
     # Slack reads <!channel> and <URL|label> as markup. The others notify on @channel, unless a zero-width space splits it.
     def escape: gsub("&"; "&amp;") | gsub("<"; "&lt;") | gsub(">"; "&gt;")
         | gsub("@(?=(all|channel|everyone|here)\\b)"; "@\u200b"; "i");
-    # Chat servers reject or split messages of more than about 4,000 characters.
-    def shorten: if length > 700 then .[:700] + "… (truncated)" else . end;
+    # Chat servers reject or split messages of more than about 4,000 characters. Escaping makes a field longer, but
+    # must come last, because a cut can turn a name such as @allan into a mention.
+    def fit($limit): (if length > $limit then .[:$limit] + "… (truncated)" else . end | escape) as $text
+        | if ($text | length) > 790 then fit($limit / 2 | floor) else $text end;
     (if .event == "ends" then "OVER" else .tone | ascii_upcase end) as $word
     | [ "\($word): \(.what) (\(.cluster))", .doing, (select(.names != "") | .names),
         (select((.over // "") != "") | "Recovered: \(.over)"), (select(.code) | "Code: \(.code)") ]
-    | {text: (map(shorten) | join("\n") | escape)}') || exit
+    | {text: (map(. // "" | fit(700)) | join("\n"))}') || exit
 # curl obeys Retry-After. All attempts together must stay within the 20 s that maestro allows.
 printf '%s\n' "$message" |
     curl --fail --silent --show-error --max-time 9 --retry 2 --retry-max-time 9 \
