@@ -1,4 +1,4 @@
-//! The documentation that the packages install is complete.
+//! The documentation and the systemd unit that the packages install.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -39,4 +39,15 @@ fn the_installed_documentation_has_the_readme_and_no_broken_link() {
         }
     }
     assert!(broken.is_empty(), "these links lead to files that config/package.sh does not install: {broken:#?}");
+}
+
+/// By default, systemd kills the caller, so the `--notify` program cannot start where the filter lacks `pidfd_open`.
+#[test]
+fn the_service_makes_a_filtered_system_call_fail_instead_of_killing() {
+    let unit = fs::read_to_string(root().join("config/maestro.service")).unwrap();
+    let section =
+        unit.lines().skip_while(|line| *line != "[Service]").skip(1).take_while(|line| !line.starts_with('['));
+    // The last assignment takes effect.
+    let error = section.filter_map(|line| line.strip_prefix("SystemCallErrorNumber=")).last();
+    assert!(matches!(error, Some("EPERM" | "ENOSYS")), "{error:?}");
 }
