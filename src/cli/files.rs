@@ -174,7 +174,7 @@ pub async fn follow_etcd_file(
                 }
             }
             Err(error) => {
-                ClusterEvent::from(EtcdSettingsInvalid { path: path.clone(), error: format!("{error:#}") }).log()
+                ClusterEvent::from(EtcdSettingsInvalid { path: path.clone(), error: format!("{error:#}") }).log();
             }
         }
     }

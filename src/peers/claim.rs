@@ -67,7 +67,7 @@ impl Claim {
         self.standing = Standing::Managing;
         match hidden_because {
             Some(reason) => {
-                self.facts.raise(InstanceNotRegistered { cluster: cluster.clone(), reason: reason.to_owned() })
+                self.facts.raise(InstanceNotRegistered { cluster: cluster.clone(), reason: reason.to_owned() });
             }
             None => self.facts.clear(InstanceNotRegistered::CODE),
         }

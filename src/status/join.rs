@@ -195,7 +195,8 @@ impl Samplers {
     }
 }
 
-/// An aggregator has no connection to producers whose daemons are down, as another instance may know.
+/// Gives the real reason for producers without a connection or without metric sets whose daemons are down. Another
+/// instance may manage such a daemon, or maestro may be treating it as down after a crash loop.
 fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
     let producers = cluster.groups.get(&group.name).map(|group| &group.producers);
     let advertisers: BTreeMap<&Name, &Name> =
@@ -207,17 +208,20 @@ fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, 
         down.get(daemon).map(|reason| Why::DaemonDown { reason: reason.clone() })
     };
     for uncollected in std::mem::take(&mut group.uncollected) {
-        if uncollected.why != Why::NotConnected {
+        if !matches!(uncollected.why, Why::NotConnected | Why::NoSets) {
             group.uncollected.push(uncollected);
             continue;
         }
         let mut by_reason: BTreeMap<Why, NameSet> = BTreeMap::new();
         for producer in uncollected.producers.iter() {
-            by_reason.entry(why(producer).unwrap_or(Why::NotConnected)).or_default().insert(producer.clone());
+            by_reason
+                .entry(why(producer).unwrap_or_else(|| uncollected.why.clone()))
+                .or_default()
+                .insert(producer.clone());
         }
         for (why, producers) in by_reason {
             let mut entry = Uncollected { why, producers, ..uncollected.clone() };
-            if entry.why != Why::NotConnected {
+            if entry.why != uncollected.why {
                 entry.cause.clear();
                 entry.cause_key.clear();
             }
@@ -232,6 +236,7 @@ mod tests {
     use crate::cluster::AggregatorGroup;
     use crate::facts::ConditionId;
     use crate::facts::catalog::collection::ProducersNotCollected;
+    use crate::facts::catalog::daemons::SamplerDown;
     use crate::facts::catalog::instances::InstanceUnreachable;
     use crate::spec;
     use crate::status::Maestro;
@@ -312,6 +317,22 @@ mod tests {
         // Each instance tells the same.
         let other = follower.join(vec![Answer { maestro: "a:1".into(), status: Ok(leader) }], &cluster);
         assert_eq!((other.groups, other.samplers), (joined.groups, joined.samplers));
+    }
+
+    #[test]
+    fn sampler_that_is_treated_as_down_has_no_second_condition_for_its_missing_sets() {
+        let cluster = spec::read_cluster("cluster.yaml", CLUSTER).0.unwrap();
+        let missing = Uncollected { why: Why::NoSets, producers: names(&["node-3-ep"]), ..Uncollected::default() };
+        let group = Group { producers: 4, uncollected: vec![missing], ..Group::new("agg-[1-2]".into(), 1, Vec::new()) };
+        let status = Status {
+            maestros: vec![maestro("a:1", None)],
+            configuration: Configuration { daemons: 6, ..Configuration::default() },
+            groups: vec![group],
+            samplers: Samplers { down: vec![down("crash loop", &["node-3"])], ..Samplers::default() },
+            ..Status::default()
+        };
+        let conditions = status.join(Vec::new(), &cluster).assessment.matters;
+        assert_eq!(conditions.iter().map(|condition| &condition.code).collect::<Vec<_>>(), [&SamplerDown::CODE]);
     }
 
     #[test]

@@ -53,7 +53,7 @@ impl Reconciler {
     fn ineffective_commands(&self) -> impl Iterator<Item = Finding> {
         self.retries.ineffective().map(|(subject, command)| {
             let subject = subject.to_string();
-            let command = command.without_secrets().to_string();
+            let command = command.without_secrets();
             Finding::new(move |all| CommandIneffective {
                 daemons: all.places,
                 subject: subject.clone(),

@@ -42,7 +42,7 @@ impl Failover {
                     if *is_only_aggregator { "The group has no other aggregator" } else { "The whole group is down" };
                 format!("{group}, so {} {} not being collected.", many(*uncollected, "producer"), are(*uncollected))
             }
-            Failover::Withheld => format!("maestro has not started a failover."),
+            Failover::Withheld => "maestro has not started a failover.".to_owned(),
             Failover::NoActiveAggregator => "No other aggregator of the group is active.".to_owned(),
             Failover::Paused => format!("All daemons are paused, so {its} producers cannot fail over."),
             Failover::InProgress { last: None } => format!("The rest of the group is taking over {its} producers."),

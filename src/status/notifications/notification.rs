@@ -13,7 +13,7 @@ pub struct Notification {
     pub tone: Tone,
     pub what: String,
     pub doing: String,
-    /// When the problem began. The value is the same in all notifications from `begins` to `ends`.
+    /// When the problem began for the newly affected daemons or, if there are none, when it began at all.
     pub since: Option<String>,
     /// The hostlist of the daemons that the notification is about. Empty if `what` names the only one.
     pub names: String,

@@ -42,7 +42,7 @@ pub(super) struct Problem {
     tone: Tone,
     #[serde(rename = "called_ms")]
     notified_ms: u64,
-    /// The start that the notifications report, until the problem ends. Earlier releases did not store it.
+    /// When the problem began, until it ends. Earlier releases did not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     began_ms: Option<u64>,
     /// The texts of the condition, which are needed after it has ended.
@@ -164,7 +164,7 @@ impl Problem {
             if !condition.cases.is_empty() {
                 for (since_ms, names) in &condition.cases {
                     for name in names {
-                        add(name, *since_ms);
+                        add(name, snapshot.found_down_ms.get(name).copied().unwrap_or(*since_ms));
                     }
                 }
             } else if condition.names.is_empty() {
@@ -230,9 +230,10 @@ impl Problem {
             _ if changes.new.is_empty() && changes.recovered.is_empty() => &changes.unchanged,
             _ => &changes.new,
         };
+        let new_since_ms = self.earliest_start(changes.new.iter());
         let began_ms = match self.began_ms {
             Some(began_ms) if event != Transition::Begins => Some(began_ms),
-            _ => self.earliest_start(&changes),
+            _ => self.earliest_start(changes.new.iter().chain(&changes.recovered).chain(&changes.unchanged)),
         };
         self.began_ms = if event == Transition::Ends { None } else { began_ms };
         self.tone = self.current_tone(conditions);
@@ -261,7 +262,7 @@ impl Problem {
             tone: self.tone,
             what: printable(&self.summary(event, &changes)).into_owned(),
             doing: printable(&doing).into_owned(),
-            since: began_ms.map(utc),
+            since: new_since_ms.or(began_ms).map(utc),
             names: names.folded(),
             count: names.len(),
             over: if event == Transition::Changes { named(&changes.recovered).folded() } else { String::new() },
@@ -274,13 +275,13 @@ impl Problem {
     fn take_changes(&mut self, delay_ms: u64, now_ms: u64) -> Changes {
         let mut changes = Changes::default();
         for (name, case) in &mut self.cases {
-            // A first recovery need not wait for its quiet period if a notification is sent anyway.
-            let is_first_recovery = case.is_notified && case.recovered_ms.is_some() && case.recoveries == 0;
+            // Include the recoveries that would be due before the next notification may be sent.
+            let is_resolved = case.is_resolved(delay_ms, now_ms.saturating_add(delay_ms));
             let list = if case.is_new() {
                 case.is_notified = true;
                 case.needs_reminder = false;
                 &mut changes.new
-            } else if is_first_recovery || case.is_resolved(delay_ms, now_ms) {
+            } else if is_resolved {
                 case.is_notified = false;
                 case.needs_reminder = false;
                 case.recoveries = case.recoveries.saturating_add(1);
@@ -297,8 +298,7 @@ impl Problem {
         changes
     }
 
-    fn earliest_start(&self, changes: &Changes) -> Option<u64> {
-        let names = changes.new.iter().chain(&changes.recovered).chain(&changes.unchanged);
+    fn earliest_start<'n>(&self, names: impl Iterator<Item = &'n Name>) -> Option<u64> {
         names.filter_map(|name| self.cases.get(name)).map(Case::began_ms).min()
     }
 

@@ -1,5 +1,7 @@
 //! The part of the status that notifications depend on.
 
+use std::collections::BTreeMap;
+
 use crate::facts::catalog::collection::{CollectionUnknown, Obstacle, ProducersNotCollected};
 use crate::facts::catalog::daemon_settings::CommandRejected;
 use crate::facts::catalog::daemons::{AggregatorDown, ClusterPaused, SamplerDown};
@@ -19,6 +21,8 @@ pub struct Snapshot<'s> {
     pub(super) drained: NameSet,
     /// The daemons and maestro instances that are down, or whose state is not known yet.
     pub(super) not_up: NameSet,
+    /// When maestro first found each sampler down whose time of failure is unknown.
+    pub(super) found_down_ms: BTreeMap<Name, u64>,
     /// All daemons that are known to be up, if the status lacks the daemons of an unreachable instance.
     pub(super) known_up: Option<NameSet>,
     /// The aggregators that maestro has drained because they cannot store.
@@ -56,11 +60,16 @@ impl<'s> Snapshot<'s> {
                 not_up.insert(aggregator.name.clone());
             }
         }
+        let mut found_down_ms = BTreeMap::new();
+        for down in status.samplers.down.iter().filter(|down| down.is_older) {
+            found_down_ms.extend(down.daemons.iter().map(|name| (name.clone(), down.since_ms)));
+        }
         let is_incomplete = status.maestros.iter().any(|instance| instance.silent.is_some());
         let aggregators = status.aggregators().map(|aggregator| &aggregator.name);
         Snapshot {
             now_ms: status.at_ms,
             known_up: is_incomplete.then(|| status.samplers.up.iter().chain(aggregators).cloned().collect()),
+            found_down_ms,
             unable_to_store,
             not_sampling: faults.flat_map(|fault| &fault.names).cloned().collect(),
             conditions,

@@ -55,10 +55,10 @@ impl Site {
                 drained: self.drained.clone(),
                 not_up: self.not_up.clone(),
                 known_up: self.known_up.clone(),
-                unable_to_store: NameSet::default(),
                 uncollected: self.uncollected.clone(),
                 rejecting: self.rejecting.clone(),
                 not_sampling: self.not_sampling.clone(),
+                ..Snapshot::default()
             };
             for pending in self.state.poll(&snapshot, DELAY) {
                 self.attempts_s.push(self.now_s);
@@ -431,6 +431,19 @@ fn flapping_sampler_causes_few_notifications_and_hides_no_other() {
 }
 
 #[test]
+fn samplers_that_recover_together_for_the_second_time_share_a_notification() {
+    let mut site = Site::new();
+    for expected in [(Begins, "n[1-2]", ""), (Ends, "n[1-2]", ""), (Begins, "n[1-2]", "")] {
+        site.set_down(if expected.0 == Begins { "n[1-2]" } else { "" });
+        site.expect(&[expected]);
+    }
+    site.set_down("n2");
+    assert_eq!(site.run(10), []);
+    site.set_down("");
+    site.expect(&[(Ends, "n[1-2]", "")]);
+}
+
+#[test]
 fn warnings_are_rate_limited_and_critical_problems_are_not() {
     let mut site = Site::new();
     site.conditions = (0..1_000).map(|number| unreachable(&format!("m{number}"), Tone::Warning)).collect();
@@ -440,7 +453,7 @@ fn warnings_are_rate_limited_and_critical_problems_are_not() {
 }
 
 #[test]
-fn since_is_the_start_of_the_problem_in_each_of_its_notifications() {
+fn since_is_the_start_for_the_new_daemons_or_else_of_the_problem() {
     let mut site = Site::new();
     let first = down(names("n1"), "refused", 60_000);
     let second = down(names("n2"), "timeout", 500_000);
@@ -452,7 +465,11 @@ fn since_is_the_start_of_the_problem_in_each_of_its_notifications() {
         site.restart();
         since.extend(site.run(700).into_iter().map(|notification| notification.since.unwrap()));
     }
-    assert_eq!(since, [["1970-01-01T00:01:00Z"; 4].as_slice(), &["1970-01-01T01:00:00Z"; 2]].concat());
+    assert_eq!(
+        since,
+        ["00:01:00", "00:08:20", "00:01:00", "00:01:00", "01:00:00", "01:00:00"]
+            .map(|time| format!("1970-01-01T{time}Z"))
+    );
 }
 
 /// The state of a release without codes. The plugin problem has spread to `n2` since its key was chosen.

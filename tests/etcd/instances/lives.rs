@@ -109,7 +109,7 @@ async fn without_etcd_a_place_is_given_up_before_etcd_gives_it_to_another() {
     let unreachable = StoreError::Unreachable { members: proxy.endpoint(), cause: Cause::Message(String::new()) };
     match &*first.live.presence().borrow() {
         Presence::Present { trouble: Some(trouble), .. } => {
-            assert!(trouble.starts_with(&unreachable.to_string()), "{trouble}")
+            assert!(trouble.starts_with(&unreachable.to_string()), "{trouble}");
         }
         presence => panic!("{presence:?}"),
     }
