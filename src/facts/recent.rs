@@ -185,7 +185,9 @@ impl Joint {
         if self.joined > 0 {
             let others: NameSet =
                 event.daemons.iter().filter(|name| self.first.as_ref() != Some(name)).cloned().collect();
-            event.text += &format!(" (also {})", fitted(&others, Some(NAMES_WIDTH)));
+            // The other daemons belong to the first sentence, which states the problem.
+            let end = event.text.find(". ").unwrap_or(event.text.len());
+            event.text.insert_str(end, &format!(" (also {})", fitted(&others, Some(NAMES_WIDTH))));
         }
         event
     }

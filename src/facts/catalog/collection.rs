@@ -99,8 +99,8 @@ impl Obstacle {
                  overloaded aggregator."
             }
             Obstacle::DaemonPaused => {
-                "The daemon is not sampling, and maestro does not configure it while it is paused. Run \
-                 `maestro_ctrl resume NAME`."
+                "The sampler is paused, so maestro cannot start its plugins and it takes no samples. To end all \
+                 pauses, run `maestro_ctrl resume`."
             }
             Obstacle::FailoverPaused => {
                 "The aggregator is down, and failover is disabled while all daemons are paused. Run \

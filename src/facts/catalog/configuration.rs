@@ -106,11 +106,11 @@ conditions! {
         address: String,
     } => {
         let count = daemons.len();
-        let place = plural(count, "its new settings at", "their new settings, for example at");
-        Condition::warning(format!("{} {} not responding with {place} {address}", list(daemons), are(count)))
+        let place = plural(count, "its newly configured address", "their newly configured addresses, such as");
+        Condition::warning(format!("{} {} not responding at {place} {address}", list(daemons), are(count)))
             .advice(format!(
-                "The previous address and authentication remain in use. Fix `hosts`, `ports` or `auth`, or restart {} \
-                 to match.",
+                "Collection continues with the previous address and authentication. Fix `hosts`, `ports` or `auth` in \
+                 the YAML file, or restart {} with the new settings.",
                 plural(count, "the ldmsd", "the ldmsds")
             ))
             .resolution("no change of address or authentication is pending any more")

@@ -38,7 +38,7 @@ conditions! {
             "maestro retries with backoff. Check the ldmsd log for the cause."
         };
         let effect = if *is_losing_rows { " Data is not being stored." } else { "" };
-        let phrase = Phrase::new("daemon", &format!("rejected {subject}"), &format!("accepted {subject}"));
+        let phrase = Phrase::new("daemon", &format!("rejected {subject}"), &format!("{{are}} no longer rejecting {subject}"));
         Condition::per_daemon(tone, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
             .advice(format!("`{command}` failed with error {}.{effect} {action}", quote_text(reply)))
             .object(subject)

@@ -61,7 +61,7 @@ conditions! {
     PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet } => {
         let what = format!("plugin {plugin} finds nothing to sample on {}", list(samplers));
         let condition = Condition::new(Tone::Well, what).advice(
-            "The plugin works on other nodes. No action is needed if the device, mount or file that it reads is absent.",
+            "The plugin creates metric sets on other nodes. If you expect this data here too, check the ldmsd log.",
         );
         about(condition, plugin, samplers, "finds nothing to sample")
     }

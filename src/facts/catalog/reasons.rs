@@ -32,7 +32,8 @@ pub fn explain_down_reason(published: &str) -> String {
     } else if detail.contains("did not prove that it knows the secret") {
         "authentication failed because the daemon has a different secret".to_owned()
     } else if let Some(rest) = detail.strip_prefix("the daemon refused the connection: Auth mismatch") {
-        format!("the daemon uses a different authentication method than configured{rest}")
+        let method = rest.rsplit_once(" plugin ").map_or("", |(_, plugin)| plugin.trim_end_matches(')'));
+        format!("authentication failed because ldmsd was not started with the configured method, `-a {method}`")
     } else {
         detail.to_owned()
     }
@@ -64,6 +65,10 @@ mod tests {
             ("does not answer: no answer to daemon_status within 1s 500ms", "no response within 1s 500ms"),
             ("does not answer: no answer within 1s, and the level above gets no samples", "no response within 1s"),
             ("cannot be reached: not connected within 5s while waiting for the host", "connection timed out after 5s"),
+            (
+                "cannot be reached: the daemon refused the connection: Auth mismatch (domain site, plugin munge)",
+                "authentication failed because ldmsd was not started with the configured method, `-a munge`",
+            ),
             ("cannot be reached: munged is not running", "munged is not running"),
         ] {
             assert_eq!(explain_down_reason(published), expected);

@@ -187,14 +187,15 @@ impl Consequence {
     fn sentence(self) -> &'static str {
         match self {
             Self::CollectionEnds => "Collection of the affected metric sets stops.",
-            Self::StorageEnds => "Metric sets that no longer match a storage policy are not stored.",
+            Self::StorageEnds => "Storing stops for the previous schemas, unless another storage policy covers them.",
             Self::SamplingEnds => "Its metric sets are no longer sampled.",
             Self::SamplesSkipped => "Samples that are taken between two updates are not collected.",
             Self::NoTakeover => "No other aggregator takes over the producers.",
             Self::KeepsRunning => "ldmsd keeps running with its current configuration until you stop it.",
             Self::StopAfterHandover => "Stop ldmsd after maestro logs that the daemon was removed (DAEMON_REMOVED).",
             Self::OldAddressInUse => {
-                "The old settings stay in use until the new ones work. Stop any ldmsd left at the old address."
+                "maestro uses the old settings until the new ones work. After that, stop any ldmsd that is still at the \
+                 old address."
             }
             Self::OldNamesInData => "The data keeps the old daemon names until ldmsd restarts.",
             Self::RestartRequired => "The old setting stays active until ldmsd restarts.",

@@ -35,7 +35,7 @@ impl Load<'_> {
                 (_, None) => Change::new(ChangeKind::ManagementEnded, Loss::Nothing, "no longer managed by maestro")
                     .causing([Consequence::KeepsRunning]),
                 (None, _) => Change::new(ChangeKind::ManagementStarted, Loss::Nothing, "now managed by maestro"),
-                _ => Change::new(ChangeKind::AddressChanged, Loss::Nothing, "address or authentication changes")
+                _ => Change::new(ChangeKind::AddressChanged, Loss::Nothing, "the address or authentication is changed")
                     .causing([Consequence::OldAddressInUse]),
             };
             self.record([name], change);

@@ -44,7 +44,7 @@ events! {
 
     /// The YAML file has changed and has these errors. Only the log has this event.
     CONFIG_INVALID = FileErrors { path: PathBuf, diagnostics: String } => {
-        quoting(diagnostics, ClusterEvent::warning(format!("cannot apply {}", path.display())))
+        quoting(diagnostics, ClusterEvent::warning(format!("cannot apply {} because of the following errors", path.display())))
     }
 
     /// maestro has started from its local copy, and can now read the configuration from etcd.

@@ -18,7 +18,7 @@ events! {
         producers: usize,
     } => {
         ClusterEvent::info(format!(
-            "configuration applied: {} ({managed} managed by maestro), {}, {} across all levels",
+            "configuration applied: {} ({managed} managed by maestro), {}, {} (samplers and upstream aggregators)",
             many(*daemons, "daemon"),
             many(*groups, "aggregator group"),
             many(*producers, "producer")
