@@ -47,11 +47,11 @@ impl Failover {
             Failover::Paused => format!("All daemons are paused, so {its} producers cannot fail over."),
             Failover::InProgress { last: None } => format!("The rest of the group is taking over {its} producers."),
             Failover::InProgress { last: Some(last) } => {
-                format!("{last} is taking over {its} producers, and the group has no spare left.")
+                format!("The producers are moving to {last}, the last working aggregator of the group.")
             }
             Failover::Complete { last: None } => format!("The rest of the group is collecting {its} producers."),
             Failover::Complete { last: Some(last) } => {
-                format!("{last} is collecting {its} producers, and the group has no spare left.")
+                format!("The producers have moved to {last}, the last working aggregator of the group.")
             }
         }
     }

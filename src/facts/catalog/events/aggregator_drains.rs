@@ -23,7 +23,10 @@ impl DrainEffect {
         match self {
             DrainEffect::NoProducers => format!("{aggregator} has no producers, so you can safely stop it."),
             DrainEffect::HandingOver(count) => {
-                format!("maestro is handing over {} to the rest of the group.", many(count, "producer"))
+                format!(
+                    "Do not stop it yet: maestro is handing over {} to the rest of the group.",
+                    many(count, "producer")
+                )
             }
             DrainEffect::Paused(count) => {
                 format!("{aggregator} is also paused, so it keeps its {} {UNTIL_RESUMED}.", many(count, "producer"))

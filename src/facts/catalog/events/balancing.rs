@@ -159,7 +159,7 @@ events! {
             describe_fault(without_sets, "has no metric sets", "have no metric sets"),
         ];
         let faults: Vec<String> = faults.into_iter().flatten().collect();
-        ClusterEvent::info(format!("group {group} is balanced{basis}: {}", loads.join(", ")))
+        ClusterEvent::info(format!("the running aggregators of {group} are balanced{basis}: {}", loads.join(", ")))
             .advice(faults.join(" "))
             .in_group(group)
     }
