@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::plan::CompletedTakeover;
 use super::state::ClusterState;
 use super::update_schedule::slowest_ticks;
-use crate::arrival::{GapEstimate, SetCopies, newest_arrived};
+use crate::arrival::{GapEstimate, SetCopies, SetCopy, newest_arrived};
 use crate::cluster::Ticks;
 use crate::facts::Gap;
 use crate::notation::{MonoTime, Name, Now, WallTime};
@@ -48,14 +48,12 @@ impl GapTracker {
         if copies.polled_at.is_none() {
             return;
         }
+        let schedules = fetch_schedules(state, aggregator);
         // While an aggregator is unresponsive, the downstream level is probed continuously and shows what was
         // delivered.
         let was_unresponsive = since < now.mono;
-        let delivered_until = if was_unresponsive && let Some(newest) = newest_sample_downstream(state, aggregator) {
-            newest + SAMPLING_JITTER
-        } else {
-            newest_arrived(&fetch_schedules(state, aggregator), now.wall_at(since))
-        };
+        let observed = if was_unresponsive { observed_delivery(state, aggregator, &schedules, now) } else { None };
+        let delivered_until = observed.unwrap_or_else(|| newest_arrived(&schedules, now.wall_at(since)));
         self.outages.insert(aggregator.clone(), Outage { delivered_until, copies });
     }
 
@@ -108,16 +106,25 @@ impl GapTracker {
     }
 }
 
-/// Returns the timestamp of the newest sample that the downstream level has received from an aggregator.
-fn newest_sample_downstream(state: &ClusterState, aggregator: &Name) -> Option<WallTime> {
+/// Returns the time up to which an aggregator's samples have reached the downstream level, or `None` if maestro has not
+/// seen a sample arrive there.
+fn observed_delivery(state: &ClusterState, aggregator: &Name, schedules: &[Ticks], now: Now) -> Option<WallTime> {
     state
         .connections_to(aggregator)
         .iter()
         .filter_map(|connection| {
             let copies = state.daemons.get(&connection.aggregator)?.copies().watched(&connection.producer);
-            copies.map(|(_, copy)| copy.sampled_at.unwrap_or(WallTime::ORIGIN)).max()
+            copies.filter_map(|(_, copy)| newest_sample_time(copy, schedules, now)).max()
         })
         .max()
+}
+
+/// Returns when the newest sample of a copy was taken, or `None` if maestro has not seen a sample arrive. The sampler's
+/// clock may be wrong, so the timestamp is limited to what the time of the arrival allows.
+fn newest_sample_time(copy: &SetCopy, schedules: &[Ticks], now: Now) -> Option<WallTime> {
+    let earliest = newest_arrived(schedules, now.wall_at(copy.fetched_after?));
+    let latest = now.wall_at(copy.since);
+    Some((copy.sampled_at? + SAMPLING_JITTER).max(earliest).min(latest))
 }
 
 /// Returns the fetch schedule of an aggregator's group, followed by that of each downstream level.
@@ -148,6 +155,23 @@ mod tests {
     use super::*;
     use crate::controller::fakes::{at, collecting, listing, name};
     use crate::facts::ClusterEvent;
+
+    #[test]
+    fn wrong_clock_of_a_sampler_does_not_move_the_start_of_a_gap() {
+        let schedules = [Ticks { interval_us: 1_000_000, offset_us: 0 }];
+        let time_for = |timestamp_s| {
+            let copy = SetCopy {
+                sampled_at: Some(at(timestamp_s).wall),
+                fetched_after: Some(at(5_000).mono),
+                since: at(5_001).mono,
+                ..SetCopy::default()
+            };
+            newest_sample_time(&copy, &schedules, at(5_003))
+        };
+        assert_eq!(time_for(5_000), Some(at(5_000).wall + SAMPLING_JITTER));
+        assert_eq!(time_for(1), Some(at(4_999).wall));
+        assert_eq!(time_for(9_000), Some(at(5_001).wall));
+    }
 
     #[test]
     fn samples_between_the_failure_and_the_takeover_are_counted_once() {
