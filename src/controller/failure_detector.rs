@@ -7,6 +7,7 @@
 //! |---|---|
 //! | A fetch hangs, or the connection has closed | The suspect has failed, however many others are unresponsive |
 //! | A sample has arrived since the request was sent | The suspect works, and keeps its producers |
+//! | The next sample is overdue by [`PARTITION_GRACE`] | The suspect has failed after all |
 //! | None | The suspect has failed when its agent times out |
 //!
 //! Without evidence, two cases wait longer, because maestro itself may be cut off. If at least two members, and at
@@ -20,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::daemons::collectors;
+use super::sample_flow::longest_arrival_interval;
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::Site;
@@ -34,7 +36,8 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(150);
 const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
 /// Aggregators that become unresponsive within this window probably have a common cause.
 const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
-/// How long a failover is delayed if maestro may be cut off, counted from the timeout or from the last proof of life.
+/// How long a failover is delayed if maestro may be cut off. It counts from the timeout or, after a proof of life, from
+/// when the next sample is due.
 const PARTITION_GRACE: Duration = Duration::from_secs(30);
 /// When one member of a completely unresponsive group returns, the others get this long to return too.
 const GROUP_RETURN_GRACE: Duration = Duration::from_secs(5);
@@ -83,9 +86,15 @@ struct Suspect {
     phase: Phase,
     /// No other member of the group responds, so no aggregator could take over.
     is_group_unresponsive: bool,
-    /// The downstream aggregator has fetched a new sample from the suspect after this time.
-    proven_alive_at: Option<MonoTime>,
+    proof: Option<ProofOfLife>,
     last_probe: MonoTime,
+}
+
+/// The newest sample that the downstream aggregator has fetched from a suspect.
+#[derive(Debug, Clone, Copy)]
+struct ProofOfLife {
+    fetched_after: MonoTime,
+    next_sample_due: MonoTime,
 }
 
 #[derive(Debug)]
@@ -161,7 +170,7 @@ impl FailureDetector {
             since: now - LATE_REPLY_AGE,
             phase: Phase::Late,
             is_group_unresponsive: false,
-            proven_alive_at: None,
+            proof: None,
             last_probe: MonoTime::ORIGIN,
         });
     }
@@ -210,7 +219,7 @@ impl FailureDetector {
         for (aggregator, suspect) in &mut self.suspects {
             if !matches!(suspect.phase, Phase::Failed { .. }) {
                 suspect.set_group_unresponsive(in_unresponsive_group.contains(aggregator), now);
-                if suspect.judge(evidence(site, views, aggregator, suspect.since), now) {
+                if suspect.judge(site, evidence(site, views, aggregator, suspect.since), now) {
                     verdicts.failures.push(suspect.fail(aggregator, now));
                 }
             }
@@ -236,14 +245,14 @@ impl FailureDetector {
     pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
         let suspect = self.suspects.get(aggregator)?;
         let Phase::TimedOut { error, reported_in: Some(_), .. } = &suspect.phase else { return None };
-        Some((explain_unresponsive(&error.reason.to_string(), suspect.proven_alive_at.is_some()), suspect.since))
+        Some((explain_unresponsive(&error.reason.to_string(), suspect.proof.is_some()), suspect.since))
     }
 
     /// Returns since when an aggregator has been unresponsive, if it has timed out and there is neither a proof of life
     /// nor a verdict.
     pub(super) fn unproven_since(&self, aggregator: &Name) -> Option<MonoTime> {
         match self.suspects.get(aggregator)? {
-            Suspect { phase: Phase::TimedOut { .. }, proven_alive_at: None, since, .. } => Some(*since),
+            Suspect { phase: Phase::TimedOut { .. }, proof: None, since, .. } => Some(*since),
             _ => None,
         }
     }
@@ -280,15 +289,18 @@ impl Suspect {
 
     /// Applies the table in the module documentation, and records a proof of life. Returns whether the suspect has
     /// failed.
-    fn judge(&mut self, evidence: Option<Evidence>, now: MonoTime) -> bool {
+    fn judge(&mut self, site: &Site, evidence: Option<Evidence>, now: MonoTime) -> bool {
         match evidence {
-            Some(Evidence::Failed) => true,
-            Some(Evidence::Alive { fetched_after }) => {
-                self.proven_alive_at = self.proven_alive_at.max(Some(fetched_after));
-                false
+            Some(Evidence::Failed) => return true,
+            Some(Evidence::Alive { fetched_after })
+                if self.proof.is_none_or(|proof| proof.fetched_after < fetched_after) =>
+            {
+                let next_sample_due = fetched_after + longest_arrival_interval(site);
+                self.proof = Some(ProofOfLife { fetched_after, next_sample_due });
             }
-            None => self.failure_deadline().is_some_and(|deadline| deadline <= now),
+            Some(Evidence::Alive { .. }) | None => {}
         }
+        self.failure_deadline().is_some_and(|deadline| deadline <= now)
     }
 
     fn fail(&mut self, aggregator: &Name, now: MonoTime) -> Failure {
@@ -312,7 +324,7 @@ impl Suspect {
             group: group.clone(),
             aggregator: aggregator.clone(),
             reason: error.reason.to_string(),
-            is_delivering: self.proven_alive_at.is_some(),
+            is_delivering: self.proof.is_some(),
             grace: PARTITION_GRACE,
         };
         Some(warning.into())
@@ -322,7 +334,7 @@ impl Suspect {
     fn failure_deadline(&self) -> Option<MonoTime> {
         match self.phase {
             Phase::TimedOut { deadline, .. } if !self.is_group_unresponsive => {
-                Some(self.proven_alive_at.map_or(deadline, |alive_at| deadline.max(alive_at + PARTITION_GRACE)))
+                Some(self.proof.map_or(deadline, |proof| deadline.max(proof.next_sample_due + PARTITION_GRACE)))
             }
             _ => None,
         }
@@ -330,9 +342,7 @@ impl Suspect {
 
     fn warning_deadline(&self) -> Option<MonoTime> {
         match self.phase {
-            Phase::TimedOut { reported_in: None, .. } if self.proven_alive_at.is_some() => {
-                Some(self.since + WARNING_DELAY)
-            }
+            Phase::TimedOut { reported_in: None, .. } if self.proof.is_some() => Some(self.since + WARNING_DELAY),
             Phase::TimedOut { reported_in: None, .. } => Some(MonoTime::ORIGIN),
             _ => None,
         }
@@ -342,7 +352,7 @@ impl Suspect {
     fn next_probe(&self) -> Option<MonoTime> {
         let next = self.last_probe + PROBE_INTERVAL;
         match self.phase {
-            Phase::Late if self.proven_alive_at.is_none() => Some(next),
+            Phase::Late if self.proof.is_none() => Some(next),
             Phase::Failed { at } if next < at + PROBING_AFTER_FAILURE => Some(next),
             _ => None,
         }

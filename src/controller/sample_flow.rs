@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::state::ClusterState;
-use super::update_schedule::{fetch_interval, interval_of};
+use super::update_schedule::{fetch_interval, interval_of, slowest_interval};
 use super::view::{DaemonViews, Flow};
 use crate::arrival::{ProducerProgress, SetCopy, is_late};
 use crate::cluster::{AggregatorGroup, UpdaterMode};
+use crate::desired::Site;
 use crate::notation::{MonoTime, Name, Now};
 
 /// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
@@ -106,6 +107,21 @@ pub(super) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec
         .take(limit)
         .cloned()
         .collect()
+}
+
+/// Returns the longest time that the configuration allows between two arrivals of a sampler's data on any level: the
+/// interval of the sampler's fastest plugin, plus the fetch interval of each level.
+pub(super) fn longest_arrival_interval(site: &Site) -> Duration {
+    let cluster = &site.cluster;
+    let sampling_intervals = cluster.samplers.values().filter_map(|group| {
+        group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()
+    });
+    let mut fetch_intervals: BTreeMap<u32, Duration> = BTreeMap::new();
+    for (name, group) in &cluster.groups {
+        let slowest = fetch_intervals.entry(site.relations.level_of(name)).or_default();
+        *slowest = slowest_interval(&group.updaters).max(*slowest);
+    }
+    fetch_intervals.into_values().fold(sampling_intervals.max().unwrap_or_default(), Duration::saturating_add)
 }
 
 /// Returns the interval of a group's fastest updater. An `auto` updater follows the sampler and counts as zero.

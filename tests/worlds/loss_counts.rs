@@ -1,9 +1,10 @@
 //! What maestro concludes from the samples that arrive downstream: whether an aggregator has failed, and what was lost.
 
 use maestro::facts::catalog::events::balancing::HandoverStarted;
+use maestro::facts::catalog::events::failover::{AggregatorFailed, AggregatorUnresponsive};
 use maestro::simulation::daemon::Imitation;
 
-use super::clusters::generated;
+use super::clusters::{TREE, generated, read};
 use super::scenarios::name;
 use super::world::{MS_US, SECOND_US, World};
 
@@ -37,4 +38,44 @@ fn loss_is_not_overstated_if_an_aggregator_hangs_before_its_new_collector_has_a_
         assert!(reported > 0 && reported <= lost + sets, "after {delay_ms} ms: {reported} reported, {lost} lost");
         world.skip_convergence_check();
     }
+}
+
+/// Returns a world with the given intervals, in which maestro has lost contact with `agg-1` just before a sample.
+fn cut_off_before_a_sample(sampling_s: u64, fetch_s: u64) -> World {
+    let yaml = TREE
+        .replace("interval: 1s, config", &format!("interval: {sampling_s}s, config"))
+        .replace("interval: 1s, offset", &format!("interval: {fetch_s}s, offset"));
+    let mut world = World::new(1, Imitation::V45, read(&yaml));
+    world.start_maestro();
+    let interval_us = sampling_s * SECOND_US;
+    world.run_until((world.now_us() + 130 * SECOND_US).next_multiple_of(interval_us) - 1_200 * MS_US);
+    world.cut(&name("agg-1"), false);
+    world
+}
+
+#[test]
+fn unresponsive_aggregator_keeps_its_producers_between_two_rare_samples() {
+    for (sampling_s, fetch_s) in [(60, 60), (60, 1)] {
+        let mut world = cut_off_before_a_sample(sampling_s, fetch_s);
+        let begin_us = world.now_us();
+        world.run_for(400 * SECOND_US);
+        assert_eq!(world.history.count::<AggregatorUnresponsive>(), 1, "fetched every {fetch_s} s");
+        assert_eq!(world.history.count::<AggregatorFailed>(), 0, "fetched every {fetch_s} s");
+        assert_eq!(world.samples_missing(begin_us), [""; 0]);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn unresponsive_aggregator_fails_when_its_samples_stop_although_no_fetch_hangs() {
+    let mut world = cut_off_before_a_sample(1, 1);
+    world.run_for(20 * SECOND_US);
+    for producer in world.collected_on(&name("agg-1")) {
+        world.hang(&name(producer.trim_end_matches("-ep")));
+    }
+    world.run_for(25 * SECOND_US);
+    assert_eq!(world.history.count::<AggregatorFailed>(), 0);
+    world.run_for(15 * SECOND_US);
+    assert_eq!(world.history.count::<AggregatorFailed>(), 1);
+    world.assert_converges();
 }
