@@ -67,14 +67,14 @@ impl GapTracker {
         now: Now,
     ) -> Option<Gap> {
         let outage = self.outages.remove(&takeover.aggregator)?;
-        let group = state.group(group)?;
-        let fetch_ticks = slowest_ticks(group)?;
+        let fetch_ticks = slowest_ticks(state.group(group)?)?;
+        let sources = daemons_by_producer(state, group);
         // An aggregator does not report which sampler a set comes from.
         let samplers = LazyCell::new(|| samplers_by_set(state));
 
         let mut estimate = GapEstimate::default();
         for (producer, ready_at) in &takeover.ready_at {
-            let Some(source) = group.producers.get(producer).map(|producer| &producer.daemon) else { continue };
+            let Some(source) = sources.get(producer).copied() else { continue };
             let resumed_at = now.wall_at(*ready_at + FIRST_FETCH_DELAY);
             // If the producer is an aggregator, its current sets count: it may have taken some over just before.
             let upstream = state.aggregator(source);
@@ -137,17 +137,27 @@ fn fetch_schedules(state: &ClusterState, aggregator: &Name) -> Vec<Ticks> {
 /// Maps each metric set that an aggregator collects directly from a sampler to that sampler.
 fn samplers_by_set(state: &ClusterState) -> HashMap<&str, &Name> {
     let mut samplers = HashMap::new();
-    for (name, daemon) in state.daemons.iter() {
-        let Some(group) = state.site.group_of(name) else { continue };
-        for (set, copy) in daemon.copies().all() {
-            if let Some(producer) = group.producers.get(&copy.producer)
-                && !state.is_aggregator(&producer.daemon)
+    for group in state.site.cluster.groups.keys() {
+        let sources = daemons_by_producer(state, group);
+        let aggregators = state.members(group).iter().filter_map(|aggregator| state.daemons.get(aggregator));
+        for (set, copy) in aggregators.flat_map(|aggregator| aggregator.copies().all()) {
+            if let Some(&source) = sources.get(&copy.producer)
+                && !state.is_aggregator(source)
             {
-                samplers.insert(&**set, &producer.daemon);
+                samplers.insert(&**set, source);
             }
         }
     }
     samplers
+}
+
+/// Maps each configured producer of a group, and each advertised producer that has been identified, to its daemon.
+fn daemons_by_producer<'a>(state: &'a ClusterState, group: &Name) -> HashMap<&'a Name, &'a Name> {
+    let configured = state.group(group).into_iter().flat_map(|group| &group.producers);
+    let planner = state.planners.get(group).into_iter();
+    let advertisers = planner.flat_map(|planner| planner.advertisers(&state.site, group, &state.daemons));
+    let advertised = advertisers.map(|(daemon, producer)| (producer, daemon));
+    advertised.chain(configured.map(|(name, producer)| (name, &producer.daemon))).collect()
 }
 
 #[cfg(test)]

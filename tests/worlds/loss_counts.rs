@@ -1,11 +1,16 @@
 //! What maestro concludes from the samples that arrive downstream: whether an aggregator has failed, and what was lost.
 
+use maestro::facts::catalog::collection::Obstacle;
 use maestro::facts::catalog::events::balancing::HandoverStarted;
-use maestro::facts::catalog::events::failover::{AggregatorFailed, AggregatorUnresponsive};
+use maestro::facts::catalog::events::failover::{
+    AggregatorFailed, AggregatorUnresponsive, FailoverComplete, FailoverIncomplete,
+};
 use maestro::simulation::daemon::Imitation;
+use maestro::status::Verdict;
 
 use super::clusters::{TREE, generated, read};
-use super::scenarios::name;
+use super::faults::Ailment;
+use super::scenarios::{calm, name};
 use super::world::{MS_US, SECOND_US, World};
 
 /// Returns the number of lost samples that maestro has reported.
@@ -77,5 +82,93 @@ fn unresponsive_aggregator_fails_when_its_samples_stop_although_no_fetch_hangs()
     assert_eq!(world.history.count::<AggregatorFailed>(), 0);
     world.run_for(15 * SECOND_US);
     assert_eq!(world.history.count::<AggregatorFailed>(), 1);
+    world.assert_converges();
+}
+
+/// Returns a world that has been healthy for a minute, in which six samplers advertise themselves to `aggregators`.
+fn advertising(seed: u64, aggregators: usize) -> World {
+    let yaml = TREE
+        .replace(r#"peers: [ { endpoints: "node-[1-6]-ep","#, "prdcr_listen: [ { name: nodes,")
+        .replace("loadavg ] }", r#"loadavg ], advertise: [ { to: "agg-[1-3]-ep", reconnect: 1s } ] }"#)
+        .replace("[1-3]", &format!("[1-{aggregators}]"));
+    let mut world = calm(seed, read(&yaml));
+    world.run_for(40 * SECOND_US + seed * 300 * MS_US);
+    world
+}
+
+/// Runs a world for `seconds`, and checks that the status never dates a problem before `failed_us`.
+fn run_checking_dates(world: &mut World, failed_us: u64, seconds: u64) {
+    for _ in 0..seconds * 20 {
+        world.run_for(50 * MS_US);
+        for entry in &world.status().groups[0].uncollected {
+            assert!(entry.since_ms >= failed_us / MS_US, "{entry:?}");
+        }
+    }
+}
+
+fn assert_loss_is_reported(world: &World, failed_us: u64) {
+    let reported = reported_loss(world);
+    let (lost, sets) = world.count_missing(failed_us - SECOND_US);
+    assert!(reported.abs_diff(lost) <= sets.max(4), "{reported} reported, {lost} lost from {sets} sets");
+    assert_eq!(world.history.count::<FailoverComplete>(), 1);
+}
+
+#[test]
+fn lost_samples_of_advertised_samplers_are_counted() {
+    for ailment in [Ailment::Hanging, Ailment::WithoutPower, Ailment::Dead] {
+        for seed in 0..3 {
+            let mut world = advertising(seed, 3);
+            let failed_us = world.now_us();
+            world.ails(&name("agg-2"), ailment);
+            world.run_for(20 * SECOND_US);
+            assert_loss_is_reported(&world, failed_us);
+            world.assert_converges();
+        }
+    }
+}
+
+#[test]
+fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
+    for ailment in [Ailment::Hanging, Ailment::Dead] {
+        let mut world = advertising(0, 3);
+        let failed_us = world.now_us();
+        world.ails(&name("agg-2"), ailment);
+        for _ in 0..1_000 {
+            world.run_for(5 * MS_US);
+            for entry in &world.status().groups[0].uncollected {
+                assert!(entry.since_ms >= failed_us / MS_US, "{ailment:?}: {entry:?}");
+                assert_ne!(entry.cause_key, Obstacle::MustAdvertiseAgain.key(), "{ailment:?}");
+            }
+            let (verdict, sentence) = world.verdict();
+            assert_ne!(verdict, Verdict::Critical, "{ailment:?}: {sentence}");
+        }
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn advertised_sampler_that_is_down_does_not_delay_the_report_of_a_failover() {
+    let mut world = advertising(0, 3);
+    world.kill(&name("node-1"));
+    world.run_for(20 * SECOND_US);
+    let group = world.status().groups.remove(0);
+    let producer = &group.advertised[&name("node-1")];
+    let owner = group.aggregators.iter().find(|aggregator| aggregator.producers.contains(producer)).unwrap();
+    world.hang(&owner.name);
+    world.run_for(90 * SECOND_US);
+    assert_eq!(world.history.count::<FailoverComplete>(), 1);
+    assert_eq!(world.history.count::<FailoverIncomplete>(), 0);
+    world.assert_converges();
+}
+
+#[test]
+fn lost_samples_of_advertised_samplers_are_counted_when_their_only_aggregator_restarts() {
+    let mut world = advertising(0, 1);
+    let failed_us = world.now_us();
+    world.kill(&name("agg-1"));
+    world.run_for(10 * SECOND_US);
+    world.restart(&name("agg-1"));
+    run_checking_dates(&mut world, failed_us, 20);
+    assert_loss_is_reported(&world, failed_us);
     world.assert_converges();
 }

@@ -91,7 +91,8 @@ impl<'a> Diagnosis<'a> {
             return Some(Problem { why: Why::NoAggregator, aggregator: None, since });
         }
         let Some(owner) = self.planner.state.owners.get(name).filter(|owner| context.views.is_up(owner)) else {
-            return Some(Problem { why: Why::NotPlanned, aggregator: None, since: self.group_since() });
+            let since = self.planner.takeovers.failed_at(name).unwrap_or(self.group_since());
+            return Some(Problem { why: Why::NotPlanned, aggregator: None, since });
         };
         if let Some(since) = self.failure_detector.unproven_since(owner) {
             return Some(Problem { why: Why::AggregatorSilent, aggregator: Some(owner), since });
@@ -166,9 +167,11 @@ impl<'a> Diagnosis<'a> {
         let is_lasting = context.now.mono >= problem.since + STARTUP_TIMEOUT;
         let is_visible = || context.up().any(|(_, view)| view.producers.contains_key(name));
         let is_paused = || self.daemon_of(name).is_some_and(|daemon| context.drains.is_paused(daemon));
+        let is_being_taken_over =
+            || self.planner.takeovers.failed_at(name).is_some_and(|at| context.now.mono < at + FIRST_FETCH_DELAY);
         match (context.group.producers.get(name), &problem.why) {
             (None, Why::NotPlanned) if !is_visible() => Some(Obstacle::NotAdvertisedToLiveAggregator),
-            (None, Why::NotConnected) => Some(Obstacle::MustAdvertiseAgain),
+            (None, Why::NotConnected) if !is_being_taken_over() => Some(Obstacle::MustAdvertiseAgain),
             // The shares of one producer also have the same daemon, but each has its own sets.
             (Some(Producer { share: None, daemon, .. }), Why::NotReady | Why::NoSets) if is_collected(daemon) => {
                 Some(Obstacle::DuplicateSets)
@@ -228,10 +231,12 @@ impl<'a> Diagnosis<'a> {
 
     /// Returns the problem of a daemon that has not advertised itself.
     pub(super) fn problem_of_absent(&self, daemon: &Name) -> Problem<'a> {
+        let health_since = self.context.views.of(daemon).and_then(|view| view.since);
+        let failed_at = self.planner.takeovers.failed_at_for_advertiser(daemon);
         Problem {
             why: self.down_reason(daemon).unwrap_or(Why::NotConnected),
             aggregator: None,
-            since: self.context.views.of(daemon).and_then(|view| view.since).unwrap_or(self.group_since()),
+            since: health_since.max(failed_at).unwrap_or(self.group_since()),
         }
     }
 

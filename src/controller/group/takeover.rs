@@ -7,6 +7,7 @@ use super::assignments::Assignments;
 use super::readiness::should_deliver;
 use super::state::GroupState;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
+use crate::controller::view::Health;
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::failover::{FailoverComplete, FailoverIncomplete};
 use crate::notation::{MonoTime, Name, NameSet};
@@ -24,6 +25,9 @@ struct Takeover {
     aggregator: Name,
     failed_at: MonoTime,
     producers: BTreeSet<Name>,
+    /// The advertised producer of each daemon, as identified at the failure. A restarted aggregator has forgotten its
+    /// advertised producers until they connect again.
+    advertisers: BTreeMap<Name, Name>,
     /// The timeout has passed, and has been reported.
     is_overdue: bool,
 }
@@ -38,9 +42,7 @@ impl Takeovers {
     /// Starts to follow the producers of a failed aggregator. Call this before they get new owners.
     pub(super) fn begin(&mut self, state: &GroupState, context: PlanContext<'_>, aggregator: &Name) {
         let leaving = state.handed_over_by(context.group, aggregator).map(|(producer, _)| producer);
-        // The configuration does not say what an advertised producer should deliver.
-        let is_expected =
-            |producer: &&Name| context.group.producers.contains_key(*producer) && should_deliver(context, producer);
+        let is_expected = |producer: &&Name| should_deliver(context, producer);
         let producers: BTreeSet<Name> =
             state.owned_by(aggregator).chain(leaving).filter(is_expected).cloned().collect();
         // If an aggregator fails again before it has producers, the takeover from its first failure continues.
@@ -48,9 +50,11 @@ impl Takeovers {
             return;
         }
         self.0.retain(|takeover| takeover.aggregator != *aggregator);
+        let advertisers = state.advertisers.iter().filter(|(_, producer)| producers.contains(*producer));
         self.0.push(Takeover {
             aggregator: aggregator.clone(),
             failed_at: context.now.mono,
+            advertisers: advertisers.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
             producers,
             is_overdue: false,
         });
@@ -75,11 +79,16 @@ impl Takeovers {
     pub(super) fn failed_at(&self, producer: &Name) -> Option<MonoTime> {
         self.0.iter().filter(|takeover| takeover.producers.contains(producer)).map(|takeover| takeover.failed_at).max()
     }
+
+    /// Returns when the aggregator of an advertising daemon failed, if that takeover is still in progress.
+    pub(super) fn failed_at_for_advertiser(&self, daemon: &Name) -> Option<MonoTime> {
+        self.0.iter().filter_map(|takeover| self.failed_at(takeover.advertisers.get(daemon)?)).max()
+    }
 }
 
 impl Takeover {
     fn poll(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) -> Progress {
-        self.producers.retain(|producer| state.owners.contains_key(producer) && !context.is_down(producer));
+        self.retain_expected(state, context);
         if self.producers.is_empty() {
             return Progress::Complete;
         }
@@ -109,6 +118,24 @@ impl Takeover {
             outcome.facts.push(self.overdue_event(state, context, missing, elapsed));
         }
         Progress::Ongoing
+    }
+
+    /// Stops waiting for the producers that have been removed, or whose daemon cannot deliver.
+    fn retain_expected(&mut self, state: &GroupState, context: PlanContext<'_>) {
+        let daemons: BTreeMap<&Name, &Name> =
+            self.advertisers.iter().map(|(daemon, producer)| (producer, daemon)).collect();
+        self.producers.retain(|producer| {
+            if context.group.producers.contains_key(producer) {
+                state.owners.contains_key(producer) && !context.is_down(producer)
+            } else if let Some(daemon) = daemons.get(producer) {
+                let is_renamed = state.advertisers.get(*daemon).is_some_and(|current| current != producer);
+                !is_renamed && should_advertise_sets(context, daemon)
+            } else {
+                // Only a connection shows that an unidentified daemon is running.
+                let mut views = context.up().filter_map(|(_, aggregator)| aggregator.producers.get(producer));
+                state.owners.contains_key(producer) && views.any(|view| view.is_connected || view.is_waiting)
+            }
+        });
     }
 
     fn completed_event(&self, context: PlanContext<'_>, elapsed: Duration) -> ClusterEvent {
@@ -141,4 +168,13 @@ impl Takeover {
         }
         .into()
     }
+}
+
+/// Returns whether a daemon should advertise itself to the group and have metric sets, and is not known to be down.
+fn should_advertise_sets(context: PlanContext<'_>, daemon: &Name) -> bool {
+    let view = context.views.of(daemon);
+    let has_collected = || view.is_some_and(|view| view.producers.values().any(|view| view.state().has_sets()));
+    context.site.relations.advertises_to(daemon).any(|group| group == context.name)
+        && view.is_none_or(|view| view.health != Health::Down)
+        && (context.site.should_sample(daemon) || has_collected())
 }
