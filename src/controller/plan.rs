@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::checkpoint::Checkpoint;
+use super::daemons::collectors;
 use super::drains::Drains;
 use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
-use super::view::{DaemonView, DaemonViews, Health};
+use super::view::{CollectionState, DaemonView, DaemonViews, Health};
 use crate::cluster::{AggregatorGroup, Share};
 use crate::desired::{Assignment, Site};
 use crate::facts::{ClusterEvent, Moving};
@@ -51,6 +52,17 @@ impl<'a> PlanContext<'a> {
     /// Returns the subset of `daemons` that is paused.
     pub(super) fn paused_among<'n>(self, daemons: impl IntoIterator<Item = &'n Name>) -> NameSet {
         daemons.into_iter().filter(|daemon| self.drains.is_paused(daemon)).cloned().collect()
+    }
+
+    /// Returns whether the downstream aggregators are connected to an aggregator, as far as is known. After the
+    /// aggregator restarts, they miss its samples until they reconnect.
+    pub(super) fn is_connected_downstream(self, aggregator: &Name) -> bool {
+        collectors(self.site, aggregator).all(|(downstream, producer)| {
+            let view = self.views.running(downstream, producer);
+            !self.replaced.contains(aggregator)
+                && !self.views.is_starting(downstream, producer)
+                && view.is_none_or(|view| view.state() != CollectionState::Connecting)
+        })
     }
 
     /// Returns the view of the daemon behind a configured producer.

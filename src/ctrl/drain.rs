@@ -275,6 +275,8 @@ enum Awaited {
     Handover(Vec<String>),
     /// An undrained aggregator is down, or has only just come back.
     Aggregator(Name),
+    /// A downstream aggregator is not connected to this undrained aggregator.
+    Downstream(Name),
     Producers {
         aggregator: Name,
         count: usize,
@@ -287,6 +289,7 @@ impl fmt::Display for Awaited {
             Awaited::Change(names) => write!(f, "waiting for maestro to apply the change to {}", names.folded()),
             Awaited::Handover(left) => f.write_str(&left.join("; ")),
             Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
+            Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
             Awaited::Producers { aggregator, count } => {
                 write!(f, "waiting for {} to return to {aggregator}", many(*count, "producer"))
             }
@@ -359,6 +362,9 @@ fn missing_on(
         let Some(situation) = situation else { return Ok(Some(not_noticed(names))) };
         if is_away(aggregator) {
             return Ok(Some(Awaited::Aggregator(name.clone())));
+        }
+        if aggregator.producers.is_empty() && group.disconnected.contains(name) {
+            return Ok(Some(Awaited::Downstream(name.clone())));
         }
         let placed = situation.producers.iter().zip(&situation.units);
         let belonging =

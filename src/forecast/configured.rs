@@ -112,13 +112,11 @@ aggregators:
 ";
         let cluster = spec::sound(yaml);
         let candidate = |name: &str, is_drained, is_drained_by_command| Candidate {
-            name: Name::from(name),
-            capacity_percent: 100,
             is_up: true,
             is_schedulable: true,
             is_drained,
             is_drained_by_command,
-            most_producers: None,
+            ..Candidate::named(&Name::from(name))
         };
         let candidates =
             vec![candidate("a-1", false, false), candidate("a-2", true, false), candidate("a-3", true, true)];

@@ -188,6 +188,7 @@ impl Assumed {
         let loads = loads(&then);
         for (candidate, load) in then.candidates.iter_mut().zip(loads) {
             candidate.is_schedulable = true;
+            candidate.is_disconnected = false;
             if self.gone.contains(&candidate.name) && load.producers == 0 {
                 (candidate.is_up, candidate.capacity_percent) = (false, 0);
             }

@@ -41,8 +41,10 @@ impl Unit {
 pub struct Aggregator {
     /// How much it takes, in hundredths of an even share: 100 is usual, 0 takes nothing.
     pub capacity_percent: u32,
-    /// Whether it may collect now: it is up, schedulable and not drained.
+    /// Whether it may collect now: no aggregator of its group is more ready.
     pub is_usable: bool,
+    /// Whether its units stay although it is not usable.
+    pub keeps_units: bool,
     /// How many units its memory has room for; `None` if that is no question.
     pub most_units: Option<u32>,
 }
@@ -50,7 +52,7 @@ pub struct Aggregator {
 impl Aggregator {
     /// One with memory for everything.
     pub fn of(capacity_percent: u32, is_usable: bool) -> Aggregator {
-        Aggregator { capacity_percent, is_usable, most_units: None }
+        Aggregator { capacity_percent, is_usable, keeps_units: false, most_units: None }
     }
 
     pub(super) fn may_collect(&self) -> bool {
@@ -110,18 +112,24 @@ pub(super) fn heaviest_anew(weights: impl Iterator<Item = Weight>, aggregators: 
     Weight((settling::heaviest_anew(&items, &carriers) * 100.0).round() as u64)
 }
 
+/// Returns whether a producer stays with `owner` whatever the balance.
+pub(super) fn is_kept(owner: Option<u16>, aggregators: &[Aggregator]) -> bool {
+    owner.and_then(|owner| aggregators.get(usize::from(owner))).is_some_and(|owner| owner.keeps_units)
+}
+
 /// Units with homes that are decided.
 struct Group<'a> {
     units: &'a [Unit],
+    aggregators: &'a [Aggregator],
     /// `None` if all units weigh the same. Then each counts one.
     band: Option<Band>,
     homes: Vec<Option<u16>>,
 }
 
 impl<'a> Group<'a> {
-    fn of(units: &'a [Unit], aggregators: &[Aggregator], band: Band) -> Group<'a> {
+    fn of(units: &'a [Unit], aggregators: &'a [Aggregator], band: Band) -> Group<'a> {
         let band = units.iter().any(|unit| unit.weight != units[0].weight).then_some(band);
-        let mut group = Group { units, band, homes: Vec::new() };
+        let mut group = Group { units, aggregators, band, homes: Vec::new() };
         let belongs = |unit: &Unit| Item { weight: group.weight(unit), at: unit.home, preferred: unit.owner };
         let items: Vec<Item> = units.iter().map(belongs).collect();
         let all = aggregators.iter().map(|each| Aggregator { is_usable: true, ..*each }.carrier());
@@ -137,6 +145,10 @@ impl<'a> Group<'a> {
     fn owners(&self, mut left: Vec<Carrier>, purpose: Purpose) -> Vec<Option<u16>> {
         let (mut owners, mut guests, mut items) = (self.homes.clone(), Vec::new(), Vec::new());
         for ((number, unit), home) in self.units.iter().enumerate().zip(&self.homes) {
+            if is_kept(unit.owner, self.aggregators) {
+                owners[number] = unit.owner;
+                continue;
+            }
             let weight = self.weight(unit);
             match home.and_then(|home| left.get_mut(usize::from(home))).filter(|home| home.takes()) {
                 Some(home) => home.load += weight as f64,

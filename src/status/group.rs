@@ -28,6 +28,9 @@ pub struct Group {
     /// could not collect them.
     #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
     pub pinned: NameSet,
+    /// The aggregators that are up, and to which a downstream aggregator is not connected.
+    #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
+    pub disconnected: NameSet,
     /// How old the newest samples of the producers are, as an instance tells the others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ages: Vec<Aged>,

@@ -34,6 +34,7 @@ mod pasts;
 mod peers;
 mod placing;
 mod plugins;
+mod readiness;
 mod remembering;
 mod repetitions;
 mod restarts;

@@ -8,13 +8,15 @@ use super::{GroupPlanner, advertised};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
 use crate::notation::{Name, Now};
-use crate::placement::{Band, Load, Situation, Unit, Weight};
+use crate::placement::{Band, Load, Role, Situation, Unit, Weight};
 
 /// Metric sets are balanced only when every sampler that is up has reported its own, or this long after the first
 /// placement. Before that, each report would move sets back and forth.
 const WEIGHTS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often the group is planned while it waits for weights.
 const WEIGHTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the group is planned while an aggregator waits for a downstream connection.
+const DOWNSTREAM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A band so wide that only producers without an aggregator are placed.
 const NO_BALANCING: Band = Band { percent: 10_000 };
 
@@ -22,7 +24,7 @@ impl GroupPlanner {
     /// Returns the input of the placement algorithm.
     pub(in crate::controller) fn situation(&self, context: PlanContext<'_>) -> Situation {
         let producers = placeable_producers(context);
-        let candidates = self.eligibility.candidates(context);
+        let candidates = self.eligibility.candidates(context, self.placed_at);
         let has_weights = |placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT || are_weights_known(context);
         let may_balance = !context.is_weighed || self.placed_at.is_some_and(has_weights);
         Situation {
@@ -47,6 +49,10 @@ pub(super) fn choose_owners(
 ) -> BTreeMap<Name, Name> {
     if situation.band == NO_BALANCING {
         outcome.requeue_by(now.mono + WEIGHTS_POLL_INTERVAL);
+    }
+    let mut roles = situation.candidates.iter().zip(situation.roles());
+    if roles.any(|(candidate, role)| candidate.is_disconnected && role == Role::Keeps) {
+        outcome.requeue_by(now.mono + DOWNSTREAM_POLL_INTERVAL);
     }
     let placement = situation.place();
     let configured = || situation.producers.iter().zip(&situation.units);

@@ -11,7 +11,7 @@ use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{slowest_interval, until_best_handover};
-use crate::controller::view::{CollectionState, ProducerView};
+use crate::controller::view::ProducerView;
 use crate::facts::Moving;
 use crate::facts::catalog::events::balancing::{HandoverComplete, HandoverFailed};
 use crate::ldmsd::observation::ObservedProducer;
@@ -184,7 +184,7 @@ impl PendingHandover<'_> {
         for (successor, owner) in &successors {
             latest = latest.max(Some(self.successor_ready_since(successor, owner)?));
         }
-        let are_connected = successors.iter().all(|(_, owner)| is_connected_downstream(self.context, owner));
+        let are_connected = successors.iter().all(|(_, owner)| self.context.is_connected_downstream(owner));
         if are_connected { latest } else { None }
     }
 
@@ -286,18 +286,4 @@ impl PendingHandover<'_> {
             !leaving.ready_sets().all(|set| fetched.contains(set))
         })
     }
-}
-
-/// Returns whether the downstream aggregators are known to be connected to an aggregator. After the aggregator
-/// restarts, they reconnect only when the producer's reconnect interval has passed. Until then they would miss what is
-/// handed over.
-fn is_connected_downstream(context: PlanContext<'_>, aggregator: &Name) -> bool {
-    collectors(context.site, aggregator).all(|(downstream, producer)| {
-        !context.replaced.contains(aggregator)
-            && !context.views.is_starting(downstream, producer)
-            && context
-                .views
-                .running(downstream, producer)
-                .is_none_or(|view| view.state() != CollectionState::Connecting)
-    })
 }

@@ -88,10 +88,16 @@ impl Readiness {
 
 /// Returns whether no producer is moving or about to move, and the aggregators that are up match their desired state.
 fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContext<'_>) -> bool {
+    let awaits_connection = |aggregator: &Name| {
+        context.views.is_up(aggregator)
+            && !context.is_connected_downstream(aggregator)
+            && state.stand_ins_for(aggregator).next().is_some()
+    };
     state.handovers.is_empty()
         && !state.owners.is_empty()
         && balancer::are_weights_known(context)
         && context.up().next().is_some()
+        && !state.returned.iter().any(awaits_connection)
         && context
             .up()
             .all(|(aggregator, view)| view.in_sync && eligibility.is_schedulable(aggregator, context.now.mono))

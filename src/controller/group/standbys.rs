@@ -5,24 +5,24 @@ use std::collections::BTreeMap;
 use super::GroupPlanner;
 use crate::controller::plan::PlanContext;
 use crate::notation::Name;
-use crate::placement::{Situation, usable};
+use crate::placement::{Role, Situation, standby_roles};
 
 /// The standbys are placed again only when these inputs change.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct StandbyInputs {
     owners: BTreeMap<Name, Name>,
-    /// Whether each aggregator of the group may be given producers.
-    usable: Vec<bool>,
+    /// The role of each aggregator of the group.
+    roles: Vec<Role>,
 }
 
 impl GroupPlanner {
-    /// Places the standbys again if the owners or the usable aggregators have changed.
+    /// Places the standbys again if the owners or the roles of the aggregators have changed.
     pub(super) fn update_standbys(&mut self, context: PlanContext<'_>) {
         if !are_enabled(context) {
             return;
         }
-        let inputs =
-            StandbyInputs { owners: self.state.owners.clone(), usable: usable(&self.eligibility.candidates(context)) };
+        let roles = standby_roles(&self.eligibility.candidates(context, self.placed_at));
+        let inputs = StandbyInputs { owners: self.state.owners.clone(), roles };
         if self.standby_inputs.as_ref() != Some(&inputs) {
             self.state.standbys = place(&Situation { band: context.settings.band, ..self.situation(context) });
             self.standby_inputs = Some(inputs);

@@ -31,6 +31,7 @@ impl GroupPlanner {
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
         let aggregators = context.group.aggregators.iter();
+        let candidates = self.eligibility.candidates(context, self.placed_at).into_iter();
         Group {
             name: context.name.clone(),
             level: context.site.relations.level_of(context.name),
@@ -40,6 +41,7 @@ impl GroupPlanner {
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
             pinned: pinned.map(|(producer, _)| producer.clone()).collect(),
+            disconnected: candidates.filter(|each| each.is_disconnected).map(|each| each.name).collect(),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && context.up().any(|(name, _)| hides_stored_sets(name)),

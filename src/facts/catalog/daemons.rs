@@ -122,6 +122,19 @@ conditions! {
             .key(format!("back {group}"))
     }
 
+    /// Aggregators are up, and get no producers until their downstream aggregators have connected to them.
+    AGGREGATOR_RETURNING = AggregatorAwaitsDownstream { group: Name, aggregators: Cases, now_ms: u64 } => {
+        let phrase = aggregators_of(group, "{are} waiting for a downstream connection", "");
+        Condition::per_daemon(Tone::Moving, phrase, aggregators, *now_ms)
+            .advice(
+                "The rest of the group keeps the producers until the downstream aggregator has connected. If this \
+                 takes longer than `reconnect`, check the ldmsd log of the downstream aggregator.",
+            )
+            .in_group(group)
+            .object(format!("{group} downstream"))
+            .key(format!("awaits downstream {group}"))
+    }
+
     /// maestro has drained aggregators that cannot store data.
     AGGREGATOR_CANNOT_STORE = AggregatorCannotStore { group: Name, aggregators: Cases, now_ms: u64 } => {
         let its = plural(count(aggregators), "its", "their");

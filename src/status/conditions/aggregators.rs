@@ -6,7 +6,7 @@ use super::collection::is_lost;
 use super::timing::is_recent;
 use crate::facts::catalog::collection::HandoverInProgress;
 use crate::facts::catalog::daemons::{
-    AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning, Failover,
+    AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning, Failover,
 };
 use crate::facts::{Cases, Condition};
 use crate::notation::{Name, NameSet};
@@ -61,6 +61,13 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
         let aggregators = cases(&members.returning);
         let remaining_s = members.return_delay_s;
         conditions.push(AggregatorReturning { group: group.name.clone(), aggregators, remaining_s, now_ms }.into());
+    }
+    // A disconnected aggregator that has producers is reported by the downstream group.
+    let is_waiting = |one: &&Aggregator| one.producers.is_empty() && group.disconnected.contains(&one.name);
+    let waiting: Vec<&Aggregator> = members.up.iter().copied().filter(is_waiting).collect();
+    if !waiting.is_empty() {
+        let aggregators = cases(&waiting);
+        conditions.push(AggregatorAwaitsDownstream { group: group.name.clone(), aggregators, now_ms }.into());
     }
     if !members.unable_to_store.is_empty() {
         let aggregators = cases(&members.unable_to_store);

@@ -1,0 +1,71 @@
+//! Producers go only to aggregators that can take them, and a change of readiness alone moves nothing.
+
+use maestro::facts::catalog::events::balancing::HandoverStarted;
+use maestro::notation::Name;
+
+use super::clusters::{TREE, read};
+use super::scenarios::{calm, name};
+use super::world::{SECOND_US, World};
+
+/// Counts the producers that an aggregator should collect.
+fn owned_by(world: &World, aggregator: &Name) -> usize {
+    world.owners().values().filter(|owner| *owner == aggregator).count()
+}
+
+fn slowly_reconnecting() -> World {
+    calm(1, read(&TREE.replace("reconnect: 1s", "reconnect: 20s")))
+}
+
+#[test]
+fn failover_avoids_an_aggregator_without_a_downstream_connection() {
+    for is_spare_drained in [false, true] {
+        let mut world = slowly_reconnecting();
+        let [restarted, failing, spare] = ["agg-1", "agg-2", "agg-3"].map(name);
+        if is_spare_drained {
+            world.drain(&spare);
+            world.run_for(20 * SECOND_US);
+        }
+        world.kill(&restarted);
+        world.run_for(SECOND_US);
+        world.restart(&restarted);
+        world.run_for(7 * SECOND_US);
+        let begin_us = world.now_us();
+        world.kill(&failing);
+        world.run_for(40 * SECOND_US);
+        let (samples, sets) = world.count_missing(begin_us - SECOND_US);
+        assert!(samples <= 3 * sets, "{samples} samples of {sets} metric sets are lost");
+        assert!(owned_by(&world, &restarted) >= 3, "the restarted aggregator gets producers once it is connected");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up() {
+    let mut world = slowly_reconnecting();
+    let restarted = name("agg-1");
+    world.kill(&restarted);
+    world.run_for(SECOND_US);
+    world.restart(&restarted);
+    world.run_for(7 * SECOND_US);
+    world.kill(&name("agg-2"));
+    world.kill(&name("agg-3"));
+    world.run_for(SECOND_US);
+    assert_eq!(owned_by(&world, &restarted), 6);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn aggregator_that_loses_its_downstream_connection_keeps_its_producers() {
+    let mut world = slowly_reconnecting();
+    world.drain(&name("agg-3"));
+    world.run_for(20 * SECOND_US);
+    let owners = world.owners();
+    let handovers = world.history.reported::<HandoverStarted>().len();
+    world.kill(&name("top"));
+    world.run_for(5 * SECOND_US);
+    world.restart(&name("top"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.owners(), owners);
+    assert_eq!(world.history.reported::<HandoverStarted>().len(), handovers);
+    world.assert_converges();
+}
