@@ -24,7 +24,7 @@ use crate::cluster::{Cluster, Exemption, Exemptions};
 use crate::facts::utc;
 use crate::notation::words::{are, many};
 use crate::notation::{Name, NameSet, counted, hostlist};
-use crate::placement::Situation;
+use crate::placement::{Readiness, Situation};
 use crate::status::{Aggregator, DaemonState, Group, Status};
 use crate::store::StateKind;
 
@@ -119,11 +119,16 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     let is_guarded = !arguments.force && !aggregators.is_empty();
     // Without an answer, all aggregators count as up.
     let status = if is_guarded { target.maestro.ask("/status").await.ok() } else { None };
-    let down = status.as_ref().map(down).unwrap_or_default();
+    let mut readiness = status.as_ref().map(readiness_by_name).unwrap_or_default();
+    if is_guarded {
+        for paused in target.entries(StateKind::Paused).await?.into_keys() {
+            readiness.entry(paused).or_default().is_paused = true;
+        }
+    }
     let requested = Exemption { until_up: arguments.until_up, ..arguments.terms.requested() };
     // The guard runs inside the update, so that two commands cannot each leave the other's aggregator as the last one.
     let changed = target.change(StateKind::Drained, |drained| {
-        if is_guarded && let Some(reason) = objection(&aggregators, &target.cluster, drained, &down) {
+        if is_guarded && let Some(reason) = objection(&aggregators, &target.cluster, drained, &readiness) {
             bail!("{reason}");
         }
         Ok(combine(&names, drained, &requested).into_iter().map(|(name, drain)| (name, Some(drain))).collect())
@@ -221,27 +226,31 @@ fn aggregators_of(cluster: &Cluster, names: &BTreeSet<Name>) -> BTreeSet<Name> {
     all.filter(|name| names.contains(*name)).cloned().collect()
 }
 
-/// The aggregators that are down.
-pub(super) fn down(status: &Status) -> BTreeSet<Name> {
-    let aggregators = status.groups.iter().flat_map(|group| &group.aggregators);
-    let down = aggregators.filter(|aggregator| matches!(aggregator.state, DaemonState::Down { .. }));
-    down.map(|aggregator| aggregator.name.clone()).collect()
+/// Returns the readiness of each aggregator.
+fn readiness_by_name(status: &Status) -> BTreeMap<Name, Readiness> {
+    let aggregators = status.groups.iter().flat_map(|group| group.aggregators.iter().map(move |each| (group, each)));
+    aggregators.map(|(group, aggregator)| (aggregator.name.clone(), status.readiness(group, aggregator))).collect()
 }
 
-/// A drain would leave a group without an aggregator that can take over.
-#[derive(Debug, PartialEq, Eq)]
+/// A drain would leave a group without an aggregator that can take over. The sets list the members that an operator
+/// has not drained, by their obstacle.
+#[derive(Debug, Default, PartialEq, Eq)]
 struct NoTakeover {
     group: Name,
-    /// The members that would not be drained. All of them are down.
     down: NameSet,
+    paused: NameSet,
 }
 
 impl fmt::Display for NoTakeover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let NoTakeover { group, down } = self;
+        let NoTakeover { group, down, paused } = self;
         write!(f, "group {group} would have no aggregator left to take over")?;
-        if !down.is_empty() {
-            write!(f, ", because {} {} down", down.folded(), are(down.len()))?;
+        let mut conjunction = ", because";
+        for (names, state) in [(down, "down"), (paused, "paused")] {
+            if !names.is_empty() {
+                write!(f, "{conjunction} {} {} {state}", names.folded(), are(names.len()))?;
+                conjunction = " and";
+            }
         }
         f.write_str(
             ". Nothing was drained. To drain anyway, add --force. A drained aggregator then keeps collecting until \
@@ -255,15 +264,25 @@ fn objection(
     names: &BTreeSet<Name>,
     cluster: &Cluster,
     drained: &BTreeMap<Name, Exemption>,
-    down: &BTreeSet<Name>,
+    readiness: &BTreeMap<Name, Readiness>,
 ) -> Option<NoTakeover> {
     let is_drained = |name: &Name| names.contains(name) || drained.contains_key(name) || cluster.is_drained(name);
-    let (group, others) = cluster.groups.iter().find_map(|(name, group)| {
+    // The stored drains are newer than those in the status.
+    let readiness_of =
+        |name: &Name| Readiness { is_drained: is_drained(name), ..readiness.get(name).copied().unwrap_or_default() };
+    let (name, group) = cluster.groups.iter().find(|(_, group)| {
         let is_concerned = group.aggregators.iter().any(|aggregator| names.contains(aggregator));
-        let others: Vec<&Name> = group.aggregators.iter().filter(|name| !is_drained(name)).collect();
-        (is_concerned && others.iter().all(|other| down.contains(*other))).then_some((name, others))
+        is_concerned && !group.aggregators.iter().any(|aggregator| readiness_of(aggregator).is_spare())
     })?;
-    Some(NoTakeover { group: group.clone(), down: others.into_iter().cloned().collect() })
+    let mut objection = NoTakeover { group: name.clone(), ..NoTakeover::default() };
+    for aggregator in group.aggregators.iter().filter(|aggregator| !is_drained(aggregator)) {
+        let list = match readiness_of(aggregator) {
+            Readiness { is_down: true, .. } => &mut objection.down,
+            _ => &mut objection.paused,
+        };
+        list.insert(aggregator.clone());
+    }
+    Some(objection)
 }
 
 /// What `--wait` is waiting for.
@@ -333,7 +352,7 @@ fn left_on(status: &Status, names: &BTreeSet<Name>, noticed: &mut BTreeSet<Name>
             return Some(not_noticed(names));
         };
         noticed.insert(name.clone());
-        let can_take_over = |other: &Aggregator| other.drained.is_none() && !is_away(other);
+        let can_take_over = |other: &Aggregator| status.readiness(group, other).is_spare();
         let still = format!("{name} still has {}", many(drained.left, "producer"));
         match drained.left {
             0 => {}
@@ -428,7 +447,20 @@ aggregators:
     fn objection_to(names: &[&str], drained: &[&str], down: &[&str]) -> Option<NoTakeover> {
         let names = names.iter().map(|name| Name::from(*name)).collect();
         let drained = drained.iter().map(|name| (Name::from(*name), Exemption::default())).collect();
-        objection(&names, &cluster(), &drained, &down.iter().map(|name| Name::from(*name)).collect())
+        let down = down.iter().map(|name| (Name::from(*name), Readiness { is_down: true, ..Readiness::default() }));
+        objection(&names, &cluster(), &drained, &down.collect())
+    }
+
+    fn objection_with_partner(partner: Readiness) -> Option<NoTakeover> {
+        objection(&["a-1".into()].into(), &cluster(), &BTreeMap::new(), &[("a-2".into(), partner)].into())
+    }
+
+    #[test]
+    fn partner_must_be_able_to_take_over_without_an_operator() {
+        let ready = Readiness::default();
+        let partner = NameSet::from_iter(["a-2".into()]);
+        assert_eq!(objection_with_partner(Readiness { is_returning: true, is_disconnected: true, ..ready }), None);
+        assert_eq!(objection_with_partner(Readiness { is_paused: true, ..ready }).unwrap().paused, partner);
     }
 
     #[test]
@@ -441,7 +473,8 @@ aggregators:
             (&["a-1"], &[], &["a-2"], "a-[1-3]"),
             (&["top"], &[], &[], "top"),
         ] {
-            let expected = NoTakeover { group: group.into(), down: down.iter().copied().map(Name::from).collect() };
+            let down_names = down.iter().copied().map(Name::from).collect();
+            let expected = NoTakeover { group: group.into(), down: down_names, ..NoTakeover::default() };
             assert!(expected.to_string().contains("--force"), "{expected}");
             assert_eq!(objection_to(names, drained, down), Some(expected));
         }

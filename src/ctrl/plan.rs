@@ -166,6 +166,7 @@ fn remark(state: State, after: Collected) -> &'static str {
         State::New => "new; assumed to be up",
         State::Drained if after.producers > 0 => "drained, but no other aggregator can take over",
         State::Drained => "drained",
+        State::Paused => "paused, so it neither takes nor hands over producers",
         State::Down => "down",
         State::Gone => "removed from the group",
     }

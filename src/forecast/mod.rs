@@ -58,6 +58,8 @@ pub enum State {
     New,
     /// It is up and should have no work.
     Drained,
+    /// It is up, keeps its producers, and gets no more.
+    Paused,
     Down,
     /// It has left the group in the configuration.
     Gone,
@@ -124,6 +126,7 @@ impl Assumed {
         let state = |candidate: &Candidate| match candidate {
             Candidate { name, .. } if self.gone.contains(name) => State::Gone,
             Candidate { name, is_up, .. } if !is_up || self.lost.contains(name) => State::Down,
+            Candidate { is_paused: true, .. } => State::Paused,
             Candidate { is_drained: true, .. } => State::Drained,
             Candidate { name, .. } if self.new.contains(name) => State::New,
             Candidate { is_schedulable: false, .. } => State::Returning,

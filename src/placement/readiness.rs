@@ -9,6 +9,8 @@
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Readiness {
     pub is_down: bool,
+    /// maestro sends the aggregator no commands, so it can neither start nor stop a producer.
+    pub is_paused: bool,
     /// A downstream aggregator is not connected to the aggregator, and would miss its samples.
     pub is_disconnected: bool,
     /// The aggregator has not stayed up for long enough. A drained aggregator is better than one that may be flapping.
@@ -19,7 +21,7 @@ pub struct Readiness {
 impl Readiness {
     /// Returns whether the aggregator can start a producer at all, if no better one exists.
     pub fn is_available(self) -> bool {
-        !self.is_down
+        !self.is_down && !self.is_paused
     }
 
     /// Returns whether the aggregator is fully ready, or will be without an operator's help.
@@ -54,7 +56,7 @@ pub fn roles(group: &[Readiness]) -> Vec<Role> {
     let role = |readiness: &Readiness| {
         if Some(*readiness) == best {
             Role::Takes
-        } else if Some(readiness.once_connected()) <= best {
+        } else if (readiness.is_paused && !readiness.is_down) || Some(readiness.once_connected()) <= best {
             Role::Keeps
         } else {
             Role::Yields
@@ -75,12 +77,16 @@ mod tests {
         let drained = Readiness { is_drained: true, ..ready };
         let returning = Readiness { is_returning: true, ..ready };
         let disconnected = Readiness { is_disconnected: true, ..ready };
+        let paused = Readiness { is_paused: true, ..ready };
         for (group, expected) in [
             ([ready, ready], [Takes, Takes]),
             ([down, down], [Yields, Yields]),
             ([drained, down], [Takes, Yields]),
             ([drained, returning], [Takes, Yields]),
             ([drained, ready], [Yields, Takes]),
+            ([paused, drained], [Keeps, Takes]),
+            ([paused, down], [Keeps, Yields]),
+            ([Readiness { is_down: true, ..paused }, ready], [Yields, Takes]),
             ([disconnected, ready], [Keeps, Takes]),
             ([disconnected, drained], [Keeps, Takes]),
             ([disconnected, down], [Takes, Yields]),

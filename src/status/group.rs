@@ -5,9 +5,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::Status;
 use crate::cluster::Exemption;
 use crate::facts::Moving;
 use crate::notation::{Name, NameSet, counted};
+use crate::placement::Readiness;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Group {
@@ -69,6 +71,20 @@ impl Group {
     /// The reason and the time of a producer that is not collected.
     pub(super) fn uncollected(&self, producer: &Name) -> Option<&Uncollected> {
         self.uncollected.iter().find(|these| these.producers.contains(producer))
+    }
+}
+
+impl Status {
+    /// Returns the readiness of a member of `group`. A pause of all daemons does not count, because it disables every
+    /// move and is reported by itself.
+    pub(crate) fn readiness(&self, group: &Group, aggregator: &Aggregator) -> Readiness {
+        Readiness {
+            is_down: aggregator.is_down(),
+            is_paused: self.paused.iter().any(|pause| pause.daemons.contains(&aggregator.name)),
+            is_disconnected: group.disconnected.contains(&aggregator.name),
+            is_returning: matches!(aggregator.state, DaemonState::Returning { .. }),
+            is_drained: aggregator.drained.is_some(),
+        }
     }
 }
 

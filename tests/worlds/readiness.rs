@@ -1,7 +1,9 @@
 //! Producers go only to aggregators that can take them, and a change of readiness alone moves nothing.
 
 use maestro::facts::catalog::events::balancing::HandoverStarted;
+use maestro::forecast::Assumed;
 use maestro::notation::Name;
+use maestro::status::{Maestro, Status, Verdict};
 
 use super::clusters::{TREE, read};
 use super::scenarios::{calm, name};
@@ -68,4 +70,51 @@ fn aggregator_that_loses_its_downstream_connection_keeps_its_producers() {
     assert_eq!(world.owners(), owners);
     assert_eq!(world.history.reported::<HandoverStarted>().len(), handovers);
     world.assert_converges();
+}
+
+#[test]
+fn paused_aggregator_is_no_spare() {
+    let mut world = calm(1, read(TREE));
+    let owners = world.owners();
+    world.leave_alone(Some(&name("agg-1")));
+    world.run_for(5 * SECOND_US);
+    assert_eq!(joined_status(&world).verdict(0), Verdict::Ok);
+    world.leave_alone(Some(&name("agg-2")));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(joined_status(&world).verdict(0), Verdict::Warning);
+    assert_eq!(world.owners(), owners);
+    world.end_pauses();
+    world.assert_converges();
+}
+
+#[test]
+fn producers_wait_for_an_aggregator_that_is_not_paused() {
+    let mut world = calm(1, read(TREE));
+    let [paused, returning, failing] = ["agg-1", "agg-2", "agg-3"].map(name);
+    world.leave_alone(Some(&paused));
+    world.kill(&returning);
+    world.run_for(10 * SECOND_US);
+    let mut assumed =
+        Assumed::from(world.controller_here().unwrap().placement(world.now())[&name("agg-[1-3]")].clone());
+    assumed.lost.insert(failing.clone());
+    world.kill(&failing);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(owned_by(&world, &paused), 2);
+    assert_eq!(assumed.forecast().uncollected.len(), 4);
+    let status = joined_status(&world);
+    assert_eq!(status.verdict(0), Verdict::Critical);
+    let worst = &status.assessment.matters[0];
+    assert!(worst.doing.contains("maestro_ctrl resume agg-1"), "{worst:#?}");
+
+    world.restart(&returning);
+    world.run_for(3 * SECOND_US);
+    assert_eq!(world.collected_on(&returning).len(), 4);
+    world.end_pauses();
+    world.assert_converges();
+}
+
+/// Returns the status as operators see it.
+fn joined_status(world: &World) -> Status {
+    let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
+    Status { maestros: vec![maestro], ..world.status() }.join(Vec::new(), &world.cluster)
 }

@@ -33,14 +33,21 @@ enum DrainPhase {
 
 impl DrainEvents {
     /// Adds an event for each drain that has changed. An aggregator whose drain has ended is marked as returned.
-    pub(super) fn report(&mut self, state: &mut GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
+    /// `has_spare` says whether any aggregator can take over from a drained one.
+    pub(super) fn report(
+        &mut self,
+        state: &mut GroupState,
+        context: PlanContext<'_>,
+        has_spare: bool,
+        outcome: &mut PlanOutcome,
+    ) {
         // The drain of an aggregator that is being removed never ends, and is not reported.
         let is_being_removed =
             |aggregator: &Name| context.drains.of(aggregator).is_some_and(|drain| drain.cause == DrainCause::Removal);
         self.reported.retain(|name, _| context.group.aggregators.contains(name) && !is_being_removed(name));
         for aggregator in context.group.aggregators.iter().filter(|aggregator| !is_being_removed(aggregator)) {
             let event = match context.drains.of(aggregator) {
-                Some(drain) => self.on_drained(state, context, aggregator, drain),
+                Some(drain) => self.on_drained(state, context, aggregator, drain, has_spare),
                 None => self.on_not_drained(state, context, aggregator),
             };
             outcome.facts.extend(event);
@@ -54,12 +61,13 @@ impl DrainEvents {
         context: PlanContext<'_>,
         aggregator: &Name,
         drain: Drain,
+        has_spare: bool,
     ) -> Option<ClusterEvent> {
         let remaining = state.remaining_on(aggregator);
         let phase = if remaining == 0 { DrainPhase::Empty } else { DrainPhase::HasProducers };
         let Some(reported) = self.reported.get_mut(aggregator) else {
             self.reported.insert(aggregator.clone(), ReportedDrain { cause: drain.cause, phase });
-            return Some(started_event(context, aggregator, drain, remaining));
+            return Some(started_event(context, aggregator, drain, remaining, has_spare));
         };
         let previous = std::mem::replace(&mut reported.phase, phase);
         // If the aggregator has producers again, that was reported with the failure of the other aggregators.
@@ -95,11 +103,16 @@ impl DrainEvents {
 
 /// Returns the event for a drain that has just begun, or that began before this instance started. The aggregator has
 /// `remaining` producers.
-fn started_event(context: PlanContext<'_>, aggregator: &Name, drain: Drain, remaining: usize) -> ClusterEvent {
-    let can_take_over = |other: &Name| !context.drains.is_drained(other) && !context.drains.is_paused(other);
+fn started_event(
+    context: PlanContext<'_>,
+    aggregator: &Name,
+    drain: Drain,
+    remaining: usize,
+    has_spare: bool,
+) -> ClusterEvent {
     let effect = if remaining == 0 {
         DrainEffect::NoProducers
-    } else if !context.up().any(|(other, _)| can_take_over(other)) {
+    } else if !has_spare {
         DrainEffect::NoSuccessor(remaining)
     } else if context.drains.is_paused(aggregator) {
         DrainEffect::Paused(remaining)

@@ -50,12 +50,17 @@ fn failover_event(
 ) -> ClusterEvent {
     let Failure { aggregator, reason } = failure;
     let moves: Vec<Moving> = failovers.iter().filter(|moving| moving.from == *aggregator).cloned().collect();
+    let stranded = state.owned_by(aggregator).count();
+    let mut paused = context.paused_among(moves.iter().map(|moving| &moving.to));
+    if stranded > 0 {
+        paused = context.paused_among(context.up().map(|(name, _)| name));
+    }
     AggregatorFailed {
         group: context.name.clone(),
         aggregator: aggregator.clone(),
         reason: reason.to_string(),
-        stranded: state.owned_by(aggregator).count(),
-        paused: context.paused_among(moves.iter().map(|moving| &moving.to)),
+        stranded,
+        paused,
         is_drained: context.drains.is_drained(aggregator),
         moves,
     }

@@ -12,9 +12,10 @@ use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
 use crate::facts::Moving;
+use crate::facts::catalog::daemons::only_paused_aggregators;
 use crate::notation::time::{micros, millis};
 use crate::notation::{Name, NameSet, Now};
-use crate::status::{Aged, Aggregator, DaemonState, Drained, Group, Newest};
+use crate::status::{Aged, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, Why};
 
 impl GroupPlanner {
     /// Returns the status of the group. `planners` holds the planners of all groups.
@@ -26,8 +27,9 @@ impl GroupPlanner {
     ) -> Group {
         let advertisers = self.advertisers(context.site, context.name, context.views).into_iter();
         let pinned = self.state.pinned.iter().filter(|(_, until)| context.now.mono < **until);
-        let summary =
+        let mut summary =
             uncollected::summarize(&self.state, context, &Diagnosis::new(self, context, planners, failure_detector));
+        self.explain_pause(context, &mut summary.uncollected);
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
         let aggregators = context.group.aggregators.iter();
@@ -46,6 +48,24 @@ impl GroupPlanner {
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && context.up().any(|(name, _)| hides_stored_sets(name)),
             advertised: advertisers.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
+        }
+    }
+
+    /// Names the cause if producers have no aggregator because all aggregators that are up are paused.
+    fn explain_pause(&self, context: PlanContext<'_>, uncollected: &mut [Uncollected]) {
+        let candidates = self.eligibility.candidates(context, self.placed_at);
+        if !self.is_placed() || candidates.iter().any(|candidate| candidate.readiness().is_available()) {
+            return;
+        }
+        let paused = context.paused_among(context.up().map(|(name, _)| name));
+        let obstacle = only_paused_aggregators(&paused);
+        let views = context.group.aggregators.iter().filter_map(|name| context.views.of(name));
+        let last_failure = views.filter(|view| view.health == Health::Down).filter_map(|view| view.since).max();
+        let last_failure_ms = last_failure.map_or(0, |since| context.now.wall_at(since).as_millis());
+        for entry in uncollected.iter_mut().filter(|entry| entry.why == Why::NotPlanned && !paused.is_empty()) {
+            entry.cause = obstacle.explain();
+            entry.cause_key = obstacle.key();
+            entry.since_ms = entry.since_ms.max(last_failure_ms);
         }
     }
 

@@ -211,14 +211,22 @@ fn failure_of_the_last_aggregator_names_what_is_not_collected() {
 }
 
 #[test]
-fn failover_events_name_a_paused_new_owner() {
+fn failure_names_a_paused_aggregator_and_gives_it_nothing() {
     let mut state = collecting();
     exempt(&mut state, &[], &["a-2"]);
-    assert_eq!(*event::<AggregatorFailed>(&crash(&mut state, 20)).paused, names(&["a-2"]));
-    assert_eq!(*event::<FailoverIncomplete>(&plan(&mut state, GROUP, 80)).paused, names(&["a-2"]));
+    let failed: AggregatorFailed = event(&crash(&mut state, 20));
+    assert_eq!(*failed.paused, names(&["a-2"]));
+    assert_eq!((failed.moves.len(), failed.stranded), (0, 2));
+    assert_eq!(*event::<FailoverIncomplete>(&plan(&mut state, GROUP, 80)).missing, names(&FIRST_HALF));
+}
 
-    bring_up(&mut state, "a-1", &[], 81);
-    let up: AggregatorUp = event(&plan(&mut state, GROUP, 81));
+#[test]
+fn return_names_a_paused_aggregator_that_keeps_the_producers() {
+    let mut state = collecting();
+    crash(&mut state, 20);
+    exempt(&mut state, &[], &["a-2"]);
+    bring_up(&mut state, "a-1", &[], 21);
+    let up: AggregatorUp = event(&plan(&mut state, GROUP, 21));
     let Rejoin::After { paused_owners, .. } = up.rejoin else { panic!("{up:?}") };
     assert_eq!(*paused_owners, names(&["a-2"]));
 }

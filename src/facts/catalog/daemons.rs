@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::collection::Obstacle;
 use super::declare::conditions;
 use super::reasons::explain_down_reason;
 use super::wording::{list, plural};
@@ -24,6 +25,8 @@ pub enum Failover {
     NoActiveAggregator,
     /// All daemons are paused.
     Paused,
+    /// Every aggregator of the group that is up is paused.
+    RestPaused,
     /// `last` is the only aggregator that is still working, if there is only one.
     InProgress {
         last: Option<Name>,
@@ -45,6 +48,7 @@ impl Failover {
             Failover::Withheld => format!("maestro has not started a failover."),
             Failover::NoActiveAggregator => "No other aggregator of the group is active.".to_owned(),
             Failover::Paused => format!("All daemons are paused, so {its} producers cannot fail over."),
+            Failover::RestPaused => format!("The rest of the group is paused, so {its} producers cannot fail over."),
             Failover::InProgress { last: None } => format!("The rest of the group is taking over {its} producers."),
             Failover::InProgress { last: Some(last) } => {
                 format!("{last} is taking over {its} producers, and the group has no spare left.")
@@ -80,6 +84,23 @@ pub fn while_paused(condition: Condition) -> Condition {
     let advice = &condition.doing;
     let advice = format!("{advice} {subject} paused, so maestro takes no action until you run `maestro_ctrl resume`.");
     condition.advice(advice)
+}
+
+/// Returns the command that ends the pause of some daemons, in backticks.
+fn resume_command(daemons: &NameSet) -> String {
+    let quote = if daemons.len() > 1 { "'" } else { "" };
+    format!("`maestro_ctrl resume {quote}{}{quote}`", daemons.folded())
+}
+
+/// Returns the obstacle for producers that have no aggregator, because all aggregators that are up are `paused`.
+pub fn only_paused_aggregators(paused: &NameSet) -> Obstacle {
+    let text = format!(
+        "No aggregator can take over while {} {} paused. Run {}.",
+        list(paused),
+        are(paused.len()),
+        resume_command(paused)
+    );
+    Obstacle::Published { text, key: "only paused aggregators".to_owned() }
 }
 
 conditions! {
@@ -201,6 +222,21 @@ conditions! {
         Condition::per_daemon(Tone::Drained, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
             .advice(format!("maestro sends no commands to {target}. {terms}").trim_end())
             .key(exemption_key(daemons, "daemon", "paused", *since_ms))
+    }
+
+    /// Aggregators are paused, and their group has at most one other aggregator that can take over producers.
+    NO_SPARE_AGGREGATOR = SpareAggregatorPaused { group: Name, paused: NameSet } => {
+        let verb = are(paused.len());
+        Condition::warning(format!("group {group} has no spare aggregator while {} {verb} paused", list(paused)))
+            .advice(format!(
+                "A paused aggregator cannot take over producers, so a failure in the group can stop collection. Run {} \
+                 when the manual work is finished.",
+                resume_command(paused)
+            ))
+            .resolution(format!("a pause no longer leaves group {group} without a spare aggregator"))
+            .in_group(group)
+            .object(group)
+            .key(format!("no spare {group}"))
     }
 
     /// An operator has paused all daemons.

@@ -6,10 +6,12 @@ use super::collection::is_lost;
 use super::timing::is_recent;
 use crate::facts::catalog::collection::HandoverInProgress;
 use crate::facts::catalog::daemons::{
-    AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning, Failover,
+    AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
+    Failover, SpareAggregatorPaused,
 };
 use crate::facts::{Cases, Condition};
 use crate::notation::{Name, NameSet};
+use crate::placement::Readiness;
 use crate::status::exempted::terms_as_sentences;
 use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why};
 
@@ -76,7 +78,26 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     if !members.drained.is_empty() {
         conditions.push(drained(group, &members.drained, now_ms));
     }
+    conditions.extend(spare_paused(group, status));
     conditions
+}
+
+/// Counts the aggregators that can take over producers. A group survives a failure if it has two.
+fn count_spares(group: &Group, status: &Status) -> usize {
+    let known = group.aggregators.iter().filter(|one| one.state != DaemonState::Unknown);
+    known.filter(|one| status.readiness(group, one).is_spare()).count()
+}
+
+/// Returns a condition if a group would survive a failure only without its pauses.
+fn spare_paused(group: &Group, status: &Status) -> Option<Condition> {
+    let is_paused_spare = |one: &&Aggregator| {
+        let readiness = status.readiness(group, one);
+        readiness.is_paused && Readiness { is_paused: false, ..readiness }.is_spare()
+    };
+    let paused: NameSet = group.aggregators.iter().filter(is_paused_spare).map(|one| one.name.clone()).collect();
+    let spares = count_spares(group, status);
+    (spares < 2 && spares + paused.len() >= 2)
+        .then(|| SpareAggregatorPaused { group: group.name.clone(), paused }.into())
 }
 
 fn cases(aggregators: &[&Aggregator]) -> Cases {
@@ -103,7 +124,7 @@ fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
         reasons: members.reasons.iter().copied().cloned().collect(),
         failover,
         is_losing_data: is_last_store || (uncollected > 0 && !is_recent),
-        has_spare: uncollected == 0 && members.up.len() + members.returning.len() > 1,
+        has_spare: uncollected == 0 && count_spares(group, status) > 1,
         now_ms,
     })
 }
@@ -111,7 +132,10 @@ fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
 /// Returns the state of the failover in a group that still has an aggregator that is not down.
 fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
     if members.down.iter().any(|down| !down.producers.is_empty()) {
-        return Failover::Withheld;
+        let is_available = |one: &Aggregator| status.readiness(group, one).is_available();
+        let is_stranded = group.missing(|these| these.why == Why::NotPlanned) > 0;
+        let is_rest_paused = is_stranded && !group.aggregators.iter().any(is_available);
+        return if is_rest_paused { Failover::RestPaused } else { Failover::Withheld };
     }
     let last = match members.up[..] {
         [] => return Failover::NoActiveAggregator,

@@ -18,7 +18,7 @@ pub(in crate::status) fn is_lost(these: &Uncollected, now_ms: u64) -> bool {
     match these.why {
         _ if these.is_first => false,
         Why::Unknown | Why::AggregatorSilent => false,
-        Why::NotPlanned => !is_recent(these.since_ms, now_ms),
+        Why::NotPlanned => !these.cause.is_empty() || !is_recent(these.since_ms, now_ms),
         _ => true,
     }
 }

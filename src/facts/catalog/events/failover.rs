@@ -89,20 +89,19 @@ fn is_down(aggregator: &Name, reason: &str) -> String {
     format!("aggregator {aggregator} is down ({})", explain_down_reason(reason))
 }
 
-fn describe_failover(moves: &[Moving], paused: &NameSet) -> String {
+fn describe_failover(moves: &[Moving]) -> String {
     let count = many(moves.iter().map(|moving| moving.producers.len()).sum::<usize>(), "producer");
-    let mut text = if let [only] = moves {
+    if let [only] = moves {
         format!("maestro has moved {count} to {}.", only.to)
     } else {
         let shares: Vec<String> =
             moves.iter().map(|moving| format!("{} to {}", moving.producers.len(), moving.to)).collect();
         format!("maestro has moved {count} ({}).", shares.join(", "))
-    };
-    if !paused.is_empty() {
-        let verb = are(paused.len());
-        text += &format!(" However, {} {verb} paused and will not take over {UNTIL_RESUMED}.", list(paused));
     }
-    text
+}
+
+fn describe_paused_successors(paused: &NameSet) -> String {
+    format!("{} {} paused and will not take over {UNTIL_RESUMED}.", list(paused), are(paused.len()))
 }
 
 /// Formats a time in seconds, rounded up to a tenth: `0.9 s`.
@@ -123,16 +122,19 @@ events! {
         moves: Vec<Moving>,
         /// The number of its producers that no other aggregator can take.
         stranded: usize,
-        /// The new aggregators that are paused, and so cannot start the producers.
+        /// The aggregators that would take over if they were not paused.
         paused: NameSet,
         is_drained: bool,
     } => {
         let mut sentences = Vec::new();
         if !moves.is_empty() {
-            sentences.push(describe_failover(moves, paused));
+            sentences.push(describe_failover(moves));
         }
         if *stranded > 0 {
             sentences.push(format!("No other aggregator can take over {stranded} of its producers."));
+        }
+        if !paused.is_empty() {
+            sentences.push(describe_paused_successors(paused));
         }
         if sentences.is_empty() {
             sentences.push("No producers need to fail over.".to_owned());
@@ -260,7 +262,7 @@ events! {
             lasting(millis(*elapsed))
         );
         let advice = if !paused.is_empty() {
-            format!("{} {} paused and will not take over {UNTIL_RESUMED}.", list(paused), are(paused.len()))
+            describe_paused_successors(paused)
         } else if owners.is_empty() {
             format!("No aggregator that could take over is up. Start the aggregators of {group} that are down.")
         } else {
