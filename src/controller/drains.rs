@@ -56,6 +56,11 @@ impl Drains {
         self.of(aggregator).is_some()
     }
 
+    /// Returns whether an aggregator is drained for a store failure, even if its drain has another cause too.
+    pub(super) fn cannot_store(&self, aggregator: &Name) -> bool {
+        self.store_failures.contains_key(aggregator)
+    }
+
     /// Returns the drain of a daemon by command, even if the configuration drains it too.
     pub(super) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
         self.commanded.drained.get(daemon)
@@ -117,7 +122,7 @@ impl Drains {
         [previous, self]
             .into_iter()
             .flat_map(|drains| drains.commanded.drained.keys().chain(drains.store_failures.keys()))
-            .filter(|name| previous.of(name) != self.of(name))
+            .filter(|name| previous.of(name) != self.of(name) || previous.cannot_store(name) != self.cannot_store(name))
             .cloned()
             .collect()
     }

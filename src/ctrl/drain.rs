@@ -239,14 +239,15 @@ struct NoTakeover {
     group: Name,
     down: NameSet,
     paused: NameSet,
+    unable_to_store: NameSet,
 }
 
 impl fmt::Display for NoTakeover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let NoTakeover { group, down, paused } = self;
+        let NoTakeover { group, down, paused, unable_to_store } = self;
         write!(f, "group {group} would have no aggregator left to take over")?;
         let mut conjunction = ", because";
-        for (names, state) in [(down, "down"), (paused, "paused")] {
+        for (names, state) in [(down, "down"), (paused, "paused"), (unable_to_store, "unable to store data")] {
             if !names.is_empty() {
                 write!(f, "{conjunction} {} {} {state}", names.folded(), are(names.len()))?;
                 conjunction = " and";
@@ -278,7 +279,8 @@ fn objection(
     for aggregator in group.aggregators.iter().filter(|aggregator| !is_drained(aggregator)) {
         let list = match readiness_of(aggregator) {
             Readiness { is_down: true, .. } => &mut objection.down,
-            _ => &mut objection.paused,
+            Readiness { is_paused: true, .. } => &mut objection.paused,
+            _ => &mut objection.unable_to_store,
         };
         list.insert(aggregator.clone());
     }
@@ -461,6 +463,8 @@ aggregators:
         let partner = NameSet::from_iter(["a-2".into()]);
         assert_eq!(objection_with_partner(Readiness { is_returning: true, is_disconnected: true, ..ready }), None);
         assert_eq!(objection_with_partner(Readiness { is_paused: true, ..ready }).unwrap().paused, partner);
+        let objection = objection_with_partner(Readiness { cannot_store: true, ..ready });
+        assert_eq!(objection.unwrap().unable_to_store, partner);
     }
 
     #[test]

@@ -11,6 +11,8 @@ pub struct Readiness {
     pub is_down: bool,
     /// maestro sends the aggregator no commands, so it can neither start nor stop a producer.
     pub is_paused: bool,
+    /// The aggregator fails to store what another member of its group can store.
+    pub cannot_store: bool,
     /// A downstream aggregator is not connected to the aggregator, and would miss its samples.
     pub is_disconnected: bool,
     /// The aggregator has not stayed up for long enough. A drained aggregator is better than one that may be flapping.
@@ -78,6 +80,7 @@ mod tests {
         let returning = Readiness { is_returning: true, ..ready };
         let disconnected = Readiness { is_disconnected: true, ..ready };
         let paused = Readiness { is_paused: true, ..ready };
+        let cannot_store = Readiness { cannot_store: true, ..drained };
         for (group, expected) in [
             ([ready, ready], [Takes, Takes]),
             ([down, down], [Yields, Yields]),
@@ -87,6 +90,8 @@ mod tests {
             ([paused, drained], [Keeps, Takes]),
             ([paused, down], [Keeps, Yields]),
             ([Readiness { is_down: true, ..paused }, ready], [Yields, Takes]),
+            ([cannot_store, drained], [Yields, Takes]),
+            ([cannot_store, paused], [Takes, Keeps]),
             ([disconnected, ready], [Keeps, Takes]),
             ([disconnected, drained], [Keeps, Takes]),
             ([disconnected, down], [Takes, Yields]),

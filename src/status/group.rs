@@ -81,6 +81,7 @@ impl Status {
         Readiness {
             is_down: aggregator.is_down(),
             is_paused: self.paused.iter().any(|pause| pause.daemons.contains(&aggregator.name)),
+            cannot_store: aggregator.drained.as_ref().is_some_and(|drain| drain.is_unable),
             is_disconnected: group.disconnected.contains(&aggregator.name),
             is_returning: matches!(aggregator.state, DaemonState::Returning { .. }),
             is_drained: aggregator.drained.is_some(),

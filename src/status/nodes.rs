@@ -183,6 +183,13 @@ pub fn nodes(
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
         not_stored.extend(concerning(name, status).iter().flat_map(|fact| &fact.policies).map(Name::to_string));
+        let refusals = status.refusals.iter();
+        let refusals = refusals.filter(|refusal| aggregator.is_some_and(|name| refusal.daemons.contains(name)));
+        for policy in refusals.flat_map(|refusal| &refusal.policies).map(Name::to_string) {
+            if !not_stored.contains(&policy) {
+                not_stored.push(policy);
+            }
+        }
         let is_down = matches!(state, DaemonState::Down { .. });
         let node = Node {
             name: name.clone(),

@@ -118,3 +118,17 @@ fn joined_status(world: &World) -> Status {
     let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
     Status { maestros: vec![maestro], ..world.status() }.join(Vec::new(), &world.cluster)
 }
+
+#[test]
+fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
+    let mut world = calm(1, read(&TREE.replace("memory: { daemons: top", "memory: { daemons: \"agg-[1-3]\"")));
+    let [drained, full, also_drained] = ["agg-1", "agg-2", "agg-3"].map(name);
+    world.drain(&also_drained);
+    world.fill_disk(&full);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(owned_by(&world, &drained), 6);
+    world.drain(&drained);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(owned_by(&world, &full), 0);
+    world.skip_convergence_check();
+}

@@ -14,7 +14,7 @@ pub enum DrainEffect {
     HandingOver(usize),
     /// The aggregator is paused, so its producers cannot move.
     Paused(usize),
-    /// Every other aggregator of the group is down, drained or paused.
+    /// Every other aggregator of the group is down, drained, paused or unable to store.
     NoSuccessor(usize),
 }
 
