@@ -1,8 +1,9 @@
 //! Producers go only to aggregators that can take them, and a change of readiness alone moves nothing.
 
-use maestro::facts::catalog::events::balancing::HandoverStarted;
+use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
 use maestro::forecast::Assumed;
 use maestro::notation::Name;
+use maestro::simulation::daemon::Imitation;
 use maestro::status::{Maestro, Status, Verdict};
 
 use super::clusters::{TREE, read};
@@ -130,5 +131,34 @@ fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
     world.drain(&drained);
     world.run_for(30 * SECOND_US);
     assert_eq!(owned_by(&world, &full), 0);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn advertised_producer_fails_over_to_an_aggregator_that_is_connected_to_it() {
+    let yaml = r#"
+daemons:
+  - { names: "node-[1-4]", hosts: "h-[1-4]", endpoints: [ { ports: 10001, maestro_comm: true } ] }
+  - { names: "agg-[1-4]", hosts: "a-[1-4]", endpoints: [ { names: "agg-[1-4]-ep", ports: 10101, maestro_comm: true } ] }
+aggregators: [ { daemons: "agg-[1-4]", prdcr_listen: [ { updaters: [ { interval: 1s } ] } ] } ]
+samplers: [ { daemons: "node-[1-4]", plugins: [ meminfo ], advertise: [ { to: "agg-[1-4]-ep", reconnect: 20s } ] } ]
+plugins: { meminfo: { interval: 1s } }
+"#;
+    let mut world = World::new(1, Imitation::Main, read(yaml));
+    let late = name("agg-4");
+    world.drain(&late);
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    world.undrain(&late);
+    world.run_for(7 * SECOND_US);
+    assert_eq!(world.history.reported::<HandoverComplete>().last().map(|done| &done.moving.to), Some(&late));
+    world.kill(&late);
+    world.run_for(2 * SECOND_US);
+    let mut collected = 0;
+    for aggregator in ["agg-1", "agg-2", "agg-3"].map(name) {
+        let producers = world.producers_on(&aggregator);
+        collected += producers.values().filter(|producer| producer.ready_sets().next().is_some()).count();
+    }
+    assert_eq!(collected, 4);
     world.skip_convergence_check();
 }

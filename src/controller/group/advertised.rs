@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::state::GroupState;
 use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::controller::view::DaemonView;
+use crate::controller::view::{DaemonView, ProducerView};
 use crate::notation::Name;
 use crate::placement::{Advertised, Candidate};
 
@@ -77,13 +77,27 @@ pub(super) fn placeable(
         indexed().filter_map(|(index, candidate)| Some((index, context.views.up(&candidate.name)?))).collect();
     let mut placeable = BTreeMap::new();
     for (producer, first_seen) in &state.advertised {
-        let connected_to: BTreeSet<u16> =
-            up.iter().filter(|(_, view)| view.producers.contains_key(producer)).map(|(index, _)| *index).collect();
-        let is_still_connecting = connected_to.len() < up.len() && context.now.mono < *first_seen + DISCOVERY_TIMEOUT;
-        let owner = state.owners.get(producer);
+        let listed: Vec<(u16, &ProducerView)> =
+            up.iter().filter_map(|(index, view)| Some((*index, view.producers.get(producer)?))).collect();
+        let is_still_connecting = listed.len() < up.len() && context.now.mono < *first_seen + DISCOVERY_TIMEOUT;
+        let owner = state.owners.get(producer).and_then(index_of);
         if owner.is_some() || !is_still_connecting {
-            placeable.insert(producer.clone(), Advertised { owner: owner.and_then(index_of), connected_to });
+            let connected_to = possible_owners(&listed, owner, candidates);
+            placeable.insert(producer.clone(), Advertised { owner, connected_to });
         }
     }
     placeable
+}
+
+/// Returns the aggregators that may collect a producer, out of those that list it.
+///
+/// An aggregator still lists a producer whose connection has ended, but cannot collect it until the sampler reconnects.
+/// Such an aggregator counts only if it is the owner, or if no available aggregator has a connection.
+fn possible_owners(listed: &[(u16, &ProducerView)], owner: Option<u16>, candidates: &[Candidate]) -> BTreeSet<u16> {
+    let is_connected = |view: &ProducerView| view.is_connected || view.is_waiting;
+    let is_available =
+        |index: u16| candidates.get(usize::from(index)).is_some_and(|candidate| candidate.readiness().is_available());
+    let has_connection = listed.iter().any(|(index, view)| is_connected(view) && is_available(*index));
+    let possible = listed.iter().filter(|(index, view)| is_connected(view) || owner == Some(*index) || !has_connection);
+    possible.map(|(index, _)| *index).collect()
 }
