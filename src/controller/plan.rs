@@ -65,6 +65,26 @@ impl<'a> PlanContext<'a> {
         })
     }
 
+    /// Returns the paused aggregators, on any level, through which the samples of an aggregator flow. They would lose
+    /// samples in a handover, because maestro cannot give them a temporary updater.
+    pub(super) fn paused_downstream(self, aggregator: &Name) -> NameSet {
+        // What an aggregator of another instance collects is unknown.
+        let may_collect = |downstream: &Name, producer: &Name| match self.views.observed(downstream) {
+            Some(_) => self.views.running(downstream, producer).is_some_and(|view| !view.is_idle),
+            None => self.views.is_up(downstream),
+        };
+        let mut reached = BTreeSet::new();
+        let mut pending = vec![aggregator];
+        while let Some(upstream) = pending.pop() {
+            for (downstream, producer) in collectors(self.site, upstream) {
+                if may_collect(downstream, producer) && reached.insert(downstream) {
+                    pending.push(downstream);
+                }
+            }
+        }
+        self.paused_among(reached)
+    }
+
     /// Returns the view of the daemon behind a configured producer.
     pub(super) fn source(self, producer: &Name) -> Option<&'a DaemonView> {
         self.views.of(&self.group.producers.get(producer)?.daemon)

@@ -298,6 +298,8 @@ enum Awaited {
     Aggregator(Name),
     /// A downstream aggregator is not connected to this undrained aggregator.
     Downstream(Name),
+    /// The handover waits for these paused downstream aggregators.
+    Resume(NameSet),
     Producers {
         aggregator: Name,
         count: usize,
@@ -311,6 +313,13 @@ impl fmt::Display for Awaited {
             Awaited::Handover(left) => f.write_str(&left.join("; ")),
             Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
             Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
+            Awaited::Resume(paused) => write!(
+                f,
+                "the handover is waiting because {} {} paused. Run `maestro_ctrl resume {}` to continue",
+                paused.folded(),
+                are(paused.len()),
+                pasted(paused)
+            ),
             Awaited::Producers { aggregator, count } => {
                 write!(f, "waiting for {} to return to {aggregator}", many(*count, "producer"))
             }
@@ -358,6 +367,7 @@ fn left_on(status: &Status, names: &BTreeSet<Name>, noticed: &mut BTreeSet<Name>
         let still = format!("{name} still has {}", many(drained.left, "producer"));
         match drained.left {
             0 => {}
+            _ if !group.awaited_pauses.is_empty() => return Some(Awaited::Resume(group.awaited_pauses.clone())),
             _ if group.aggregators.iter().any(can_take_over) => left.push(still),
             _ => left.push(format!("{still}, and no other aggregator of group {} can take over", group.name)),
         }
@@ -395,6 +405,9 @@ fn missing_on(
             elsewhere.partition(|producer| group.pinned.contains(*producer));
         let coming = group.moving.iter().filter(|moving| moving.to == *name).map(|moving| moving.producers.len());
         let missing = awaited.len() + coming.sum::<usize>();
+        if missing > 0 && !group.awaited_pauses.is_empty() {
+            return Ok(Some(Awaited::Resume(group.awaited_pauses.clone())));
+        }
         if missing > 0 {
             return Ok(Some(Awaited::Producers { aggregator: name.clone(), count: missing }));
         }

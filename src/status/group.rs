@@ -33,6 +33,9 @@ pub struct Group {
     /// The aggregators that are up, and to which a downstream aggregator is not connected.
     #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
     pub disconnected: NameSet,
+    /// The paused downstream aggregators for which handovers in the group are waiting.
+    #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
+    pub awaited_pauses: NameSet,
     /// How old the newest samples of the producers are, as an instance tells the others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ages: Vec<Aged>,

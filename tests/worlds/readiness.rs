@@ -162,3 +162,21 @@ plugins: { meminfo: { interval: 1s } }
     assert_eq!(collected, 4);
     world.skip_convergence_check();
 }
+
+#[test]
+fn drain_waits_while_a_downstream_aggregator_is_paused() {
+    let mut world = calm(1, read(TREE));
+    let drained = name("agg-1");
+    let begin_us = world.now_us();
+    world.leave_alone(Some(&name("top")));
+    world.drain(&drained);
+    world.run_for(90 * SECOND_US);
+    assert_eq!(owned_by(&world, &drained), 2);
+    let conditions = joined_status(&world).assessment.matters;
+    assert!(conditions.iter().any(|one| one.doing.contains("maestro_ctrl resume top")), "{conditions:#?}");
+    world.end_pauses();
+    world.run_for(15 * SECOND_US);
+    assert_eq!(owned_by(&world, &drained), 0);
+    assert_eq!(world.count_missing(begin_us).0, 0);
+    world.assert_converges();
+}

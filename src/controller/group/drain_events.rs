@@ -116,6 +116,8 @@ fn started_event(
         DrainEffect::NoSuccessor(remaining)
     } else if context.drains.is_paused(aggregator) {
         DrainEffect::Paused(remaining)
+    } else if !context.paused_downstream(aggregator).is_empty() {
+        DrainEffect::DownstreamPaused(remaining)
     } else {
         DrainEffect::HandingOver(remaining)
     };

@@ -32,6 +32,8 @@ const MAX_UNBOOSTED_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_BOOSTED_SETS: usize = 5_000;
 /// How long a producer that has been started may take to have ready sets.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often the group is planned while a handover waits for a paused downstream aggregator.
+const PAUSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts a handover for each misplaced producer: one that runs on an aggregator other than its owner, because a hung
 /// aggregator has recovered or the producer was started manually. A producer that is collecting there is stopped only
@@ -125,7 +127,7 @@ pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
 
 /// Returns whether a producer must stay on `from` for now. If the wait has a known end, requests a plan for that time.
 fn postpone_if_needed(
-    state: &GroupState,
+    state: &mut GroupState,
     context: PlanContext<'_>,
     producer: &Name,
     from: &Name,
@@ -134,12 +136,31 @@ fn postpone_if_needed(
     if context.drains.is_paused(from) {
         return true;
     }
+    if context.views.running(from, producer).is_some() && awaits_pause(state, context, from, outcome) {
+        return true;
+    }
     if let Some(until) = held_until(state, context, producer, from).or(context.handovers_blocked_until) {
         outcome.requeue_by(until);
         return true;
     }
     // More handovers start when some of the current ones have finished.
     state.handovers.len() >= context.settings.max_handovers
+}
+
+/// Returns whether handovers from an aggregator must wait because an aggregator downstream is paused, and records that.
+pub(super) fn awaits_pause(
+    state: &mut GroupState,
+    context: PlanContext<'_>,
+    from: &Name,
+    outcome: &mut PlanOutcome,
+) -> bool {
+    let paused = context.paused_downstream(from);
+    if paused.is_empty() {
+        return false;
+    }
+    state.awaited_pauses.extend(paused.iter().cloned());
+    outcome.requeue_by(context.now.mono + PAUSE_POLL_INTERVAL);
+    true
 }
 
 /// Returns until when a producer stays on `from`, because it is pinned or has only just been started there. Moving a

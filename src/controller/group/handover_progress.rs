@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::handover::needs_boost;
+use super::handover::{awaits_pause, needs_boost};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
@@ -59,6 +59,11 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
     let mut taken_over = Moves::default();
     let mut to_report = Moves::default();
     for (key, step) in steps {
+        let is_planned = state.handovers.get(&key).is_some_and(|handover| handover.is_planned);
+        let is_ending = matches!(step, Step::DisconnectDownstream | Step::Stop);
+        if is_planned && is_ending && awaits_pause(state, context, &key.from, outcome) {
+            continue;
+        }
         match step {
             Step::WaitUntil(deadline) => outcome.requeue_by(deadline),
             Step::DisconnectDownstream => {
@@ -67,7 +72,6 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
             Step::Stop => {
                 let Some(handover) = state.handovers.get_mut(&key) else { continue };
                 handover.is_stopping = true;
-                let is_planned = handover.is_planned;
                 for (successor, owner) in state.successors(context.group, &key.producer) {
                     taken_over.add(&key.from, owner, successor);
                     if is_planned {

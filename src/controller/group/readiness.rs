@@ -94,6 +94,7 @@ fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContex
             && state.stand_ins_for(aggregator).next().is_some()
     };
     state.handovers.is_empty()
+        && state.awaited_pauses.is_empty()
         && !state.owners.is_empty()
         && balancer::are_weights_known(context)
         && context.up().next().is_some()

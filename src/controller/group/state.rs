@@ -27,6 +27,8 @@ pub(super) struct GroupState {
     pub(super) returned: BTreeSet<Name>,
     /// The producers that have just moved, and until when temporary updaters may be fetching their sets downstream.
     pub(super) boosted: BTreeMap<Name, MonoTime>,
+    /// The paused downstream aggregators for which the latest plan has delayed a handover.
+    pub(super) awaited_pauses: NameSet,
     /// Whether every producer has delivered a sample since the group was placed.
     pub(super) has_delivered: bool,
 }

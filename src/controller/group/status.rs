@@ -44,6 +44,7 @@ impl GroupPlanner {
             moving: self.moves_in_progress(context),
             pinned: pinned.map(|(producer, _)| producer.clone()).collect(),
             disconnected: candidates.filter(|each| each.is_disconnected).map(|each| each.name).collect(),
+            awaited_pauses: self.state.awaited_pauses.clone(),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && context.up().any(|(name, _)| hides_stored_sets(name)),

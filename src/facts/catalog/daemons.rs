@@ -239,6 +239,19 @@ conditions! {
             .key(format!("no spare {group}"))
     }
 
+    /// Handovers in a group are waiting, because paused downstream aggregators would lose samples.
+    HANDOVER_WAITING = HandoversAwaitResume { group: Name, paused: NameSet } => {
+        let verb = are(paused.len());
+        Condition::new(Tone::Moving, format!("handovers in {group} are waiting while {} {verb} paused", list(paused)))
+            .advice(format!(
+                "A paused downstream aggregator would lose samples in a handover. Run {} to let the producers move.",
+                resume_command(paused)
+            ))
+            .in_group(group)
+            .object(group)
+            .key(format!("handovers wait {group}"))
+    }
+
     /// An operator has paused all daemons.
     CLUSTER_PAUSED = ClusterPaused { since_ms: Option<u64>, terms: String } => {
         let advice = "maestro sends no commands, so failover is disabled. Run `maestro_ctrl resume` to end the pause.";

@@ -7,7 +7,7 @@ use super::timing::is_recent;
 use crate::facts::catalog::collection::HandoverInProgress;
 use crate::facts::catalog::daemons::{
     AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
-    Failover, SpareAggregatorPaused,
+    Failover, HandoversAwaitResume, SpareAggregatorPaused,
 };
 use crate::facts::{Cases, Condition};
 use crate::notation::{Name, NameSet};
@@ -79,6 +79,10 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
         conditions.push(drained(group, &members.drained, now_ms));
     }
     conditions.extend(spare_paused(group, status));
+    if !group.awaited_pauses.is_empty() {
+        conditions
+            .push(HandoversAwaitResume { group: group.name.clone(), paused: group.awaited_pauses.clone() }.into());
+    }
     conditions
 }
 

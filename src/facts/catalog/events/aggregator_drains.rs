@@ -14,6 +14,8 @@ pub enum DrainEffect {
     HandingOver(usize),
     /// The aggregator is paused, so its producers cannot move.
     Paused(usize),
+    /// A downstream aggregator is paused, and would lose samples in a handover.
+    DownstreamPaused(usize),
     /// Every other aggregator of the group is down, drained, paused or unable to store.
     NoSuccessor(usize),
 }
@@ -28,6 +30,10 @@ impl DrainEffect {
             DrainEffect::Paused(count) => {
                 format!("{aggregator} is also paused, so it keeps its {} {UNTIL_RESUMED}.", many(count, "producer"))
             }
+            DrainEffect::DownstreamPaused(count) => format!(
+                "A downstream aggregator is paused, so {aggregator} keeps its {} {UNTIL_RESUMED}.",
+                many(count, "producer")
+            ),
             DrainEffect::NoSuccessor(count) => format!(
                 "No other aggregator of the group is available, so {aggregator} keeps its {} for now.",
                 many(count, "producer")
