@@ -5,9 +5,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::Status;
 use crate::cluster::Exemption;
 use crate::facts::Moving;
 use crate::notation::{Name, NameSet, counted};
+use crate::placement::Readiness;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Group {
@@ -28,6 +30,12 @@ pub struct Group {
     /// could not collect them.
     #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
     pub pinned: NameSet,
+    /// The aggregators that are up, and to which a downstream aggregator is not connected.
+    #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
+    pub disconnected: NameSet,
+    /// The paused downstream aggregators for which handovers in the group are waiting.
+    #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
+    pub awaited_pauses: NameSet,
     /// How old the newest samples of the producers are, as an instance tells the others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ages: Vec<Aged>,
@@ -66,6 +74,21 @@ impl Group {
     /// The reason and the time of a producer that is not collected.
     pub(super) fn uncollected(&self, producer: &Name) -> Option<&Uncollected> {
         self.uncollected.iter().find(|these| these.producers.contains(producer))
+    }
+}
+
+impl Status {
+    /// Returns the readiness of a member of `group`. A pause of all daemons does not count, because it disables every
+    /// move and is reported by itself.
+    pub(crate) fn readiness(&self, group: &Group, aggregator: &Aggregator) -> Readiness {
+        Readiness {
+            is_down: aggregator.is_down(),
+            is_paused: self.paused.iter().any(|pause| pause.daemons.contains(&aggregator.name)),
+            cannot_store: aggregator.drained.as_ref().is_some_and(|drain| drain.is_unable),
+            is_disconnected: group.disconnected.contains(&aggregator.name),
+            is_returning: matches!(aggregator.state, DaemonState::Returning { .. }),
+            is_drained: aggregator.drained.is_some(),
+        }
     }
 }
 

@@ -35,6 +35,7 @@ mod pasts;
 mod peers;
 mod placing;
 mod plugins;
+mod readiness;
 mod remembering;
 mod repetitions;
 mod restarts;

@@ -6,12 +6,12 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::handover::needs_boost;
+use super::handover::{awaits_pause, needs_boost};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{slowest_interval, until_best_handover};
-use crate::controller::view::{CollectionState, ProducerView};
+use crate::controller::view::ProducerView;
 use crate::facts::Moving;
 use crate::facts::catalog::events::balancing::{HandoverComplete, HandoverFailed};
 use crate::ldmsd::observation::ObservedProducer;
@@ -59,6 +59,11 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
     let mut taken_over = Moves::default();
     let mut to_report = Moves::default();
     for (key, step) in steps {
+        let is_planned = state.handovers.get(&key).is_some_and(|handover| handover.is_planned);
+        let is_ending = matches!(step, Step::DisconnectDownstream | Step::Stop);
+        if is_planned && is_ending && awaits_pause(state, context, &key.from, outcome) {
+            continue;
+        }
         match step {
             Step::WaitUntil(deadline) => outcome.requeue_by(deadline),
             Step::DisconnectDownstream => {
@@ -67,7 +72,6 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
             Step::Stop => {
                 let Some(handover) = state.handovers.get_mut(&key) else { continue };
                 handover.is_stopping = true;
-                let is_planned = handover.is_planned;
                 for (successor, owner) in state.successors(context.group, &key.producer) {
                     taken_over.add(&key.from, owner, successor);
                     if is_planned {
@@ -184,7 +188,7 @@ impl PendingHandover<'_> {
         for (successor, owner) in &successors {
             latest = latest.max(Some(self.successor_ready_since(successor, owner)?));
         }
-        let are_connected = successors.iter().all(|(_, owner)| is_connected_downstream(self.context, owner));
+        let are_connected = successors.iter().all(|(_, owner)| self.context.is_connected_downstream(owner));
         if are_connected { latest } else { None }
     }
 
@@ -286,18 +290,4 @@ impl PendingHandover<'_> {
             !leaving.ready_sets().all(|set| fetched.contains(set))
         })
     }
-}
-
-/// Returns whether the downstream aggregators are known to be connected to an aggregator. After the aggregator
-/// restarts, they reconnect only when the producer's reconnect interval has passed. Until then they would miss what is
-/// handed over.
-fn is_connected_downstream(context: PlanContext<'_>, aggregator: &Name) -> bool {
-    collectors(context.site, aggregator).all(|(downstream, producer)| {
-        !context.replaced.contains(aggregator)
-            && !context.views.is_starting(downstream, producer)
-            && context
-                .views
-                .running(downstream, producer)
-                .is_none_or(|view| view.state() != CollectionState::Connecting)
-    })
 }
