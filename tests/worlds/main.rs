@@ -27,6 +27,7 @@ mod history;
 mod hung_plugins;
 mod invariants;
 mod leaving;
+mod long_intervals;
 mod meddling;
 mod memory;
 mod out_of_reach;

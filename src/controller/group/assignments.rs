@@ -87,7 +87,7 @@ fn add_owned(
 fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: PlanContext<'_>) {
     for (HandoverKey { producer, from }, handover) in &state.handovers {
         if let Some(assignment) = assignments.get_mut(from) {
-            if handover.is_stopping {
+            if handover.is_stopping || is_stopped_until_back(context, producer, from) {
                 assignment.stopped.insert(producer.clone());
             } else {
                 assignment.kept.insert(producer.clone());
@@ -130,14 +130,15 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
 /// Returns whether `producer` stands for a hung upstream aggregator that has been replaced, and must stay stopped until
 /// that aggregator responds again and has stopped its leftover producers.
 ///
-/// While the connection exists, `owner` keeps its stale copies of the metric sets and rejects the copies from the
-/// aggregators that have taken over. A running producer is stopped only when its fetch is confirmed to be stuck. A
-/// stopped producer stays stopped, because a new connection to an unresponsive host can be neither used nor closed.
-pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
+/// While the connection exists, `collector` keeps its stale copies of the metric sets and rejects the copies from the
+/// aggregators that have taken over. That holds for the previous owner in a handover, too. A running
+/// producer is stopped only when its fetch is confirmed to be stuck. A stopped producer stays stopped, because a new
+/// connection to an unresponsive host can be neither used nor closed.
+pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, collector: &Name) -> bool {
     let is_replaced = !context.replaced.is_empty()
         && context.group.producers.get(producer).is_some_and(|producer| context.replaced.contains(&producer.daemon));
     let is_stuck = |view: &ProducerView| view.state() == CollectionState::Stuck { is_confirmed: true };
-    is_replaced && context.views.running(owner, producer).is_none_or(is_stuck)
+    is_replaced && context.views.running(collector, producer).is_none_or(is_stuck)
 }
 
 /// Returns whether a share must wait because its whole producer still runs on the same aggregator. A daemon has each
