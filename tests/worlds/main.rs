@@ -27,6 +27,7 @@ mod history;
 mod hung_plugins;
 mod invariants;
 mod leaving;
+mod long_intervals;
 mod loss_counts;
 mod meddling;
 mod memory;
