@@ -56,7 +56,7 @@ is_well() { maestro_ctrl --cluster etcd.yaml status >/dev/null; }
 # What each aggregator carries, as maestro said last, in bars.
 show_loads() {
     [ $balanced_by = sets ] || return 0
-    sed -n 's/.*are balanced by metric sets: //p' maestro.log | tail -n 1 | sed 's/ has / /g; s/, /\n/g' | awk '{
+    sed -n 's/.*is balanced by metric sets: //p' maestro.log | tail -n 1 | sed 's/ has / /g; s/, /\n/g' | awk '{
         bytes = $2 * ($3 == "kB/s" ? 1000 : 1)
         bar = ""
         for (i = 0; i < bytes / 250; i++) bar = bar "█"

@@ -97,6 +97,12 @@ impl Examples {
             "n1 is out of service 7",
         );
         self.add(DaemonPaused { daemons: nodes(), since_ms: 7, terms: terms(), now_ms }, "2 daemons are paused 7");
+        self.add(SpareAggregatorPaused { group: group(), paused: only("agg-1") }, "no spare agg-[1-3]");
+        self.add(HandoversAwaitResume { group: group(), paused: only("top") }, "handovers wait agg-[1-3]");
+        self.add(
+            AggregatorAwaitsDownstream { group: group(), aggregators: agg_1(), now_ms },
+            "awaits downstream agg-[1-3]",
+        );
         self.add(ClusterPaused { since_ms: None, terms: terms() }, "all paused");
         self.add(
             ClockSkew { daemons: nodes(), is_ahead: true, example: "n1".into(), skew: Duration::from_secs(9) },

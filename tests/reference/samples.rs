@@ -122,6 +122,8 @@ fn group() -> Group {
         uncollected: vec![uncollected],
         moving: vec![moving()],
         pinned: names(),
+        disconnected: names(),
+        awaited_pauses: names(),
         ages: vec![Aged { age_s: 1, producers: names() }],
         stores: names(),
         stores_unseen: true,
@@ -238,6 +240,9 @@ pub(crate) fn situation() -> Situation {
         is_schedulable: true,
         is_drained: false,
         is_drained_by_command: false,
+        is_paused: true,
+        cannot_store: true,
+        is_disconnected: true,
         most_producers: Some(9),
     };
     Situation {

@@ -157,12 +157,17 @@ impl Takeover {
     ) -> ClusterEvent {
         let owners = missing.iter().filter_map(|producer| state.owners.get(producer));
         let owners: NameSet = owners.filter(|owner| context.views.is_up(owner)).cloned().collect();
+        let paused = if owners.is_empty() {
+            context.paused_among(context.up().map(|(name, _)| name))
+        } else {
+            context.paused_among(&owners)
+        };
         FailoverIncomplete {
             group: context.name.clone(),
             aggregator: self.aggregator.clone(),
             producers: self.producers.len(),
             missing,
-            paused: context.paused_among(&owners),
+            paused,
             owners,
             elapsed,
         }

@@ -159,7 +159,11 @@ events! {
             describe_fault(without_sets, "has no metric sets", "have no metric sets"),
         ];
         let faults: Vec<String> = faults.into_iter().flatten().collect();
-        ClusterEvent::info(format!("the running aggregators of {group} are balanced{basis}: {}", loads.join(", ")))
+        let what = match &loads[..] {
+            [only] => format!("{only}, and is the only running aggregator of its group"),
+            _ => format!("group {group} is balanced{basis}: {}", loads.join(", ")),
+        };
+        ClusterEvent::info(what)
             .advice(faults.join(" "))
             .in_group(group)
     }
