@@ -285,7 +285,7 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         ("Plan", json!(forecast())),
         ("array of Why", json!(causes)),
         ("array of Severity", json!(variants!(Tone: Alarm, Warning, Moving, Drained, Well, Unknown))),
-        ("array of Planned state", json!(variants!(State: Up, Returning, New, Drained, Down, Gone))),
+        ("array of Planned state", json!(variants!(State: Up, Returning, New, Drained, Paused, Down, Gone))),
         ("array of Move reason", json!(variants!(forecast::Why: Down, Drained, Gone, Home, Balance, New))),
         // Empty values show which fields can be null or omitted.
         ("Status", json!(Status::default())),

@@ -85,6 +85,11 @@ impl GroupState {
         pinned.retain(|producer, _| is_configured(producer));
     }
 
+    /// Releases the producers that are pinned to a failed aggregator, so that the pin does not follow them to the next.
+    pub(super) fn unpin_from(&mut self, aggregator: &Name) {
+        self.pinned.retain(|producer, _| self.owners.get(producer) != Some(aggregator));
+    }
+
     /// Returns the producers that an aggregator should collect.
     pub(super) fn owned_by(&self, aggregator: &Name) -> impl Iterator<Item = &Name> {
         self.owners.iter().filter(move |(_, owner)| *owner == aggregator).map(|(producer, _)| producer)

@@ -1,4 +1,4 @@
-//! Recovery waits neither for the interval of the updaters nor for the `reconnect` interval of the producers.
+//! An aggregator hangs while it is being handed over between two downstream aggregators.
 
 use std::collections::{BTreeMap, BTreeSet};
 
