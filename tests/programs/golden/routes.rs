@@ -163,6 +163,7 @@ async fn a_cluster_at_work() {
     maestro.until_well().await;
     let mut seen = Transcript::of(site);
     seen.replace(r#""revision": ?(\d+)"#, "<revision>");
+    seen.replace(r"\b(\d{4}-\d\d-\d\d \d\d:\d\d) UTC", "<time>");
     // The number that is left while one waits depends on the moment.
     seen.replace(r"\n! .*\b\d+ producers?\b.*", "");
     until_calm(site, &maestro, &seen, HOME).await;
