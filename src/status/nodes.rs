@@ -19,7 +19,7 @@ pub struct Node {
     pub state: DaemonState,
     /// Since when, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
-    /// The result of [`Node::assess`]. Earlier releases do not send it.
+    /// The severity of the node as a whole. Earlier releases do not send it.
     #[serde(default)]
     pub tone: Tone,
     /// The drain, if an operator has drained the sampler.
