@@ -199,7 +199,10 @@ async fn stored_times_after_the_year_9999_crash_neither_program() {
         (key(StateKind::Commands, "x"), Some(format!(r#"{{"at_ms":{},"by":"root","what":"drained"}}"#, far - 1))),
     ];
     store(&etcd).state("cluster").unwrap().write(&stored.into(), None).await.unwrap();
-    assert_eq!(site.configured_maestro(&WITH_FILE).await.end("TERM").await, Some(0));
+    // The sampler must be configured before it is paused.
+    let mut maestro = site.maestro(&WITH_FILE);
+    maestro.until_well().await;
+    assert_eq!(maestro.end("TERM").await, Some(0));
     let copy = site.state_file("json");
     fs::write(copy.with_extension("drained"), format!(r#"{{"agg-1":{entry},"sampler-1":{entry}}}"#)).unwrap();
     fs::write(copy.with_extension("paused"), format!(r#"{{"sampler-2":{entry}}}"#)).unwrap();

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use maestro::simulation::site::{Etcd, FreePort, Proxy};
+use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
 use maestro::status::Status;
 
 use crate::http::get;
 use crate::notifying::NOTED;
-use crate::site::{Counters, HOME, Maestro, Site, WITHOUT_SECOND, list, numbers_in};
+use crate::site::{Counters, HOME, Maestro, PATIENCE, Site, WITHOUT_SECOND, list, numbers_in};
 
 /// Three of each, of which the first maestro, which leads, reaches etcd through proxies.
 struct Members {
@@ -170,11 +170,14 @@ async fn each_tells_what_all_know_and_one_that_ends_gives_up_its_place_at_once()
     let notify = &["--member-lease", "5m", "--notify", "./notify.sh", "--notify-after", "1s"];
     let mut members = Members::at_work(&[], notify).await;
     for maestro in members.maestros.values_mut() {
-        let status = maestro.until_well().await;
-        assert_eq!((status.groups.len(), status.samplers.up.len()), (2, 8));
+        // The last instance may still be connecting to its samplers when all data arrives.
+        let is_complete = |status: &Status| status.groups.len() == 2 && status.samplers.up.len() == 8;
+        maestro.until("it knows all groups and samplers", is_complete).await;
+        maestro.until_well().await;
     }
-    let (_, summary) = get(&members.ports[1].endpoint(), "/", "");
-    assert!(summary.starts_with("OK: All 8 producers are collected\n"), "{summary}");
+    let follower = members.ports[1].endpoint();
+    let says_ok = async || get(&follower, "/", "").1.starts_with("OK: All 8 producers are collected\n").then_some(());
+    eventually("a follower reports the whole cluster as OK", PATIENCE, says_ok).await;
 
     // The leader alone tells the operator's command what is not OK, and the next one knows what has been told.
     members.maestros[&0].until_event("NOTIFICATIONS_ENABLED").await;
