@@ -32,6 +32,8 @@ struct Shared {
     recent: Mutex<Recent>,
     /// The calls that people have had, as `status` writes them, and whether they are to be written.
     told: Mutex<(Option<String>, bool)>,
+    /// Locked from the start of a notification until its delivery is recorded in `told`.
+    notifications: tokio::sync::Mutex<()>,
     /// There is something that has not been written.
     changed: Notify,
     /// A client asks for what other instances have noted.
@@ -179,6 +181,11 @@ impl Facts {
     /// The calls that people have had, as `status` writes them.
     pub fn told(&self) -> Option<String> {
         lock(&self.0.told).0.clone()
+    }
+
+    /// Waits for the notification in progress, if any. No other notification starts while the guard exists.
+    pub async fn lock_notifications(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.0.notifications.lock().await
     }
 
     pub fn recall_told(&self, told: String) {

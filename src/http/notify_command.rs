@@ -132,6 +132,7 @@ impl Notifier {
             due.clear();
         }
         for pending in due {
+            let _in_progress = self.facts.lock_notifications().await;
             let input = Input { cluster: &status.cluster, notification: &pending.notification };
             if let Err(error) = self.options.run(&input).await {
                 state.record_failure(&pending, now_ms());

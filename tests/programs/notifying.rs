@@ -60,7 +60,8 @@ impl Site {
 #[tokio::test]
 async fn what_begins_and_ends_is_told_once_whatever_becomes_of_maestro() {
     let site = Site::start().await;
-    site.write_command(NOTED);
+    // The command is still running when maestro is told to exit.
+    site.write_command(&format!("{NOTED}; sleep 0.5"));
     let maestro = site.notifying().await;
     site.order("kill", &["agg-2"]);
     site.until_told_of_loss(&["begins"]).await;
