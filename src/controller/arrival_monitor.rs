@@ -62,6 +62,8 @@ struct Alert {
     group: Option<Name>,
     /// The samples lost from those sets of the alert that have since recovered.
     lost: GapEstimate,
+    /// A takeover counts the samples that were lost up to this time.
+    counted_until: MonoTime,
 }
 
 /// What [`ArrivalMonitor::poll`] has started or finished.
@@ -146,6 +148,15 @@ impl ArrivalMonitor {
         self.alerts.values().map(|alert| &alert.problem.condition)
     }
 
+    /// Leaves the samples lost so far to be counted by a takeover, in the alerts about a set that it is waiting for.
+    pub(super) fn skip_loss_count(&mut self, set: &str, now: MonoTime) {
+        for alert in self.alerts.values_mut() {
+            if alert.problem.sets.iter().any(|missing| *missing.set == *set) {
+                alert.counted_until = now;
+            }
+        }
+    }
+
     /// Returns how many producers each aggregator has memory for, if that is fewer than its group has.
     pub(super) fn producer_limits(&self) -> &BTreeMap<Name, u32> {
         &self.producer_limits
@@ -202,11 +213,16 @@ impl ArrivalMonitor {
             let copies = surveyed_copies(state, group);
             limits.extend(producer_limits(&copies, planner.owners().len()));
             for problem in group_problems(group, missing, &copies) {
-                alerts.push(Alert { problem, group: Some(group.clone()), lost: GapEstimate::default() });
+                alerts.push(Alert {
+                    problem,
+                    group: Some(group.clone()),
+                    lost: GapEstimate::default(),
+                    counted_until: MonoTime::ORIGIN,
+                });
             }
         }
         for problem in group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]) {
-            alerts.push(Alert { problem, group: None, lost: GapEstimate::default() });
+            alerts.push(Alert { problem, group: None, lost: GapEstimate::default(), counted_until: MonoTime::ORIGIN });
         }
 
         let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
@@ -253,6 +269,7 @@ impl ArrivalMonitor {
             previous.count_lost_samples(state, estimated_recovery, now);
             if let Some(ongoing) = self.alerts.get_mut(&id) {
                 ongoing.lost = previous.lost;
+                ongoing.counted_until = previous.counted_until;
                 continue;
             }
             let gap = previous.lost.gap();
@@ -288,7 +305,7 @@ impl Alert {
         for set in &self.problem.sets {
             if let Some(sample_ticks) = set.sampled {
                 let recovered_at = plugin_resumed_at(state, set).unwrap_or(estimated_recovery);
-                let interruption = now.wall_at(set.since)..now.wall_at(recovered_at);
+                let interruption = now.wall_at(set.since.max(self.counted_until))..now.wall_at(recovered_at);
                 self.lost.add(&set.sampler, sample_ticks, fetch_ticks, interruption);
             }
         }

@@ -6,9 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::daemons::collectors;
 use super::plan::MovePhase;
-use super::state::ClusterState;
-use super::view::{ASSUMED_SETS_PER_PRODUCER, DaemonViews};
+use super::state::{ClusterState, Connection};
+use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
+use super::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, DaemonViews};
 use crate::cluster::AggregatorGroup;
 use crate::facts::Moving;
 use crate::notation::Name;
@@ -57,6 +59,76 @@ pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostReq
     requests
 }
 
+/// Returns the connections over which a daemon should be collected, whether they are established or not.
+pub(super) fn planned_connections(state: &ClusterState, daemon: &Name) -> Vec<Connection> {
+    let relations = &state.site.relations;
+    let collected = relations.collected_by(daemon).iter();
+    let configured = collected.filter_map(|(group, producer)| Some((owner_of(state, group, producer)?, producer)));
+    let advertised =
+        relations.advertises_to(daemon).filter_map(|group| state.planners.get(group)?.collector_of(daemon));
+    configured.chain(advertised).map(|(aggregator, producer)| Connection::new(aggregator, producer)).collect()
+}
+
+/// Returns the planned connections to an aggregator from higher levels. Following them never leads in a circle.
+pub(super) fn downstream_connections(state: &ClusterState, aggregator: &Name) -> Vec<Connection> {
+    let relations = &state.site.relations;
+    let level = |daemon: &Name| relations.group_of(daemon).map(|group| relations.level_of(group));
+    let mut connections = planned_connections(state, aggregator);
+    connections.retain(|connection| level(&connection.aggregator) > level(aggregator));
+    connections
+}
+
+/// Returns the boosts that test the connections to an unresponsive aggregator.
+///
+/// Only a fetch that hangs shows that the aggregator has failed, and a slow updater may not fetch for a long time. The
+/// boosts fetch just the sets that are probed.
+pub(super) fn for_suspect(state: &ClusterState, suspect: &Name) -> Vec<BoostRequest> {
+    let mut requests = Vec::new();
+    for (aggregator, producer) in collectors(&state.site, suspect) {
+        let Some(reconciler) = state.daemons.get(aggregator) else { continue };
+        let Some(view) = state.daemons.running(aggregator, producer) else { continue };
+        let is_slow = state.site.group_of(aggregator).and_then(fetch_interval) > Some(MAX_FAST_INTERVAL);
+        if is_slow && matches!(view.state(), CollectionState::Fresh | CollectionState::Late) {
+            let watched = reconciler.watched_sets(producer);
+            let mut sets = sets_on(state, aggregator, [producer].into_iter());
+            sets.retain(|set, _| watched.contains(set));
+            if sets.is_empty() {
+                continue;
+            }
+            requests.push(BoostRequest {
+                aggregator: aggregator.clone(),
+                producers: [producer.clone()].into(),
+                sets: Arc::new(sets),
+                offered: Some(view.offered),
+            });
+        }
+    }
+    requests
+}
+
+/// Returns the boosts for the sets that `aggregator` releases by stopping `producer`, if that stands for one of the
+/// `replaced` aggregators. The new owners' copies can be looked up only now, and the failover's boosts may be over.
+pub(super) fn for_released_sets(
+    state: &ClusterState,
+    replaced: &BTreeSet<Name>,
+    aggregator: &Name,
+    producer: &Name,
+) -> Vec<BoostRequest> {
+    let Some(config) = state.site.group_of(aggregator).and_then(|group| group.producers.get(producer)) else {
+        return Vec::new();
+    };
+    if !replaced.contains(&config.daemon) || !state.schedule.is_fetched_slowly(&state.site.relations, &config.daemon) {
+        return Vec::new();
+    }
+    let sets = Arc::new(sets_on(state, aggregator, [producer].into_iter()));
+    if sets.is_empty() {
+        return Vec::new();
+    }
+    let members = state.site.group_of(&config.daemon).into_iter().flat_map(|group| &group.aggregators);
+    let new_owners = members.filter(|member| state.has_work(member) && !replaced.contains(*member));
+    new_owners.flat_map(|owner| for_downstream(state, owner, &sets)).collect()
+}
+
 fn for_new_owner(
     state: &ClusterState,
     group: &AggregatorGroup,
@@ -95,10 +167,8 @@ fn for_new_owner(
 fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<Sets>) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     let mut to_visit = vec![aggregator];
-    let mut visited = BTreeSet::new();
-    while let Some(daemon) = to_visit.pop()
-        && visited.insert(daemon)
-    {
+    let mut visited = BTreeSet::from([aggregator]);
+    while let Some(daemon) = to_visit.pop() {
         for (group, producer) in state.site.relations.collected_by(daemon) {
             let Some(owner) = owner_of(state, group, producer) else { continue };
             if let Some(observed) = state.daemons.observed(owner) {
@@ -109,7 +179,9 @@ fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<Sets>) -> 
                     offered: Some(observed.producers.get(producer).map_or(0, |producer| producer.sets.len())),
                 });
             }
-            to_visit.push(owner);
+            if visited.insert(owner) {
+                to_visit.push(owner);
+            }
         }
     }
     requests

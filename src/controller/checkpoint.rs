@@ -12,17 +12,19 @@
 //! The start of a daemon's outage is stored with its record, so that operators still see it after a restart. That takes
 //! one write when the daemon goes down, and one when it is up again.
 
+mod departures;
 mod entries;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::departures::Departure;
 pub use self::entries::{CheckpointEntries, CheckpointWrite, DaemonEntry, HomeAssignment};
 use super::daemon::{Activity, Reconciler};
 use super::daemons::Daemons;
 use super::view::{Health, Outage};
 use crate::cluster::{Cluster, Daemon};
 use crate::desired::{DaemonRecord, Inventory, Site};
-use crate::notation::{Name, Shared};
+use crate::notation::{Name, Shared, WallTime};
 
 /// Keeps one part of a group's list below 1 MiB, even with names of the maximum length.
 const MAX_NAMES_PER_PART: usize = 4_096;
@@ -38,6 +40,8 @@ type Parts = BTreeMap<u16, HomeAssignment>;
 pub(super) struct Checkpoint {
     daemons: BTreeMap<Name, DaemonRecord>,
     outages: BTreeMap<Name, Outage>,
+    /// The aggregators in `daemons` that have left the configuration, and have not been configured since.
+    departures: BTreeMap<Name, Departure>,
     groups: BTreeMap<Name, Parts>,
     pending_writes: Vec<CheckpointWrite>,
     /// The inventory that was recorded last. Thousands of samplers have the same one, and share it.
@@ -74,7 +78,11 @@ impl Checkpoint {
         for ((group, part), producers) in entries.producers {
             self.groups.entry(group).or_default().insert(part, producers);
         }
-        for (name, DaemonEntry { record, down }) in entries.daemons {
+        for (name, DaemonEntry { record, down, left }) in entries.daemons {
+            match left {
+                Some(departure) => self.departures.insert(name.clone(), departure),
+                None => self.departures.remove(&name),
+            };
             self.set_outage(&name, down);
             // An entry that exists only for an outage says nothing about the daemon's objects.
             if record != DaemonRecord::default() {
@@ -108,8 +116,14 @@ impl Checkpoint {
     /// Writes even an empty entry, because only an entry replaces what other instances have read earlier.
     fn write_daemon(&mut self, daemon: &Name) {
         let record = self.daemons.get(daemon).cloned().unwrap_or_default();
-        let entry = DaemonEntry { record, down: self.outages.get(daemon).copied() };
+        let entry =
+            DaemonEntry { record, down: self.outages.get(daemon).copied(), left: self.departures.get(daemon).cloned() };
         self.pending_writes.push(CheckpointWrite::Daemon { daemon: daemon.clone(), record: Some(Box::new(entry)) });
+    }
+
+    fn delete_daemon(&mut self, daemon: Name) {
+        self.departures.remove(&daemon);
+        self.pending_writes.push(CheckpointWrite::Daemon { daemon, record: None });
     }
 
     pub(super) fn record_of(&self, daemon: &Name) -> Option<&DaemonRecord> {
@@ -141,37 +155,52 @@ impl Checkpoint {
         let groups: BTreeSet<&Name> = recorded_groups.chain(site.relations.group_of(daemon)).collect();
         let configured = site.group_of(daemon);
         let is_wanted = |name: &Name| configured.is_some_and(|group| group.producers.contains_key(name));
-        for part in groups.into_iter().flat_map(|group| self.parts(group)) {
-            leftovers.producers.extend(part.names.iter().filter(|name| !is_wanted(name)).cloned());
+        let listed = groups.into_iter().flat_map(|group| self.parts(group)).map(|part| &part.names);
+        for names in listed.chain(self.departures.get(daemon).map(|departure| &departure.producers)) {
+            leftovers.producers.extend(names.iter().filter(|name| !is_wanted(name)).cloned());
         }
         leftovers
     }
 
     /// Forgets what a daemon was sent and whether it is down, because another instance manages it from now on.
     pub(super) fn release(&mut self, daemon: &Name) {
+        self.departures.remove(daemon);
         self.outages.remove(daemon);
         if let Some(record) = self.daemons.get_mut(daemon) {
             *record = DaemonRecord { groups: std::mem::take(&mut record.groups), ..DaemonRecord::default() };
         }
     }
 
-    /// Deletes the records of the daemons that `cluster` no longer has. Returns those for which `is_own` holds, except
-    /// daemons that have only been renamed.
-    pub(super) fn forget_removed(&mut self, cluster: &Cluster, is_own: impl Fn(&Name) -> bool) -> RemovedDaemons {
+    /// Deletes the records of the daemons that `cluster` no longer has, except for the inventories of aggregators.
+    /// Returns the daemons for which `is_own` holds, unless they have only been renamed.
+    pub(super) fn forget_removed(
+        &mut self,
+        previous: &Site,
+        cluster: &Cluster,
+        is_own: impl Fn(&Name) -> bool,
+        now: WallTime,
+    ) -> RemovedDaemons {
+        self.expire_departures(cluster, now);
         let is_removed = |name: &Name, record: &mut DaemonRecord| match cluster.daemons.get(name) {
             Some(daemon) => {
                 let has_moved = control_address(daemon).is_some_and(|address| address != record.address);
                 has_moved && !record.address.is_empty() && is_own(name)
             }
-            None => true,
+            None => !self.departures.contains_key(name) || previous.cluster.daemons.contains_key(name),
         };
         let records: Vec<(Name, DaemonRecord)> = self.daemons.extract_if(.., is_removed).collect();
         let addresses: BTreeSet<String> = cluster.daemons.values().filter_map(control_address).collect();
         let mut removed = RemovedDaemons::default();
         for (name, record) in records {
             self.outages.remove(&name);
-            self.pending_writes.push(CheckpointWrite::Daemon { daemon: name.clone(), record: None });
-            if is_own(&name) && !addresses.contains(&record.address) {
+            let is_renamed = addresses.contains(&record.address);
+            let was_aggregator = !record.groups.is_empty() || self.departures.contains_key(&name);
+            if is_renamed || !was_aggregator || cluster.daemons.contains_key(&name) {
+                self.delete_daemon(name.clone());
+            } else if is_own(&name) {
+                self.record_departure(&name, record.clone(), previous, now);
+            }
+            if is_own(&name) && !is_renamed {
                 removed.labels.insert(if cluster.daemons.contains_key(&name) {
                     record.address.into()
                 } else {
@@ -198,7 +227,9 @@ impl Checkpoint {
         let previous = self.daemons.get(name);
         let mut groups = record.groups.clone();
         groups.extend(previous.into_iter().flat_map(|previous| &previous.groups).cloned());
-        if previous.is_none_or(|previous| is_worth_writing(previous, &record, activity)) {
+        // An aggregator that is back in its desired state has lost the producers that its departure lists.
+        let has_returned = reconciler.view().in_sync && self.departures.remove(name).is_some();
+        if has_returned || previous.is_none_or(|previous| is_worth_writing(previous, &record, activity)) {
             self.daemons.insert(name.clone(), record);
             self.write_daemon(name);
         }
@@ -366,7 +397,9 @@ mod tests {
         assert_eq!(checkpoint.outage_of(&name("s-1"), "n-1:1"), Some(Outage { since_ms: 10_000, is_older: true }));
         assert_eq!(checkpoint.record_of(&name("s-1")), None);
 
-        assert!(checkpoint.forget_removed(&Cluster::default(), |_| true).names.is_empty());
+        assert!(
+            checkpoint.forget_removed(&state.site, &Cluster::default(), |_| true, WallTime::ORIGIN).names.is_empty()
+        );
         let deletion = CheckpointWrite::Daemon { daemon: name("s-1"), record: None };
         assert_eq!(checkpoint.take_writes().collect::<Vec<_>>(), [deletion]);
     }

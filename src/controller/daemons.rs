@@ -75,6 +75,15 @@ impl Daemons {
         reconciler.moved_producers().filter(|name| is_down(name)).cloned().collect()
     }
 
+    /// Returns the producers of an aggregator that are waiting for their next attempt to connect, although their
+    /// daemons are up. A daemon about which nothing is published counts as up.
+    pub(super) fn disconnected_and_up(&self, site: &Site, aggregator: &Name) -> Vec<Name> {
+        let Some(reconciler) = self.get(aggregator) else { return Vec::new() };
+        let Some(group) = site.group_of(aggregator) else { return Vec::new() };
+        let is_up = |name: &&Name| group.producers.get(*name).is_some_and(|producer| self.may_be_up(&producer.daemon));
+        reconciler.disconnected_producers().filter(is_up).cloned().collect()
+    }
+
     /// Returns what another instance has last published about a daemon.
     pub(super) fn remote(&self, name: &Name) -> Option<&SourceView> {
         self.remote.get(name).map(|view| &view.source)

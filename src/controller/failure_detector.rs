@@ -8,6 +8,7 @@
 //! | A fetch hangs, or the connection has closed | The suspect has failed, however many others are unresponsive |
 //! | A sample has arrived since the request was sent | The suspect works, and keeps its producers |
 //! | The next sample is overdue by [`PARTITION_GRACE`] | The suspect has failed after all |
+//! | None, and no sample has been due, because the intervals are long | The suspect has failed once one is overdue |
 //! | None | The suspect has failed when its agent times out |
 //!
 //! Without evidence, two cases wait longer, because maestro itself may be cut off. If at least two members, and at
@@ -21,7 +22,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::daemons::collectors;
-use super::sample_flow::longest_arrival_interval;
+use super::sample_flow::{longest_arrival_interval, longest_sampling_interval};
+use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::Site;
@@ -34,6 +36,10 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(150);
 /// How long probing continues after a failure. The downstream aggregator disconnects only once its fetch certainly
 /// hangs.
 const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
+/// How long a suspect is probed that has timed out without evidence. A boost has made a fetch by then.
+const PROBING_AFTER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long after it is due a sample has been seen downstream, by the routine probe of each second.
+const SAMPLE_SEEN_WITHIN: Duration = Duration::from_secs(2);
 /// Aggregators that become unresponsive within this window probably have a common cause.
 const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
 /// How long a failover is delayed if maestro may be cut off. It counts from the timeout or, after a proof of life, from
@@ -67,8 +73,10 @@ pub(super) struct Verdicts {
     pub(super) failures: Vec<Failure>,
     /// Warnings about unresponsive aggregators that keep their producers.
     pub(super) warnings: Vec<ClusterEvent>,
-    /// The suspects about which to probe the downstream aggregators.
-    pub(super) to_probe: Vec<Name>,
+    /// The suspects about which to probe the downstream aggregators, and since when each has been unresponsive.
+    pub(super) to_probe: Vec<(Name, MonoTime)>,
+    /// Those of them that are probed for the first time.
+    pub(super) new_suspects: Vec<Name>,
 }
 
 #[derive(Debug)]
@@ -90,11 +98,13 @@ struct Suspect {
     last_probe: MonoTime,
 }
 
-/// The newest sample that the downstream aggregator has fetched from a suspect.
+/// The newest sample that the downstream aggregator has fetched from a suspect. With long intervals, it may be older
+/// than the unanswered request.
 #[derive(Debug, Clone, Copy)]
 struct ProofOfLife {
     fetched_after: MonoTime,
-    next_sample_due: MonoTime,
+    /// When the suspect has failed, unless another sample arrives.
+    expires_at: MonoTime,
 }
 
 #[derive(Debug)]
@@ -188,7 +198,10 @@ impl FailureDetector {
         let deadline = if self.may_be_cut_off(site, views, aggregator, now) { now + PARTITION_GRACE } else { now };
         let Some(suspect) = self.suspects.get_mut(aggregator) else { return };
         match &mut suspect.phase {
-            Phase::Late => suspect.phase = Phase::TimedOut { error, deadline, reported_in: None },
+            Phase::Late => {
+                suspect.phase = Phase::TimedOut { error, deadline, reported_in: None };
+                suspect.proof = suspect.proof.or_else(|| unexpired_sample(site, views, aggregator, now));
+            }
             Phase::TimedOut { error: previous, .. } => *previous = error,
             Phase::Failed { .. } => {}
         }
@@ -219,6 +232,10 @@ impl FailureDetector {
         for (aggregator, suspect) in &mut self.suspects {
             if !matches!(suspect.phase, Phase::Failed { .. }) {
                 suspect.set_group_unresponsive(in_unresponsive_group.contains(aggregator), now);
+                if suspect.has_only_old_sample() {
+                    // The downstream aggregator may have failed since.
+                    suspect.proof = unexpired_sample(site, views, aggregator, now);
+                }
                 if suspect.judge(site, evidence(site, views, aggregator, suspect.since), now) {
                     verdicts.failures.push(suspect.fail(aggregator, now));
                 }
@@ -227,8 +244,11 @@ impl FailureDetector {
                 verdicts.warnings.extend(suspect.warn(site, aggregator));
             }
             if suspect.next_probe().is_some_and(|deadline| deadline <= now) {
+                if suspect.last_probe == MonoTime::ORIGIN {
+                    verdicts.new_suspects.push(aggregator.clone());
+                }
                 suspect.last_probe = now;
-                verdicts.to_probe.push(aggregator.clone());
+                verdicts.to_probe.push((aggregator.clone(), suspect.since));
             }
         }
         verdicts
@@ -295,8 +315,8 @@ impl Suspect {
             Some(Evidence::Alive { fetched_after })
                 if self.proof.is_none_or(|proof| proof.fetched_after < fetched_after) =>
             {
-                let next_sample_due = fetched_after + longest_arrival_interval(site);
-                self.proof = Some(ProofOfLife { fetched_after, next_sample_due });
+                let expires_at = fetched_after + longest_arrival_interval(site) + PARTITION_GRACE;
+                self.proof = Some(ProofOfLife { fetched_after, expires_at });
             }
             Some(Evidence::Alive { .. }) | None => {}
         }
@@ -334,7 +354,7 @@ impl Suspect {
     fn failure_deadline(&self) -> Option<MonoTime> {
         match self.phase {
             Phase::TimedOut { deadline, .. } if !self.is_group_unresponsive => {
-                Some(self.proof.map_or(deadline, |proof| deadline.max(proof.next_sample_due + PARTITION_GRACE)))
+                Some(self.proof.map_or(deadline, |proof| deadline.max(proof.expires_at)))
             }
             _ => None,
         }
@@ -348,11 +368,19 @@ impl Suspect {
         }
     }
 
+    /// Returns whether the proof of life is a sample from before the unanswered request.
+    fn has_only_old_sample(&self) -> bool {
+        self.proof.is_some_and(|proof| proof.fetched_after < self.since)
+    }
+
     /// Returns the time of the next urgent probe, or `None` if the routine probes are enough.
     fn next_probe(&self) -> Option<MonoTime> {
         let next = self.last_probe + PROBE_INTERVAL;
         match self.phase {
             Phase::Late if self.proof.is_none() => Some(next),
+            Phase::TimedOut { .. } if self.has_only_old_sample() && next < self.since + PROBING_AFTER_TIMEOUT => {
+                Some(next)
+            }
             Phase::Failed { at } if next < at + PROBING_AFTER_FAILURE => Some(next),
             _ => None,
         }
@@ -361,6 +389,19 @@ impl Suspect {
 
 fn is_aggregator_up(site: &Site, views: &dyn DaemonViews, daemon: &Name) -> bool {
     site.relations.group_of(daemon).is_some() && views.is_up(daemon)
+}
+
+/// Returns the newest sample that has arrived downstream from a suspect, if the next one is not overdue yet because the
+/// intervals are long. The missing evidence then says nothing about the suspect.
+fn unexpired_sample(site: &Site, views: &dyn DaemonViews, suspect: &Name, now: MonoTime) -> Option<ProofOfLife> {
+    let proofs = collectors(site, suspect).filter_map(|(downstream, producer)| {
+        let view = views.running(downstream, producer).filter(|view| view.state() == CollectionState::Fresh)?;
+        let interval = fetch_interval(site.group_of(downstream)?)?.max(longest_sampling_interval(site));
+        let expires_at = view.flow.since + interval + SAMPLE_SEEN_WITHIN;
+        let fetched_after = view.flow.fetched_after.unwrap_or_default();
+        (interval > MAX_FAST_INTERVAL && now < expires_at).then_some(ProofOfLife { fetched_after, expires_at })
+    });
+    proofs.min_by_key(|proof| proof.expires_at)
 }
 
 /// Returns what the downstream aggregators have shown about a suspect since it became unresponsive. A downstream
@@ -421,7 +462,7 @@ mod tests {
         detector.on_late_reply(&name("a-1"), at(10).mono);
         let verdicts = detector.poll(&state.site, &state.daemons, at(10).mono);
         assert!(verdicts.failures.is_empty());
-        assert_eq!(verdicts.to_probe, [name("a-1")]);
+        assert_eq!(verdicts.to_probe, [(name("a-1"), at(9).mono)]);
 
         set_flow(&mut state, "top", "a-1-ep", Flow { stuck_polls: 2, ..Flow::default() });
         assert_eq!(failures(&mut detector, &state, 11), [name("a-1")]);

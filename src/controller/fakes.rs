@@ -18,7 +18,7 @@ use crate::desired::Site;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ProducerState, SetState};
 use crate::ldmsd::status::{self, CollectedSet};
-use crate::notation::{Name, Now};
+use crate::notation::{MonoTime, Name, Now};
 use crate::spec;
 
 pub(super) fn name(text: &str) -> Name {
@@ -196,7 +196,7 @@ pub(super) fn plan(state: &mut ClusterState, group: &str, second: u64) -> PlanOu
     let outcome = with_context(state, &group, second, |context| planner.plan(context));
     state.planners.insert(group, planner);
     for (aggregator, assignment) in &outcome.assignments {
-        state.daemons.get_mut(aggregator).unwrap().assign(Arc::clone(assignment));
+        state.daemons.get_mut(aggregator).unwrap().assign(Arc::clone(assignment), MonoTime::ORIGIN);
     }
     outcome
 }
@@ -210,6 +210,7 @@ pub(super) fn reconcile(state: &mut ClusterState, daemon: &str, second: u64) -> 
         is_paused: state.drains.is_paused(&name(daemon)),
         disconnected_aggregators: BTreeSet::new(),
         moved_and_down: BTreeSet::new(),
+        disconnected_and_up: Vec::new(),
         now: at(second),
     };
     state.daemons.get_mut(&name(daemon)).unwrap().reconcile(context)

@@ -3,9 +3,9 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashMap};
 use std::iter::successors;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::plan::CompletedTakeover;
 use super::state::ClusterState;
 use super::update_schedule::slowest_ticks;
 use crate::arrival::{GapEstimate, SetCopies, SetCopy, newest_arrived};
@@ -17,7 +17,7 @@ use crate::notation::{MonoTime, Name, Now, WallTime};
 ///
 /// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the
 /// set about 0.2 s late. The downstream levels look the set up in the meantime.
-const FIRST_FETCH_DELAY: Duration = Duration::from_millis(900);
+pub(super) const FIRST_FETCH_DELAY: Duration = Duration::from_millis(900);
 /// The maximum spread between the timestamps of samplers that sample on the same tick.
 const SAMPLING_JITTER: Duration = Duration::from_millis(50);
 
@@ -27,8 +27,9 @@ pub(super) struct GapTracker {
     outages: BTreeMap<Name, Outage>,
 }
 
+/// What a failed aggregator was collecting.
 #[derive(Debug)]
-struct Outage {
+pub(super) struct Outage {
     /// The samples taken up to this time were delivered.
     delivered_until: WallTime,
     /// The metric sets that the aggregator held when it failed.
@@ -57,28 +58,43 @@ impl GapTracker {
         self.outages.insert(aggregator.clone(), Outage { delivered_until, copies });
     }
 
-    /// Ends the outage of an aggregator. Returns the lost samples, or `None` if there are none or they are unknown.
-    #[must_use]
-    pub(super) fn on_takeover(
-        &mut self,
+    /// Ends the outage of an aggregator. Returns `None` if it is unknown what the aggregator was collecting.
+    pub(super) fn take_outage(&mut self, aggregator: &Name) -> Option<Outage> {
+        self.outages.remove(aggregator)
+    }
+
+    pub(super) fn reset(&mut self) {
+        self.outages.clear();
+    }
+}
+
+impl Outage {
+    /// Returns the metric sets of which the aggregator had a sample.
+    pub(super) fn sampled_sets(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
+        self.copies.all().filter(|(_, copy)| copy.is_ready && copy.sampled_at.is_some())
+    }
+
+    /// Returns the lost samples, or `None` if there are none or they are unknown. `ready_at` has the time at which each
+    /// producer's sets became ready on its new owner.
+    pub(super) fn gap(
+        &self,
         state: &ClusterState,
         group: &Name,
-        takeover: &CompletedTakeover,
+        ready_at: &BTreeMap<Name, MonoTime>,
         now: Now,
     ) -> Option<Gap> {
-        let outage = self.outages.remove(&takeover.aggregator)?;
         let fetch_ticks = slowest_ticks(state.group(group)?)?;
         let sources = daemons_by_producer(state, group);
         // An aggregator does not report which sampler a set comes from.
         let samplers = LazyCell::new(|| samplers_by_set(state));
 
         let mut estimate = GapEstimate::default();
-        for (producer, ready_at) in &takeover.ready_at {
+        for (producer, ready_at) in ready_at {
             let Some(source) = sources.get(producer).copied() else { continue };
             let resumed_at = now.wall_at(*ready_at + FIRST_FETCH_DELAY);
             // If the producer is an aggregator, its current sets count: it may have taken some over just before.
             let upstream = state.aggregator(source);
-            let copies = upstream.map_or(&outage.copies, |upstream| upstream.copies());
+            let copies = upstream.map_or(&self.copies, |upstream| upstream.copies());
             for (set, copy) in copies.all() {
                 if !copy.is_ready || copy.sampled_at.is_none() {
                     continue;
@@ -94,15 +110,11 @@ impl GapTracker {
                     && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema)
                     && !interval.is_zero()
                 {
-                    estimate.add(sampler, copy.ticks(interval), fetch_ticks, outage.delivered_until..resumed_at);
+                    estimate.add(sampler, copy.ticks(interval), fetch_ticks, self.delivered_until..resumed_at);
                 }
             }
         }
         estimate.gap()
-    }
-
-    pub(super) fn reset(&mut self) {
-        self.outages.clear();
     }
 }
 
@@ -164,7 +176,6 @@ fn daemons_by_producer<'a>(state: &'a ClusterState, group: &Name) -> HashMap<&'a
 mod tests {
     use super::*;
     use crate::controller::fakes::{at, collecting, listing, name};
-    use crate::facts::ClusterEvent;
 
     #[test]
     fn wrong_clock_of_a_sampler_does_not_move_the_start_of_a_gap() {
@@ -194,11 +205,11 @@ mod tests {
         tracker.on_down(&state, &name("a-1"), copies, at(100).mono, at(100));
 
         let ready_at = [(name("s-1-ep"), at(105).mono)].into();
-        let takeover = CompletedTakeover { aggregator: name("a-1"), ready_at, fact: ClusterEvent::default() };
-        let gap = tracker.on_takeover(&state, &name("a-[1-2]"), &takeover, at(106)).unwrap();
+        let outage = tracker.take_outage(&name("a-1")).unwrap();
+        let gap = outage.gap(&state, &name("a-[1-2]"), &ready_at, at(106)).unwrap();
         // The sample of second 99 was the last to reach `top`, and that of second 105 is fetched late.
         assert_eq!(gap.samples, 5);
         assert_eq!(gap.samplers, [name("s-1")].into_iter().collect());
-        assert_eq!(tracker.on_takeover(&state, &name("a-[1-2]"), &takeover, at(107)), None);
+        assert!(tracker.take_outage(&name("a-1")).is_none());
     }
 }

@@ -9,7 +9,7 @@ use super::drains::Drains;
 use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonView, DaemonViews, Health};
-use crate::cluster::{AggregatorGroup, Share};
+use crate::cluster::{AggregatorGroup, Daemon, Share};
 use crate::desired::{Assignment, Site};
 use crate::facts::{ClusterEvent, Moving};
 use crate::notation::time::earlier;
@@ -95,6 +95,13 @@ impl<'a> PlanContext<'a> {
         self.source(producer).is_some_and(|view| view.health == Health::Down)
     }
 
+    /// Returns whether the daemon behind a configured producer authenticates with munge.
+    pub(super) fn source_uses_munge(self, producer: &Name) -> bool {
+        let daemon =
+            self.group.producers.get(producer).and_then(|source| self.site.cluster.daemons.get(&source.daemon));
+        daemon.is_some_and(Daemon::uses_munge)
+    }
+
     /// Returns the share of a split sampler that a producer stands for; `None` for a whole producer.
     pub(super) fn share(self, producer: &Name) -> Option<&'a Share> {
         self.group.producers.get(producer)?.share.as_ref()
@@ -128,14 +135,13 @@ impl PlanOutcome {
     }
 }
 
-/// All producers of a failed aggregator are being collected again.
+/// All producers of a failed aggregator are ready on their new owners. Their samples have yet to arrive downstream.
 #[derive(Debug)]
 pub(super) struct CompletedTakeover {
     pub(super) aggregator: Name,
+    pub(super) failed_at: MonoTime,
     /// When each producer's metric sets became ready on its new aggregator.
     pub(super) ready_at: BTreeMap<Name, MonoTime>,
-    /// The event for operators, to which the caller adds the number of lost samples.
-    pub(super) fact: ClusterEvent,
 }
 
 /// The progress of a move, which decides where its metric sets need a boost ([`super::boosting`]).

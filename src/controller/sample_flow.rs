@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::state::ClusterState;
+use super::state::{ClusterState, Connection};
 use super::update_schedule::{fetch_interval, interval_of, slowest_interval};
 use super::view::{DaemonViews, Flow};
 use crate::arrival::{ProducerProgress, SetCopy, is_late};
@@ -28,6 +28,9 @@ const MAX_PRODUCERS_PER_PROBE: usize = 250;
 /// An aggregator scans all its producers for each requested set, which takes 2 ms with 10,000 producers. It is
 /// therefore asked for fewer sets the more producers it has.
 const MAX_SCANNED_PER_PROBE: usize = 100_000;
+
+/// The maximum number of schemas from which [`witness_sets`] chooses sets.
+const MAX_WITNESS_SCHEMAS: usize = 32;
 
 /// How often a metric set is sampled, and how often it reaches a given group.
 #[derive(Debug, Clone, Copy)]
@@ -109,19 +112,51 @@ pub(super) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec
         .collect()
 }
 
+/// Returns the metric sets to probe for evidence about a producer that has been unresponsive since `since`.
+///
+/// The watched sets are enough to show that fetches hang. To show that the producer works, a set needs a new sample,
+/// which the watched sets may not get in time. So once they have been fetched without hanging, the first and the last
+/// set of each schema are added. They are not probed from the start, because they would look freshly updated and delay
+/// the verdict on a hung producer.
+pub(super) fn witness_sets(state: &ClusterState, connection: &Connection, since: MonoTime) -> Vec<String> {
+    let Connection { aggregator, producer } = connection;
+    let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
+    let mut sets = daemon.watched_sets(producer);
+    let Some(interval) = state.site.group_of(aggregator).and_then(fetch_interval) else { return sets };
+    let has_fetched = |copy: &SetCopy| copy.seen_at >= since + interval && copy.pending_polls == 0;
+    if !daemon.copies().watched(producer).all(|(_, copy)| has_fetched(copy)) {
+        return sets;
+    }
+    let mut by_schema: BTreeMap<&str, [&str; 2]> = BTreeMap::new();
+    for (set, copy) in daemon.copies().all().filter(|(_, copy)| copy.producer == *producer && copy.is_ready) {
+        let [_, last] = by_schema.entry(&copy.schema).or_insert([set, set]);
+        *last = set;
+    }
+    sets.extend(by_schema.into_values().take(MAX_WITNESS_SCHEMAS).flatten().map(str::to_owned));
+    sets.sort();
+    sets.dedup();
+    sets
+}
+
 /// Returns the longest time that the configuration allows between two arrivals of a sampler's data on any level: the
 /// interval of the sampler's fastest plugin, plus the fetch interval of each level.
 pub(super) fn longest_arrival_interval(site: &Site) -> Duration {
     let cluster = &site.cluster;
-    let sampling_intervals = cluster.samplers.values().filter_map(|group| {
-        group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()
-    });
     let mut fetch_intervals: BTreeMap<u32, Duration> = BTreeMap::new();
     for (name, group) in &cluster.groups {
         let slowest = fetch_intervals.entry(site.relations.level_of(name)).or_default();
         *slowest = slowest_interval(&group.updaters).max(*slowest);
     }
-    fetch_intervals.into_values().fold(sampling_intervals.max().unwrap_or_default(), Duration::saturating_add)
+    fetch_intervals.into_values().fold(longest_sampling_interval(site), Duration::saturating_add)
+}
+
+/// Returns the longest time between two samples of any sampler, which is the interval of its fastest plugin.
+pub(super) fn longest_sampling_interval(site: &Site) -> Duration {
+    let cluster = &site.cluster;
+    let intervals = cluster.samplers.values().filter_map(|group| {
+        group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()
+    });
+    intervals.max().unwrap_or_default()
 }
 
 /// Returns the interval of a group's fastest updater. An `auto` updater follows the sampler and counts as zero.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::daemon::if_slow;
 use super::event::Action;
 use super::set_weights::is_weighed;
 use super::state::ClusterState;
@@ -49,8 +50,8 @@ impl SourcePublisher {
         let is_weighed = is_weighed(state, daemon);
         // When an unresponsive sampler returns, its aggregators may have to reconnect.
         let is_unresponsive = source.down.as_ref().is_some_and(DownReason::may_be_alive);
-        let may_need_reconnect =
-            !state.is_aggregator(daemon) && (is_unresponsive || self.published.contains_key(daemon));
+        let is_awaited = is_unresponsive || (source.down.is_some() && recovers_slowly(state, daemon));
+        let may_need_reconnect = !state.is_aggregator(daemon) && (is_awaited || self.published.contains_key(daemon));
         // A listening aggregator publishes its disconnected advertisers, even if there are none.
         let is_listening = state.site.group_of(daemon).is_some_and(|group| !group.listeners.is_empty());
         if !(has_subscribers || is_weighed || may_need_reconnect || is_listening || source.moved_at.is_some()) {
@@ -60,11 +61,21 @@ impl SourcePublisher {
             down: source.down.clone(),
             is_configured: has_subscribers && source.is_configured,
             services_since: if has_subscribers { source.services_since } else { None },
+            listening_since: source.listening_since,
             moved_at: source.moved_at,
             sets: if is_weighed { source.sets.clone() } else { None },
             disconnected_advertisers: source.disconnected_advertisers.clone(),
         })
     }
+}
+
+/// Returns whether a sampler's aggregators would take long to collect it again, unless they learn of its return.
+fn recovers_slowly(state: &ClusterState, sampler: &Name) -> bool {
+    let relations = &state.site.relations;
+    let mut producers =
+        relations.collected_by(sampler).iter().filter_map(|(group, name)| state.group(group)?.producers.get(name));
+    producers.any(|producer| if_slow(&producer.reconnect).is_some())
+        || state.schedule.is_fetched_slowly(relations, sampler)
 }
 
 #[cfg(test)]

@@ -24,6 +24,8 @@ const LOOKUP_TIME: Duration = Duration::from_millis(1_250);
 const MAX_SEARCH_STEPS: usize = 100;
 /// A tick counts as done this long after its time, because clocks differ by a few milliseconds.
 const TICK_DURATION: Duration = Duration::from_millis(100);
+/// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.
+pub(super) const MAX_FAST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// For each group, the ticks of all updaters that fetch its sets: its own, and those of every downstream level.
 #[derive(Debug, Default)]
@@ -45,6 +47,11 @@ impl UpdateSchedule {
         let own = relations.group_of(daemon).into_iter();
         let groups = own.chain(relations.collected_by(daemon).iter().map(|(group, _)| group));
         groups.filter_map(|group| self.groups.get(group)).flatten().copied().collect()
+    }
+
+    /// Returns whether a daemon's sets are fetched so rarely, on any level, that a recovery must not wait for a tick.
+    pub(super) fn is_fetched_slowly(&self, relations: &Relations, daemon: &Name) -> bool {
+        self.ticks_affecting(relations, daemon).iter().any(|ticks| ticks.interval() > MAX_FAST_INTERVAL)
     }
 }
 

@@ -39,13 +39,26 @@ impl Site {
         others.len() == producers.len()
     }
 
+    /// Returns whether a producer has advertised itself, and belongs to a daemon that the aggregator's group lists under
+    /// `peers`. The daemon is identified by the names of its metric sets.
+    pub fn is_former_advertiser(&self, aggregator: &Name, producer: &ObservedProducer) -> bool {
+        let Some(group) = self.relations.group_of(aggregator).filter(|_| producer.is_advertised()) else {
+            return false;
+        };
+        let is_peer = |daemon: &Name| self.relations.collected_by(daemon).iter().any(|(by, _)| by == group);
+        let mut prefixes = producer.sets.iter().filter_map(|set| set.instance.split_once('/'));
+        prefixes.any(|(prefix, _)| is_peer(&Name::from(prefix)))
+    }
+
     /// The producers of an aggregator whose daemons this cluster does not collect from there.
     fn others<'a>(&self, aggregator: &Name, producers: &'a BTreeMap<Name, ObservedProducer>) -> Vec<&'a Name> {
         let own = self.producers_of(aggregator).map(|group| &group.definitions);
         let addresses: HashSet<(&str, u16)> =
             own.into_iter().flat_map(BTreeMap::values).map(|own| (own.host.as_str(), own.port)).collect();
         let is_own = |name: &Name, found: &ObservedProducer| {
-            own.is_some_and(|own| own.contains_key(name)) || addresses.contains(&(found.host.as_str(), found.port))
+            own.is_some_and(|own| own.contains_key(name))
+                || addresses.contains(&(found.host.as_str(), found.port))
+                || self.is_former_advertiser(aggregator, found)
         };
         producers.iter().filter(|(name, found)| !is_own(name, found)).map(|(name, _)| name).collect()
     }

@@ -13,7 +13,7 @@ use super::{Name, excerpt};
 /// Its JSON is a list. A text in the list is one name. An inner list such as `["node-","9","12","-10002"]` stands for
 /// the names `node-9-10002` to `node-12-10002`: it has the text before the number, the first number, the last number,
 /// and the text after it. Numbers with leading zeros keep their width.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NameSet(BTreeSet<Name>);
 
 /// Fewer names than this are written one by one.

@@ -174,10 +174,11 @@ impl VirtualCluster {
         }
     }
 
-    /// Whether a producer is called at an address that its host no longer has, or where nobody listens.
+    /// Returns whether a producer cannot connect: its address is outdated, nobody listens there, or munged is missing.
     pub fn calls_in_vain(&self, name: &str, producer: &str, host: &str) -> bool {
         let looked_up = self.looked_up.get(&(name.to_owned(), producer.to_owned()));
         self.deaf.contains(host)
+            || self.conditions.get(name).is_some_and(|conditions| conditions.lacks_munged)
             || looked_up.is_some_and(|moves| *moves != self.moves.get(host).copied().unwrap_or_default())
     }
 

@@ -36,6 +36,9 @@ pub struct Group {
     /// The paused downstream aggregators for which handovers in the group are waiting.
     #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
     pub awaited_pauses: NameSet,
+    /// The producers that both their aggregator and a paused one are collecting.
+    #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
+    pub collected_twice: NameSet,
     /// How old the newest samples of the producers are, as an instance tells the others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ages: Vec<Aged>,

@@ -100,6 +100,11 @@ impl Examples {
         self.add(SpareAggregatorPaused { group: group(), paused: only("agg-1") }, "no spare agg-[1-3]");
         self.add(HandoversAwaitResume { group: group(), paused: only("top") }, "handovers wait agg-[1-3]");
         self.add(
+            StopsAwaitResume { group: group(), paused: only("agg-1"), producers: nodes() },
+            "stops wait agg-[1-3]",
+        );
+        self.add(StoredTwice { group: group(), paused: only("agg-1"), producers: nodes() }, "stored twice agg-[1-3]");
+        self.add(
             AggregatorAwaitsDownstream { group: group(), aggregators: agg_1(), now_ms },
             "awaits downstream agg-[1-3]",
         );

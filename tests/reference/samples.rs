@@ -124,6 +124,7 @@ fn group() -> Group {
         pinned: names(),
         disconnected: names(),
         awaited_pauses: names(),
+        collected_twice: names(),
         ages: vec![Aged { age_s: 1, producers: names() }],
         stores: names(),
         stores_unseen: true,

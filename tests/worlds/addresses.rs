@@ -169,7 +169,8 @@ fn a_host_that_aggregators_cannot_reach_after_a_move_is_reported_and_retried_for
     world.readdress(&name("sampler-1"));
     world.run_for(320 * SECOND_US);
     let missing: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
-    let is_told = missing.iter().all(|these| these.cause_key == Obstacle::AggregatorCannotConnect.key());
+    let is_told =
+        missing.iter().all(|these| these.cause_key == Obstacle::AggregatorCannotConnect { uses_munge: false }.key());
     assert!(missing.len() == 1 && is_told, "{missing:?}");
     world.run_for(3_700 * SECOND_US);
     assert_eq!(additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");

@@ -4,9 +4,10 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::cluster::AggregatorGroup;
+use maestro::ldmsd::Verb;
 use maestro::notation::Name;
 
-use super::history::{Trouble, Wrong};
+use super::history::{Sent, Trouble, Wrong};
 use super::world::{MS_US, SECOND_US, World};
 
 /// What a failure may cost: so many samples in succession that are taken each second, or those of so long a time.
@@ -15,6 +16,8 @@ const MOST_LOST: u64 = 3;
 /// and the first fetch take so long together at worst.
 const LONGEST_LOSS_AT_THE_TOP_US: u64 = 6 * SECOND_US;
 const LONGEST_LOSS_US: u64 = 4 * SECOND_US;
+/// A downstream aggregator cannot update a set for this long after the set has moved.
+pub(crate) const HANDOVER_GAP_US: u64 = 1_500 * MS_US;
 /// What else is wrong may cost samples, also so long after it has ended.
 const AFTERMATH_US: u64 = 30 * SECOND_US;
 /// A sample is on its way for at most so long beside the intervals of the updaters.
@@ -139,7 +142,10 @@ impl World {
         let failures = failing.iter().filter(|(daemon, begins)| **begins && carries(daemon));
         // Nobody can have a level fetch quickly what moves while maestro does not reach it.
         let moved = if is_out_of_reach { MOST_LOST } else { 0 };
-        Some(failures.map(|(daemon, _)| most_of(daemon)).sum::<u64>() + moved + steps_behind(levels))
+        let is_stop = |sent: &Sent| sent.command.verb == Verb::PrdcrStop && sent.at_us <= to_us;
+        let has_handover = step_us < SECOND_US && self.history.commands_since(from_us).any(is_stop);
+        let handed_over = if has_handover { HANDOVER_GAP_US / step_us } else { 0 };
+        Some(failures.map(|(daemon, _)| most_of(daemon)).sum::<u64>() + moved + handed_over + steps_behind(levels))
     }
 }
 

@@ -8,6 +8,8 @@ use maestro::facts::catalog::events::balancing::HandoverStarted;
 use maestro::facts::catalog::events::daemons::CommandAccepted;
 use maestro::facts::catalog::{daemon_settings, daemons, metric_sets, storage};
 use maestro::facts::{ClusterEvent, Code, Condition};
+use maestro::ldmsd::Verb;
+use maestro::ldmsd::observation::ProducerState;
 use maestro::notation::Name;
 
 use super::agent::PROBE_DEADLINE_US;
@@ -112,8 +114,14 @@ impl World {
             if is_silent || !self.history.undisturbed_since(&source, now_us - DEAD_CONNECTIONS_END_US) {
                 continue;
             }
-            // A producer that cannot connect delivers nothing, and is re-created to refresh its address.
-            if self.network.calls_in_vain(self.host(aggregator), producer, self.host(&source)) {
+            // A producer without a connection delivers nothing. It is restarted, or re-created to refresh its address.
+            let state = self.producers_on(aggregator).get(producer).map(|found| found.state);
+            if state == Some(ProducerState::Disconnected)
+                || self.network.calls_in_vain(self.host(aggregator), producer, self.host(&source))
+            {
+                continue;
+            }
+            if self.may_look_up_twice(aggregator, &source) {
                 continue;
             }
             // On the development line, the connections to a daemon that several groups collect from wear out.
@@ -144,6 +152,16 @@ impl World {
                 self.violation(format!("{producer} is stopped on {aggregator} while nobody else collects it"));
             }
         }
+    }
+
+    /// Returns whether `upstream` is giving up producers so soon after it or `downstream` has started one that
+    /// `downstream` may have looked their sets up on both owners. maestro then disconnects the two for the handover.
+    fn may_look_up_twice(&self, downstream: &Name, upstream: &Name) -> bool {
+        let mut recent = self.history.commands_since(self.now_us() - self.slowest_us() - DEAD_CONNECTIONS_END_US);
+        let has_started = recent
+            .any(|sent| sent.command.verb == Verb::PrdcrStartRegex && [downstream, upstream].contains(&&sent.daemon));
+        has_started
+            && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| moving.from == *upstream)
     }
 
     /// Whether samples of a producer have reached an aggregator just now.
@@ -217,11 +235,14 @@ impl World {
         let others: Vec<Name> = config.aggregators.iter().filter(|other| *other != hung).cloned().collect();
         let undisturbed =
             |other: &Name| self.history.undisturbed_since(other, quiet_us) && !self.slow.contains_key(other);
+        // With long intervals, the verdict also needs a working aggregator downstream.
         let applies = self.history.maestro_started_us < hung_us
             && self.is_maestro_up()
             && self.history.disturbed_us.get(hung) == Some(&hung_us)
             && self.history.configured_us < quiet_us
-            && others.iter().all(undisturbed);
+            && others.iter().all(undisturbed)
+            && (self.slowest_us() <= 2 * SECOND_US
+                || self.history.disturbed_us.values().all(|at_us| *at_us <= hung_us));
         if !applies {
             return;
         }
@@ -230,7 +251,8 @@ impl World {
             let collected = self.collected_on(other);
             running.extend(collected.into_iter().map(|name| whole_of(&name).map_or(name, |(whole, _)| whole)));
         }
-        let could_run = config.producers.values().filter(|producer| self.is_well(&producer.daemon));
+        let has_been_well = |daemon: &Name| self.is_well(daemon) && self.history.undisturbed_since(daemon, hung_us);
+        let could_run = config.producers.values().filter(|producer| has_been_well(&producer.daemon));
         let missing: Vec<&Name> =
             could_run.map(|producer| &producer.name).filter(|name| !running.contains(*name)).collect();
         if !missing.is_empty() {

@@ -115,7 +115,7 @@ fn producers_wait_for_an_aggregator_that_is_not_paused() {
 }
 
 /// Returns the status as operators see it.
-fn joined_status(world: &World) -> Status {
+pub(crate) fn joined_status(world: &World) -> Status {
     let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
     Status { maestros: vec![maestro], ..world.status() }.join(Vec::new(), &world.cluster)
 }

@@ -5,6 +5,7 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
+use super::departures::Departure;
 use crate::controller::view::Outage;
 use crate::desired::DaemonRecord;
 use crate::notation::{Name, NameSet};
@@ -27,6 +28,10 @@ pub struct DaemonEntry {
     pub record: DaemonRecord,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub down: Option<Outage>,
+    /// Set for an aggregator that has left the configuration. Older releases ignore this field, report the
+    /// removal again, and delete the entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left: Option<Departure>,
 }
 
 impl Deref for DaemonEntry {
@@ -93,7 +98,7 @@ mod tests {
             for (_, value) in values.iter().filter(|(key, _)| key.starts_with("daemons/")) {
                 let record: DaemonRecord = serde_json::from_str(&value.to_string()).unwrap();
                 let mut entry: DaemonEntry = serde_json::from_str(&value.to_string()).unwrap();
-                assert_eq!(entry, DaemonEntry { record: record.clone(), down: None });
+                assert_eq!(entry, DaemonEntry { record: record.clone(), down: None, left: None });
 
                 entry.down = Some(Outage { since_ms: 7, is_older: true });
                 let written = serde_json::to_string(&entry).unwrap();

@@ -1,12 +1,15 @@
 //! Finds the advertisers that must be restarted, because their aggregators have no connection to the daemon.
 //!
 //! Such an advertiser may still report that it is connected, so only the aggregator's side reveals the problem.
+//! An advertiser that knows that it is disconnected is restarted once, if its `reconnect` interval is long.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::slow_reconnects::if_slow;
 use crate::controller::view::{DaemonView, ProducerView};
 use crate::desired::Site;
+use crate::ldmsd::observation::{Observation, ProducerState};
 use crate::notation::{MonoTime, Name};
 
 /// An aggregator that has accepted an advertisement is known to be connected within this time.
@@ -19,15 +22,38 @@ pub(super) struct AdvertiserHealth {
     disconnected_since: BTreeMap<Name, MonoTime>,
     /// The aggregators that have closed the advertiser's connection, because it was dead.
     closed_by: BTreeSet<Name>,
+    /// The advertisers that may be waiting for a long `reconnect` interval, each with the time of that suspicion.
+    to_check: BTreeMap<Name, MonoTime>,
 }
 
 impl AdvertiserHealth {
     /// Sets the aggregators to which the daemon has advertised itself, and which have no connection to it.
-    pub(super) fn set_disconnected(&mut self, aggregators: BTreeSet<Name>, now: MonoTime) {
+    pub(super) fn set_disconnected(&mut self, site: &Site, daemon: &Name, aggregators: BTreeSet<Name>, now: MonoTime) {
         self.disconnected_since.retain(|aggregator, _| aggregators.contains(aggregator));
         for aggregator in aggregators {
-            self.disconnected_since.entry(aggregator).or_insert(now);
+            if !self.disconnected_since.contains_key(&aggregator) {
+                self.request_check(site, daemon, &aggregator, now);
+                self.disconnected_since.insert(aggregator, now);
+            }
         }
+    }
+
+    /// Requests a poll of the advertisers to an aggregator that reconnect slowly. Returns whether there are any.
+    pub(super) fn request_check(&mut self, site: &Site, daemon: &Name, aggregator: &Name, now: MonoTime) -> bool {
+        let mut has_any = false;
+        for (advertiser, wanted) in site.advertisers.get(daemon).into_iter().flatten() {
+            let target = site.relations.aggregator_at(&wanted.target.host, wanted.target.port);
+            if target == Some(aggregator) && if_slow(&wanted.reconnect).is_some() {
+                self.to_check.insert(advertiser.clone(), now);
+                has_any = true;
+            }
+        }
+        has_any
+    }
+
+    /// Returns the advertisers whose state must be polled soon.
+    pub(super) fn to_check(&self) -> impl Iterator<Item = &Name> {
+        self.to_check.keys()
     }
 
     pub(super) fn on_daemon_up(&mut self) {
@@ -49,11 +75,26 @@ impl AdvertiserHealth {
     }
 
     /// Returns the advertisers to stop. They remain configured, so they are started again once they have stopped.
-    pub(super) fn select_restarts(&mut self, site: &Site, daemon: &Name, view: &DaemonView) -> Vec<Name> {
+    pub(super) fn select_restarts(
+        &mut self,
+        site: &Site,
+        daemon: &Name,
+        view: &DaemonView,
+        observed: &Observation,
+    ) -> Vec<Name> {
         let mut restarts = Vec::new();
         for (advertiser, since) in self.disconnected(site, daemon) {
             if view.producers.get(advertiser).is_some_and(|advertiser| is_rejected(advertiser, since)) {
                 restarts.push(advertiser.clone());
+            }
+        }
+        for (advertiser, since) in std::mem::take(&mut self.to_check) {
+            let Some(report) = view.producers.get(&advertiser) else { continue };
+            let state = observed.producers.get(&advertiser).map(|observed| observed.state);
+            if report.seen_at <= Some(since) {
+                self.to_check.insert(advertiser, since);
+            } else if state == Some(ProducerState::Disconnected) {
+                restarts.push(advertiser);
             }
         }
         // A closed connection is remembered until its advertiser has stopped.

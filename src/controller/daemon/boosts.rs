@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::cluster::whole_of;
 use crate::cluster::{SetMatch, Updater};
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
@@ -47,6 +48,8 @@ struct Boost {
     is_bulk_start: bool,
     /// The number of producers that had a ready set when the boost was last due to end.
     ready_producers: Option<usize>,
+    /// The boost is not limited to some sets by name.
+    has_all_sets: bool,
 }
 
 /// An updater from the configuration.
@@ -94,6 +97,34 @@ impl Boosts {
         }
     }
 
+    /// Like [`Self::add`], for sets that have come back. A large batch ticks no faster than a bulk start.
+    pub(super) fn add_batch(
+        &mut self,
+        updaters: &[Updater],
+        producers: BTreeSet<Name>,
+        sets: &BTreeMap<String, String>,
+        offered: usize,
+        now: Now,
+    ) {
+        if producers.is_empty() {
+            return;
+        }
+        let first = self.active.len();
+        self.add(updaters, producers, sets, Some(offered), now);
+        let set_count = if sets.is_empty() { offered } else { sets.len() };
+        if set_count > MAX_NAMED_SETS {
+            for boost in &mut self.active[first..] {
+                boost.config.interval_us = boost.config.interval_us.max(micros(MIN_BULK_INTERVAL).cast_signed());
+            }
+        }
+    }
+
+    /// Returns whether a boost fetches all sets of a producer until a given time.
+    pub(super) fn covers(&self, producer: &Name, until: MonoTime) -> bool {
+        let has_producer = |boost: &&Boost| boost.has_all_sets && boost.config.producers.contains(producer);
+        self.active.iter().filter(has_producer).any(|boost| boost.ends_at >= until)
+    }
+
     /// Adds a boost for producers that have the same regular updaters, unless it would gain nothing.
     fn add_one(
         &mut self,
@@ -111,7 +142,8 @@ impl Boosts {
         if named.is_empty() && !sets.is_empty() {
             return;
         }
-        if named.len() > MAX_NAMED_SETS {
+        // A share must not fetch the sets of the other shares.
+        if named.len() > MAX_NAMED_SETS && producers.iter().all(|producer| whole_of(producer).is_none()) {
             named.clear();
         }
         let expected_sets = offered.unwrap_or(producers.len() * ASSUMED_SETS_PER_PRODUCER).max(named.len());
@@ -132,6 +164,7 @@ impl Boosts {
             has_started: false,
             is_bulk_start,
             ready_producers: None,
+            has_all_sets: named.is_empty(),
         });
     }
 

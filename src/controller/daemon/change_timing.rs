@@ -116,7 +116,11 @@ impl Reconciler {
 
     fn may_have_unreported_sets(&self, producer: &Name, now: Now) -> bool {
         let Some(view) = self.view.producers.get(producer) else { return false };
-        let has_no_sets = matches!(view.state(), CollectionState::Connecting | CollectionState::NoSets);
+        let has_no_sets = match view.state() {
+            // A restart is requested only on a recent report.
+            CollectionState::Connecting => !self.reconnections.is_restarting(producer),
+            state => state == CollectionState::NoSets,
+        };
         has_no_sets && now.mono < view.unready_since + FIRST_SETS_TIMEOUT
     }
 }

@@ -64,7 +64,12 @@ impl Reconciler {
         let is_advertised =
             |name: &Name| self.observed.producers.get(name).is_some_and(|producer| producer.is_advertised());
         objects.producers.retain(|name| !is_advertised(name));
-        objects.advertisers.extend(self.advertisers.select_restarts(site, &self.target.daemon, &self.view));
+        objects.advertisers.extend(self.advertisers.select_restarts(
+            site,
+            &self.target.daemon,
+            &self.view,
+            &self.observed,
+        ));
         objects
     }
 

@@ -31,5 +31,7 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) disconnected_aggregators: BTreeSet<Name>,
     /// The daemon's producers whose hosts have changed address and whose daemons are down.
     pub(in crate::controller) moved_and_down: BTreeSet<Name>,
+    /// The daemon's producers that are waiting for their next attempt to connect, although their daemons are up.
+    pub(in crate::controller) disconnected_and_up: Vec<Name>,
     pub(in crate::controller) now: Now,
 }

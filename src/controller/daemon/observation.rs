@@ -81,7 +81,11 @@ impl Reconciler {
         outcome.sets_deleted += after.map_or(0, |after| before.ready.saturating_sub(after.ready));
         let after = after.unwrap_or_default();
         outcome.set_count_changed |= after.offered != before.offered;
-        if after.is_connected && !before.is_connected {
+        let has_connected = after.is_connected && !before.is_connected;
+        if has_connected || (before.ready > 0 && after.ready == 0) {
+            self.returns.expect_sets(&name);
+        }
+        if has_connected {
             outcome.connected.push(name);
         }
     }

@@ -1,5 +1,7 @@
 //! The results of a reconciler, which the controller applies.
 
+use std::collections::BTreeMap;
+
 use crate::agent::{DownReason, FailureKind, Order};
 use crate::arrival::NewSample;
 use crate::controller::finding::Finding;
@@ -20,6 +22,8 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) source_changed: bool,
     /// The daemon has applied or refused the changes in flight.
     pub(in crate::controller) order_completed: bool,
+    /// The aggregator accepts advertisements from now on.
+    pub(in crate::controller) has_begun_listening: bool,
     /// The number of ready metric sets that have disappeared from producers that are still to be collected.
     pub(in crate::controller) sets_deleted: usize,
     /// The producers to which the daemon has connected since the previous report.
@@ -62,6 +66,8 @@ pub(in crate::controller) struct ReconcileOutcome {
     pub(in crate::controller) needs_replan: bool,
     /// Something has changed that the downstream aggregators must know.
     pub(in crate::controller) source_changed: bool,
+    /// The schemas of the metric sets that have come back, by set name. The downstream aggregators must boost them.
+    pub(in crate::controller) returned_sets: BTreeMap<String, String>,
     /// All current findings of the daemon; `None` while it is changing, so that the previous findings stand.
     pub(in crate::controller) findings: Option<Vec<Finding>>,
     /// Set if no change is due, so that the checkpoint can record the daemon.

@@ -50,13 +50,14 @@ impl Reconciler {
     /// progress of producers.
     pub(super) fn poll(&mut self, site: &Site, assignment: &Assignment, outcome: &mut ReconcileOutcome, now: Now) {
         let mut awaited = self.stopping_or_reconnecting_producers();
-        let is_restarting = !awaited.is_empty();
+        let is_restarting = !awaited.is_empty() || self.advertisers.to_check().next().is_some();
         awaited.extend(assignment.awaited.iter().cloned());
         let is_at_rest = awaited.is_empty();
         outcome.checkpoint = Some(if is_at_rest { Activity::AtRest } else { Activity::Busy });
         awaited.extend(self.unready_producers().cloned());
         awaited.extend(self.advertisers.disconnected(site, self.name()).map(|(advertiser, _)| advertiser.clone()));
 
+        awaited.extend(self.advertisers.to_check().cloned());
         let step = if let Some(scope) = self.refresh.take_due(now.mono) {
             PollStep::Query(scope)
         } else {
@@ -64,6 +65,8 @@ impl Reconciler {
                 RESTART_POLL_INTERVAL
             } else if is_at_rest && !self.awaits_sets {
                 UNREADY_POLL_INTERVAL
+            } else if self.awaits_news_between_ticks(assignment) {
+                self.handover_poll_interval(site, now).min(UNREADY_POLL_INTERVAL)
             } else {
                 self.handover_poll_interval(site, now)
             };
@@ -79,9 +82,24 @@ impl Reconciler {
         outcome.requeue_by(self.refresh.next_deadline());
     }
 
+    /// Returns whether the plan waits for a producer to connect, or for a first report about it. Unlike a lookup, that
+    /// does not depend on a tick.
+    fn awaits_news_between_ticks(&self, assignment: &Assignment) -> bool {
+        let mut awaited = assignment.awaited.iter().filter_map(|producer| self.view.producers.get(producer));
+        awaited.any(|view| {
+            view.seen_at < Some(self.assigned_at)
+                || matches!(view.state(), CollectionState::Connecting | CollectionState::NoSets)
+        })
+    }
+
     fn stopping_or_reconnecting_producers(&self) -> BTreeSet<Name> {
         let stopping = self.observed.producers.iter().filter(|(_, producer)| producer.state == ProducerState::Stopping);
-        stopping.map(|(name, _)| name).chain(self.reconnections.producers()).cloned().collect()
+        stopping
+            .map(|(name, _)| name)
+            .chain(self.reconnections.producers())
+            .chain(self.slow_reconnects.producers())
+            .cloned()
+            .collect()
     }
 
     /// Returns the producers to poll because they have no ready set. Of too many, selects those polled longest ago.

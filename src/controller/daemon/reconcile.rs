@@ -20,7 +20,7 @@ impl Reconciler {
     /// The caller passes the returned order through [`Reconciler::dispatch`] before sending it.
     pub(in crate::controller) fn reconcile(&mut self, context: ReconcileContext<'_>) -> ReconcileOutcome {
         let ReconcileContext { site, schedule, plugin_stats, is_weighed, is_paused, now, .. } = context;
-        self.advertisers.set_disconnected(context.disconnected_aggregators, now.mono);
+        self.advertisers.set_disconnected(site, &self.target.daemon, context.disconnected_aggregators, now.mono);
         self.moved_hosts.set_down(context.moved_and_down);
         let mut outcome = ReconcileOutcome::default();
         let Some(assignment) = self.assignment.clone() else { return outcome };
@@ -33,7 +33,10 @@ impl Reconciler {
             self.resync_after_drift(site, &mut outcome, now);
         }
         self.expire_conflict(&mut outcome, now);
+        let to_restart = if is_paused { Vec::new() } else { context.disconnected_and_up };
+        self.restart_disconnected(site, to_restart, now.mono);
         self.advance_reconnections(&assignment);
+        self.boost_returned(site, schedule, &assignment, &mut outcome, now);
 
         let config = self.desired_state(site, &assignment, plugin_stats, &mut outcome, now);
         self.sampling.set_plugins(samplers(&config, self.numbering), now.mono);

@@ -52,12 +52,19 @@ impl Stage {
 impl Reconnections {
     /// Restarts a producer if it turns out to be connected, because its services were enabled only at `since`.
     pub(super) fn request_check(&mut self, producer: Name, since: MonoTime) {
-        self.pending.insert(producer, Stage::Checking { since });
+        // A restart that is under way makes a new connection anyway.
+        if !self.is_restarting(&producer) {
+            self.pending.insert(producer, Stage::Checking { since });
+        }
     }
 
-    /// Restarts a producer whose connection is dead.
+    /// Restarts a producer whose connection is dead, or whose next attempt to connect is too far off.
     pub(super) fn request_restart(&mut self, producer: Name) {
         self.pending.insert(producer, Stage::Stopping);
+    }
+
+    pub(super) fn is_restarting(&self, producer: &Name) -> bool {
+        self.pending.get(producer) == Some(&Stage::Stopping)
     }
 
     /// Returns the producers whose state must be polled.

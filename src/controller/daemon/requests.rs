@@ -12,12 +12,13 @@ use crate::notation::{MonoTime, Name, NameSet, Now, Shared};
 
 impl Reconciler {
     /// Sets a new assignment. It bypasses the backoffs that could delay a failover.
-    pub(in crate::controller) fn assign(&mut self, assignment: Arc<Assignment>) {
+    pub(in crate::controller) fn assign(&mut self, assignment: Arc<Assignment>, now: MonoTime) {
         let has_same_producers = self.assignment.as_ref().is_some_and(|current| current.gives_the_same_as(&assignment));
         if !has_same_producers {
             self.retries.on_desired_state_changed();
         }
         self.assignment = Some(assignment);
+        self.assigned_at = now;
         self.view.in_sync = false;
         self.conflicts.arm_bypass();
     }
@@ -75,6 +76,11 @@ impl Reconciler {
     /// Records that an aggregator has closed a dead connection from this daemon's advertiser.
     pub(in crate::controller) fn on_disconnected_by(&mut self, aggregator: &Name) {
         self.advertisers.on_closed_by(aggregator.clone());
+    }
+
+    /// Records that an aggregator has begun to accept advertisements. Returns whether the daemon needs reconciling.
+    pub(in crate::controller) fn on_aggregator_listening(&mut self, site: &Site, aggregator: &Name, now: Now) -> bool {
+        self.is_up() && self.advertisers.request_check(site, &self.target.daemon, aggregator, now.mono)
     }
 
     /// Records that the host of a producer lost an address `age` ago.

@@ -10,6 +10,7 @@ use crate::controller::state::ClusterState;
 use crate::controller::view::Flow;
 use crate::desired::Assignment;
 use crate::ldmsd::Verb;
+use crate::notation::MonoTime;
 
 const AGGREGATOR: &str = "a-1";
 const PRODUCER: &str = "s-1-ep";
@@ -22,7 +23,8 @@ fn aggregator(state: &mut ClusterState) -> &mut Reconciler {
 fn with_missing_producer() -> ClusterState {
     let mut state = two_levels();
     bring_up(&mut state, AGGREGATOR, &[], 1);
-    aggregator(&mut state).assign(Arc::new(Assignment { started: [name(PRODUCER)].into(), ..Assignment::default() }));
+    aggregator(&mut state)
+        .assign(Arc::new(Assignment { started: [name(PRODUCER)].into(), ..Assignment::default() }), MonoTime::ORIGIN);
     state
 }
 
@@ -32,7 +34,7 @@ fn with_producer_to_stop(stuck_polls: u32) -> ClusterState {
     bring_up(&mut state, AGGREGATOR, &[PRODUCER], 1);
     set_flow(&mut state, AGGREGATOR, PRODUCER, Flow { stuck_polls, ..Flow::default() });
     let assignment = Assignment { stopped: [name(PRODUCER)].into(), has_all: true, ..Assignment::default() };
-    aggregator(&mut state).assign(Arc::new(assignment));
+    aggregator(&mut state).assign(Arc::new(assignment), MonoTime::ORIGIN);
     state
 }
 
@@ -79,6 +81,7 @@ fn paused_daemon_gets_no_changes_and_is_not_in_sync() {
         is_paused: true,
         disconnected_aggregators: BTreeSet::new(),
         moved_and_down: BTreeSet::new(),
+        disconnected_and_up: Vec::new(),
         now: at(2),
     };
     let outcome = state.daemons.get_mut(&name(AGGREGATOR)).unwrap().reconcile(context);

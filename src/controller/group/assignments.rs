@@ -7,7 +7,7 @@ use super::standbys;
 use super::state::{GroupState, HandoverKey};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, Health, ProducerView};
-use crate::desired::Assignment;
+use crate::desired::{Assignment, is_shared};
 use crate::notation::{MonoTime, Name};
 
 /// In a group of up to this size, every producer is added to every aggregator, running or not, as in the Python
@@ -34,6 +34,7 @@ pub(super) fn build(
         add_standbys(&mut assignments, state);
     }
     stop_disconnected(&mut assignments, context);
+    stop_former_advertisers(&mut assignments, context);
     assignments
 }
 
@@ -127,18 +128,47 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
     }
 }
 
+/// Stops the advertised producers of daemons that the group now lists under `peers`. They hold the metric sets that the
+/// configured producers need.
+fn stop_former_advertisers(assignments: &mut Assignments, context: PlanContext<'_>) {
+    if !context.group.listeners.is_empty() {
+        return;
+    }
+    for (aggregator, assignment) in assignments {
+        // On a shared aggregator, the producer may belong to the other cluster.
+        let Some(observed) = context.views.observed(aggregator).filter(|observed| !is_shared(observed)) else {
+            continue;
+        };
+        let producers = context.views.up(aggregator).into_iter().flat_map(|view| &view.producers);
+        for (name, _) in producers.filter(|(_, view)| view.is_advertised && view.is_started) {
+            if observed
+                .producers
+                .get(name)
+                .is_some_and(|producer| context.site.is_former_advertiser(aggregator, producer))
+            {
+                assignment.advertised.insert(name.clone());
+                assignment.stopped.insert(name.clone());
+            }
+        }
+    }
+}
+
 /// Returns whether `producer` stands for a hung upstream aggregator that has been replaced, and must stay stopped until
 /// that aggregator responds again and has stopped its leftover producers.
 ///
 /// While the connection exists, `collector` keeps its stale copies of the metric sets and rejects the copies from the
-/// aggregators that have taken over. That holds for the previous owner in a handover, too. A running
-/// producer is stopped only when its fetch is confirmed to be stuck. A stopped producer stays stopped, because a new
-/// connection to an unresponsive host can be neither used nor closed.
+/// aggregators that have taken over. That holds for the previous owner in a handover, too. A producer with ready sets
+/// is stopped only when its fetch is confirmed to be stuck. A stopped producer stays stopped, because a new connection
+/// to an unresponsive host can be neither used nor closed.
 pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, collector: &Name) -> bool {
     let is_replaced = !context.replaced.is_empty()
         && context.group.producers.get(producer).is_some_and(|producer| context.replaced.contains(&producer.daemon));
     let is_stuck = |view: &ProducerView| view.state() == CollectionState::Stuck { is_confirmed: true };
-    is_replaced && context.views.running(collector, producer).is_none_or(is_stuck)
+    // A lookup that hangs also holds the name of its set.
+    let has_no_ready_sets =
+        |view: &ProducerView| matches!(view.state(), CollectionState::NoSets | CollectionState::NotReady);
+    is_replaced
+        && context.views.running(collector, producer).is_none_or(|view| is_stuck(view) || has_no_ready_sets(view))
 }
 
 /// Returns whether a share must wait because its whole producer still runs on the same aggregator. A daemon has each

@@ -24,7 +24,7 @@ impl GroupPlanner {
     /// Returns the input of the placement algorithm.
     pub(in crate::controller) fn situation(&self, context: PlanContext<'_>) -> Situation {
         let producers = placeable_producers(context);
-        let candidates = self.eligibility.candidates(context, self.placed_at);
+        let candidates = self.eligibility.candidates(&self.state, context, self.placed_at);
         let has_weights = |placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT || are_weights_known(context);
         let may_balance = !context.is_weighed || self.placed_at.is_some_and(has_weights);
         Situation {

@@ -177,7 +177,7 @@ impl<'a> Diagnosis<'a> {
                 Some(Obstacle::DuplicateSets)
             }
             (Some(Producer { daemon, .. }), Why::NotConnected) if is_lasting && context.views.is_up(daemon) => {
-                Some(Obstacle::AggregatorCannotConnect)
+                Some(Obstacle::AggregatorCannotConnect { uses_munge: context.source_uses_munge(name) })
             }
             (_, Why::NoSets | Why::Stale) if is_paused() => Some(Obstacle::DaemonPaused),
             _ => None,

@@ -17,17 +17,16 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::balancer::load_of;
+use super::standbys;
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
+use crate::controller::daemons::collectors;
 use crate::controller::drains::DrainCause;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
-use crate::controller::update_schedule::slowest_interval;
+use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval};
 use crate::facts::catalog::events::balancing::{HandoverCause, HandoverStarted};
 use crate::facts::{ClusterEvent, Moving};
 use crate::notation::{MonoTime, Name, Now};
 
-/// If sets are fetched less often than this, a new owner first fetches them with a temporary fast updater. Otherwise
-/// the second tick of its regular updaters comes soon enough.
-const MAX_UNBOOSTED_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of sets that one temporary updater can fetch in time.
 const MAX_BOOSTED_SETS: usize = 5_000;
 /// How long a producer that has been started may take to have ready sets.
@@ -39,9 +38,10 @@ const PAUSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// aggregator has recovered or the producer was started manually. A producer that is collecting there is stopped only
 /// when its owner is ready.
 pub(super) fn find_misplaced(state: &mut GroupState, context: PlanContext<'_>) {
+    let has_standbys = standbys::are_enabled(context);
     for (aggregator, daemon) in context.up() {
         for (producer, view) in daemon.producers.iter().filter(|(_, view)| view.is_started) {
-            let is_standby = view.is_idle && state.standbys.get(producer) == Some(aggregator);
+            let is_standby = has_standbys && view.is_idle && state.standbys.get(producer) == Some(aggregator);
             let belongs_elsewhere = match state.owners.get(producer) {
                 Some(owner) => owner != aggregator,
                 None => is_split(context.group, producer),
@@ -89,6 +89,10 @@ pub(super) fn change_owners(
                 failovers.add(&from, &to, &producer);
             }
             Some(from) => {
+                if let Some(until) = avoided_until(state, context, &producer, &from, &to) {
+                    outcome.requeue_by(until);
+                    continue;
+                }
                 if postpone_if_needed(state, context, &producer, &from, outcome) {
                     continue;
                 }
@@ -106,8 +110,9 @@ pub(super) fn change_owners(
     }
     fail_over_interrupted_handovers(state, context, &mut failovers);
 
-    if is_boosted {
-        // No aggregator has the sets of these producers yet, and the regular updaters would need two ticks.
+    // The regular updaters would need two ticks for the sets of a starting group. Later, each aggregator boosts new
+    // sets in batches.
+    if slowest_interval(&context.group.updaters) > MAX_FAST_INTERVAL && !state.has_delivered {
         outcome.moved.extend(first_starts.into_grouped().map(|moving| (MovePhase::Starting, moving)));
     }
     for moving in handovers.into_grouped() {
@@ -120,9 +125,27 @@ pub(super) fn change_owners(
     failovers.into_grouped().collect()
 }
 
-/// Returns whether the group's updaters are so slow that a new owner needs a temporary fast one.
+/// Returns whether a new owner first fetches the sets with a temporary fast updater. That is necessary if the group's
+/// updaters are slow. It also shortens the period in which both owners receive the streams and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
-    slowest_interval(&context.group.updaters) > MAX_UNBOOSTED_INTERVAL
+    // On the development branch, a storing aggregator can crash if it stops another producer during a boost.
+    let is_fragile = |(name, _)| context.views.observed(name).is_some_and(|observed| observed.development_line);
+    let is_safe = || context.group.stores.is_empty() || !context.up().any(is_fragile);
+    slowest_interval(&context.group.updaters) > MAX_FAST_INTERVAL
+        || (!context.group.subscriptions.is_empty() && is_safe())
+}
+
+/// Returns until when a move is not worth trying, because `to` has recently failed to collect a producer. A drain, and
+/// a return to the producer's home, are always tried.
+fn avoided_until(
+    state: &GroupState,
+    context: PlanContext<'_>,
+    producer: &Name,
+    from: &Name,
+    to: &Name,
+) -> Option<MonoTime> {
+    let until = *state.avoided.get(to)?;
+    (state.homes.get(producer) != Some(to) && !context.drains.is_drained(from)).then_some(until)
 }
 
 /// Returns whether a producer must stay on `from` for now. If the wait has a known end, requests a plan for that time.
@@ -139,12 +162,27 @@ fn postpone_if_needed(
     if context.views.running(from, producer).is_some() && awaits_pause(state, context, from, outcome) {
         return true;
     }
+    if must_finish_handover(state, context, producer, from) {
+        return true;
+    }
     if let Some(until) = held_until(state, context, producer, from).or(context.handovers_blocked_until) {
         outcome.requeue_by(until);
         return true;
     }
     // More handovers start when some of the current ones have finished.
     state.handovers.len() >= context.settings.max_handovers
+}
+
+/// Returns whether a producer's handover to `owner` must finish before the producer moves again. A downstream
+/// aggregator with LDMS 4.4 still fetches from the previous owner, and stops updating a set if `owner` withdraws a set
+/// of the same name ([`crate::ldmsd::operations::moving`]).
+fn must_finish_handover(state: &GroupState, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
+    let is_v44 = |(downstream, _)| context.views.up(downstream).is_some_and(|view| view.is_v44);
+    let is_pending =
+        |from: &Name| state.handovers.get(&HandoverKey::new(producer, from)).is_some_and(|each| each.is_planned);
+    collectors(context.site, owner).any(is_v44)
+        && context.views.running(owner, producer).is_some_and(|view| view.ready > 0)
+        && context.group.aggregators.iter().any(is_pending)
 }
 
 /// Returns whether handovers from an aggregator must wait because an aggregator downstream is paused, and records that.
@@ -212,6 +250,7 @@ fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) 
         cause: cause_of(state, context, moving),
         load: context.is_weighed.then(|| load_of(context, &moving.producers)),
         is_paused: context.drains.is_paused(&moving.to),
+        has_subscriptions: !context.group.subscriptions.is_empty(),
     }
     .into()
 }

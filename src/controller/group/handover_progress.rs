@@ -11,7 +11,7 @@ use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{slowest_interval, until_best_handover};
-use crate::controller::view::ProducerView;
+use crate::controller::view::{CollectionState, ProducerView};
 use crate::facts::Moving;
 use crate::facts::catalog::events::balancing::{HandoverComplete, HandoverFailed};
 use crate::ldmsd::observation::ObservedProducer;
@@ -61,6 +61,10 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
     for (key, step) in steps {
         let is_planned = state.handovers.get(&key).is_some_and(|handover| handover.is_planned);
         let is_ending = matches!(step, Step::DisconnectDownstream | Step::Stop);
+        // The time of the stop, and the boosts that follow it, are chosen when the previous owner is resumed.
+        if is_ending && context.drains.is_paused(&key.from) {
+            continue;
+        }
         if is_planned && is_ending && awaits_pause(state, context, &key.from, outcome) {
             continue;
         }
@@ -87,8 +91,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
         }
     }
     for moving in to_report.into_grouped() {
-        let is_paused = context.drains.is_paused(&moving.from);
-        outcome.facts.push(HandoverComplete { group: context.name.clone(), moving, is_paused }.into());
+        outcome.facts.push(HandoverComplete { group: context.name.clone(), moving }.into());
     }
     outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
 }
@@ -155,7 +158,7 @@ fn next_step(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey, ha
     if previous.seen_at < Some(handover.since) {
         return Step::WaitUntil(pending.deadline());
     }
-    if !previous.state().is_ready() {
+    if !previous.state().is_ready() || previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
         // The previous owner collects nothing, so no sample can be lost.
         return Step::Stop;
     }
@@ -198,6 +201,9 @@ impl PendingHandover<'_> {
         let from = &self.key.from;
         // A report from before the handover does not count: the new owner may have been stopping the producer then.
         let view = context.views.running(owner, successor).filter(|view| view.seen_at >= Some(self.handover.since))?;
+        if matches!(view.state(), CollectionState::Stuck { .. }) {
+            return None;
+        }
         match context.share(successor) {
             // A daemon has each set only once, so a share can do no more than connect while its whole producer runs on
             // the same aggregator. It then counts as having always been ready. If the whole producer runs on several
@@ -250,13 +256,21 @@ impl PendingHandover<'_> {
     /// Returns the first time, from now on, at which the new owner has updated the sets and no boost is running
     /// downstream.
     fn earliest_stop(&self, ready_since: MonoTime) -> MonoTime {
-        let earliest = self.first_update_at(ready_since).max(self.context.now.mono);
+        let context = self.context;
+        let mut earliest = self.first_update_at(ready_since).max(context.now.mono);
+        // With long intervals, sets that have only just appeared on the previous owner are boosted, too.
+        if self.handover.is_planned && context.schedule.is_fetched_slowly(&context.site.relations, &self.key.from) {
+            earliest = earliest.max(self.previous.ready_since + DOWNSTREAM_BOOST_DURATION);
+        }
         self.state.boosted.get(&self.key.producer).map_or(earliest, |boosted_until| earliest.max(*boosted_until))
     }
 
     /// Returns when the new owner will have updated the sets once.
     fn first_update_at(&self, ready_since: MonoTime) -> MonoTime {
         let handover = self.handover;
+        if !handover.is_planned && self.have_successors_samples() {
+            return ready_since + boosted_update_delay();
+        }
         // Sets that the new owner has kept through an outage of its own are trusted no more than those of a new
         // connection.
         let start = if handover.is_planned { ready_since.max(handover.since) } else { ready_since };
@@ -266,6 +280,13 @@ impl PendingHandover<'_> {
         } else {
             start + regular_update_delay(self.context)
         }
+    }
+
+    /// Returns whether a survey has shown a sample of the producer, or of each of its shares, on the new owner.
+    fn have_successors_samples(&self) -> bool {
+        let successors = self.state.successors(self.context.group, &self.key.producer);
+        let mut views = successors.iter().map(|(successor, owner)| self.context.views.running(owner, successor));
+        views.all(|view| view.is_some_and(|view| view.flow.age.is_some()))
     }
 
     /// Returns whether a downstream aggregator may have looked up the producer's sets on both owners at the same time.

@@ -21,7 +21,7 @@ impl GroupPlanner {
         if !are_enabled(context) {
             return;
         }
-        let roles = standby_roles(&self.eligibility.candidates(context, self.placed_at));
+        let roles = standby_roles(&self.eligibility.candidates(&self.state, context, self.placed_at));
         let inputs = StandbyInputs { owners: self.state.owners.clone(), roles };
         if self.standby_inputs.as_ref() != Some(&inputs) {
             self.state.standbys = place(&Situation { band: context.settings.band, ..self.situation(context) });

@@ -19,6 +19,8 @@ pub(super) struct GroupState {
     pub(super) standbys: BTreeMap<Name, Name>,
     /// The producers whose handover has failed, and until when they stay where they are.
     pub(super) pinned: BTreeMap<Name, MonoTime>,
+    /// The aggregators that have failed to collect a producer after a failover, and until when balancing avoids them.
+    pub(super) avoided: BTreeMap<Name, MonoTime>,
     /// The producers that have advertised themselves, and when each was first seen.
     pub(super) advertised: BTreeMap<Name, MonoTime>,
     /// The advertised producer of each daemon that has been identified.
@@ -86,8 +88,10 @@ impl GroupState {
     }
 
     /// Releases the producers that are pinned to a failed aggregator, so that the pin does not follow them to the next.
+    /// The aggregator is also no longer avoided, because a restart may repair it.
     pub(super) fn unpin_from(&mut self, aggregator: &Name) {
         self.pinned.retain(|producer, _| self.owners.get(producer) != Some(aggregator));
+        self.avoided.remove(aggregator);
     }
 
     /// Returns the producers that an aggregator should collect.
@@ -105,6 +109,11 @@ impl GroupState {
     pub(super) fn remaining_on(&self, aggregator: &Name) -> usize {
         let leaving = self.handovers.keys().filter(|key| key.from == *aggregator).map(|key| &key.producer);
         self.owned_by(aggregator).chain(leaving).collect::<BTreeSet<_>>().len()
+    }
+
+    /// Returns whether an aggregator owns nothing, but still runs producers that other aggregators have taken over.
+    pub(super) fn has_leftovers(&self, aggregator: &Name) -> bool {
+        self.handovers.keys().any(|key| key.from == *aggregator) && self.owned_by(aggregator).next().is_none()
     }
 
     /// Returns the producers that `from` collects until their owners are ready, each with its owner. If `from` fails,

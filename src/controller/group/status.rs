@@ -12,7 +12,7 @@ use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
 use crate::facts::Moving;
-use crate::facts::catalog::daemons::only_paused_aggregators;
+use crate::facts::catalog::collection::Obstacle;
 use crate::notation::time::{micros, millis};
 use crate::notation::{Name, NameSet, Now};
 use crate::status::{Aged, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, Why};
@@ -33,7 +33,7 @@ impl GroupPlanner {
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
         let aggregators = context.group.aggregators.iter();
-        let candidates = self.eligibility.candidates(context, self.placed_at).into_iter();
+        let candidates = self.eligibility.candidates(&self.state, context, self.placed_at).into_iter();
         Group {
             name: context.name.clone(),
             level: context.site.relations.level_of(context.name),
@@ -45,6 +45,7 @@ impl GroupPlanner {
             pinned: pinned.map(|(producer, _)| producer.clone()).collect(),
             disconnected: candidates.filter(|each| each.is_disconnected).map(|each| each.name).collect(),
             awaited_pauses: self.state.awaited_pauses.clone(),
+            collected_twice: self.collected_twice(context),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && context.up().any(|(name, _)| hides_stored_sets(name)),
@@ -54,12 +55,12 @@ impl GroupPlanner {
 
     /// Names the cause if producers have no aggregator because all aggregators that are up are paused.
     fn explain_pause(&self, context: PlanContext<'_>, uncollected: &mut [Uncollected]) {
-        let candidates = self.eligibility.candidates(context, self.placed_at);
+        let candidates = self.eligibility.candidates(&self.state, context, self.placed_at);
         if !self.is_placed() || candidates.iter().any(|candidate| candidate.readiness().is_available()) {
             return;
         }
         let paused = context.paused_among(context.up().map(|(name, _)| name));
-        let obstacle = only_paused_aggregators(&paused);
+        let obstacle = Obstacle::OnlyPausedAggregators { paused: paused.clone() };
         let views = context.group.aggregators.iter().filter_map(|name| context.views.of(name));
         let last_failure = views.filter(|view| view.health == Health::Down).filter_map(|view| view.since).max();
         let last_failure_ms = last_failure.map_or(0, |since| context.now.wall_at(since).as_millis());
@@ -139,6 +140,18 @@ impl GroupPlanner {
             by_age.entry(age.as_secs()).or_default().insert(producer.clone());
         }
         by_age.into_iter().map(|(age_s, producers)| Aged { age_s, producers }).collect()
+    }
+
+    /// Returns the producers that both their owner and a paused previous owner are collecting.
+    fn collected_twice(&self, context: PlanContext<'_>) -> NameSet {
+        let collects = |aggregator: &Name, producer: &Name| {
+            context.views.running(aggregator, producer).is_some_and(|view| view.state() == CollectionState::Fresh)
+        };
+        let handovers = self.state.handovers.keys();
+        let on_paused =
+            handovers.filter(|key| context.drains.is_paused(&key.from) && collects(&key.from, &key.producer));
+        let successors = on_paused.flat_map(|key| self.state.successors(context.group, &key.producer));
+        successors.filter(|(producer, owner)| collects(owner, producer)).map(|(producer, _)| producer.clone()).collect()
     }
 
     fn moves_in_progress(&self, context: PlanContext<'_>) -> Vec<Moving> {

@@ -6,11 +6,13 @@ use std::time::Duration;
 use super::assignments::Assignments;
 use super::readiness::should_deliver;
 use super::state::GroupState;
+use super::takeover_retry::Attempts;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
 use crate::controller::view::Health;
 use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::failover::{FailoverComplete, FailoverIncomplete};
+use crate::facts::catalog::events::failover::FailoverIncomplete;
 use crate::notation::{MonoTime, Name, NameSet};
+use crate::placement::Candidate;
 
 /// The producers that are still not being collected this long after a failure are reported.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -28,6 +30,7 @@ struct Takeover {
     /// The advertised producer of each daemon, as identified at the failure. A restarted aggregator has forgotten its
     /// advertised producers until they connect again.
     advertisers: BTreeMap<Name, Name>,
+    attempts: Attempts,
     /// The timeout has passed, and has been reported.
     is_overdue: bool,
 }
@@ -42,7 +45,12 @@ impl Takeovers {
     /// Starts to follow the producers of a failed aggregator. Call this before they get new owners.
     pub(super) fn begin(&mut self, state: &GroupState, context: PlanContext<'_>, aggregator: &Name) {
         let leaving = state.handed_over_by(context.group, aggregator).map(|(producer, _)| producer);
-        let is_expected = |producer: &&Name| should_deliver(context, producer);
+        // A producer that has not been collected since an earlier failure stays with that takeover.
+        let is_still_pending = |producer: &Name| {
+            let mut others = self.0.iter().filter(|takeover| takeover.aggregator != *aggregator);
+            others.any(|takeover| takeover.attempts.is_pending(producer))
+        };
+        let is_expected = |producer: &&Name| should_deliver(context, producer) && !is_still_pending(producer);
         let producers: BTreeSet<Name> =
             state.owned_by(aggregator).chain(leaving).filter(is_expected).cloned().collect();
         // If an aggregator fails again before it has producers, the takeover from its first failure continues.
@@ -55,9 +63,23 @@ impl Takeovers {
             aggregator: aggregator.clone(),
             failed_at: context.now.mono,
             advertisers: advertisers.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
+            attempts: Attempts::new(aggregator, &producers, context),
             producers,
             is_overdue: false,
         });
+    }
+
+    /// Gives the producers that their new owners fail to collect to other aggregators.
+    pub(super) fn retry(
+        &mut self,
+        state: &mut GroupState,
+        context: PlanContext<'_>,
+        candidates: &[Candidate],
+        outcome: &mut PlanOutcome,
+    ) {
+        for Takeover { producers, attempts, .. } in &mut self.0 {
+            attempts.poll(producers, candidates, state, context, outcome);
+        }
     }
 
     /// Reports the takeovers that have completed or become overdue, and forgets the completed ones.
@@ -67,8 +89,14 @@ impl Takeovers {
 
     /// Marks the producers as awaited on their new owners, which are then queried about them. The list stays the same
     /// until all are ready, because each change of an assignment causes another query.
-    pub(super) fn add_awaited_producers(&self, state: &GroupState, assignments: &mut Assignments) {
-        for producer in self.0.iter().filter(|takeover| !takeover.is_overdue).flat_map(|takeover| &takeover.producers) {
+    pub(super) fn add_awaited_producers(
+        &self,
+        state: &GroupState,
+        context: PlanContext<'_>,
+        assignments: &mut Assignments,
+    ) {
+        let is_awaited = |takeover: &&Takeover| !takeover.is_overdue || takeover.attempts.may_retry(context);
+        for producer in self.0.iter().filter(is_awaited).flat_map(|takeover| &takeover.producers) {
             if let Some(assignment) = state.owners.get(producer).and_then(|owner| assignments.get_mut(owner)) {
                 assignment.awaited.insert(producer.clone());
             }
@@ -104,8 +132,11 @@ impl Takeover {
         }
         let elapsed = context.now.mono - self.failed_at;
         if missing.is_empty() {
-            let fact = self.completed_event(context, elapsed);
-            outcome.taken_over.push(CompletedTakeover { aggregator: self.aggregator.clone(), ready_at, fact });
+            outcome.taken_over.push(CompletedTakeover {
+                aggregator: self.aggregator.clone(),
+                failed_at: self.failed_at,
+                ready_at,
+            });
             return Progress::Complete;
         }
         if self.is_overdue {
@@ -126,7 +157,7 @@ impl Takeover {
             self.advertisers.iter().map(|(daemon, producer)| (producer, daemon)).collect();
         self.producers.retain(|producer| {
             if context.group.producers.contains_key(producer) {
-                state.owners.contains_key(producer) && !context.is_down(producer)
+                state.owners.contains_key(producer) && !context.is_down(producer) && should_deliver(context, producer)
             } else if let Some(daemon) = daemons.get(producer) {
                 let is_renamed = state.advertisers.get(*daemon).is_some_and(|current| current != producer);
                 !is_renamed && should_advertise_sets(context, daemon)
@@ -136,16 +167,6 @@ impl Takeover {
                 state.owners.contains_key(producer) && views.any(|view| view.is_connected || view.is_waiting)
             }
         });
-    }
-
-    fn completed_event(&self, context: PlanContext<'_>, elapsed: Duration) -> ClusterEvent {
-        FailoverComplete {
-            group: context.name.clone(),
-            aggregator: self.aggregator.clone(),
-            producers: self.producers.len(),
-            elapsed,
-        }
-        .into()
     }
 
     fn overdue_event(

@@ -50,6 +50,7 @@ fn flapping() -> ClusterState {
     let mut state = collecting();
     for second in [20, 22, 24, 26] {
         crash(&mut state, second);
+        bring_up(&mut state, "a-2", &ALL, second);
         restart(&mut state, second + 1);
     }
     state
@@ -248,13 +249,15 @@ fn drain_events_announce_no_move_that_a_pause_prevents() {
 }
 
 #[test]
-fn completed_handover_reports_a_paused_previous_owner() {
+fn handover_does_not_complete_while_the_previous_owner_is_paused() {
     let mut state = handing_back();
     exempt(&mut state, &[], &["a-2"]);
     bring_up(&mut state, "a-2", &ALL, 27);
     bring_up(&mut state, "a-1", &FIRST_HALF, 40);
     let stop_at = plan(&mut state, GROUP, 40).requeue_at.unwrap();
-    assert!(event::<HandoverComplete>(&plan_with(&mut state, GROUP, stop_at, &[])).is_paused);
+    let outcome = plan_with(&mut state, GROUP, stop_at, &[]);
+    assert!(outcome.facts.iter().all(|event| event.details.get::<HandoverComplete>().is_none()));
+    assert!(outcome.moved.is_empty(), "nothing is stopped or boosted during the pause");
 }
 
 #[test]

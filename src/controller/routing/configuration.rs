@@ -70,16 +70,16 @@ impl Controller {
         for (group, producers) in effective::removed_advertisers(&self.state, &previous) {
             self.checkpoint.retire(&self.state.site, &self.state.daemons, &group, &producers);
         }
-        self.forget_removed_daemons();
+        self.forget_removed_daemons(&previous, now);
         self.sync_daemons(now);
         self.checkpoint.retire_removed_groups(&self.state.site, &self.state.daemons);
     }
 
     /// Forgets and reports the daemons that have left the configuration, including those that left while no maestro
     /// ran.
-    fn forget_removed_daemons(&mut self) {
+    fn forget_removed_daemons(&mut self, previous: &Site, now: Now) {
         let is_own = |daemon: &Name| self.state.daemons.manages(daemon) || self.state.shard.has(daemon);
-        let removed = self.checkpoint.forget_removed(&self.state.site.cluster, is_own);
+        let removed = self.checkpoint.forget_removed(previous, &self.state.site.cluster, is_own, now.wall);
         self.emit(removal_event(&removed.names, &removed.labels));
     }
 

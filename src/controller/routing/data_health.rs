@@ -14,14 +14,18 @@ impl Controller {
         if reconciler.session() != session {
             return;
         }
-        let is_survey = collected.queried_sets.is_none();
+        let queried = collected.queried_sets.clone();
         let progress = reconciler.record_collected(collected, now);
         let flows = sample_flow::flows(&self.state, aggregator, progress, now);
         if self.state.daemons.get_mut(aggregator).is_some_and(|reconciler| reconciler.update_flows(flows)) {
             self.scheduler.plan_group_now(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);
         }
+        self.poll_takeover_arrivals(now);
+        self.takeover_arrivals.on_sets_listed(&self.state, aggregator, queried.as_deref(), now.mono);
         self.schedule_routine_probe(aggregator);
-        if is_survey && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now) {
+        if queried.is_none()
+            && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now)
+        {
             self.apply_evaluation(evaluation, now);
         }
     }
@@ -67,6 +71,7 @@ impl Controller {
     /// Discards the results of all surveys, which a suspended instance cannot keep up to date.
     pub(in crate::controller) fn reset_data_health(&mut self) {
         self.gap_tracker.reset();
+        self.takeover_arrivals.reset();
         if self.arrival_monitor.reset() {
             self.conditions.invalidate();
         }

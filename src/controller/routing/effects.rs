@@ -12,6 +12,9 @@ use crate::controller::state::Connection;
 use crate::controller::{Action, Controller, advertisements, plan_context, sample_flow, subscriptions};
 use crate::notation::{Name, NameSet, Now};
 
+/// How long an aggregator's reconciliation waits after a daemon has returned, so that it handles many returns at once.
+const RETURN_BATCH_DELAY: Duration = Duration::from_millis(100);
+
 /// When an agent sends a probe for samples.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Urgency {
@@ -39,7 +42,12 @@ impl Controller {
     /// [`Self::on_sets_listed`].
     pub(super) fn probe_samples(&mut self, aggregator: &Name, producers: &[Name], urgency: Urgency) {
         let Some(reconciler) = self.state.daemons.get(aggregator) else { return };
-        let sets: Vec<String> = producers.iter().flat_map(|producer| reconciler.watched_sets(producer)).collect();
+        let mut sets: Vec<String> = producers.iter().flat_map(|producer| reconciler.watched_sets(producer)).collect();
+        for tracer in self.takeover_arrivals.sets_to_probe(&self.state, aggregator) {
+            if !sets.contains(&tracer) {
+                sets.push(tracer);
+            }
+        }
         if !sets.is_empty() {
             let message =
                 Message::QuerySets { session: reconciler.session(), sets, is_urgent: urgency == Urgency::Immediately };
@@ -52,12 +60,55 @@ impl Controller {
         self.probe_samples(aggregator, &producers, Urgency::WithNextProbe);
     }
 
+    /// Reports the takeovers whose samples have arrived on the last level.
+    pub(super) fn poll_takeover_arrivals(&mut self, now: Now) {
+        for set in self.takeover_arrivals.awaited_sets() {
+            self.arrival_monitor.skip_loss_count(set, now.mono);
+        }
+        let events = self.takeover_arrivals.poll(&self.state, now);
+        self.emit(events);
+    }
+
     pub(super) fn apply_boosts(&mut self, requests: Vec<BoostRequest>, now: Now) {
         for BoostRequest { aggregator, producers, sets, offered } in requests {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
                 reconciler.boost(&self.state.site, producers, &sets, offered, now);
             }
             self.scheduler.reconcile_first(&aggregator, "metric sets reach it by a new path");
+        }
+    }
+
+    /// Informs the daemons that advertise to an aggregator that it has begun to accept advertisements.
+    pub(super) fn on_listening(&mut self, aggregator: &Name, now: Now) {
+        let site = &self.state.site;
+        let Some(group) = site.relations.group_of(aggregator) else { return };
+        for daemon in site.relations.advertising_to(group) {
+            if let Some(reconciler) = self.state.daemons.get_mut(daemon)
+                && reconciler.on_aggregator_listening(site, aggregator, now)
+            {
+                self.scheduler.reconcile_by(daemon, now.mono, (aggregator, "accepts advertisements"));
+            }
+        }
+    }
+
+    /// Informs the aggregators that collect from a daemon that it is up again.
+    pub(super) fn on_source_returned(&mut self, daemon: &Name, now: Now) {
+        for Connection { aggregator, producer } in boosting::planned_connections(&self.state, daemon) {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator)
+                && reconciler.on_source_returned(&self.state.site, &self.state.schedule, &producer, now)
+            {
+                self.scheduler.reconcile_by(&aggregator, now.mono + RETURN_BATCH_DELAY, (daemon, "is up again"));
+            }
+        }
+    }
+
+    /// Passes the metric sets that have come back to an aggregator on to the next level.
+    pub(super) fn on_sets_returned(&mut self, upstream: &Name, sets: &BTreeMap<String, String>) {
+        for Connection { aggregator, producer } in boosting::downstream_connections(&self.state, upstream) {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                reconciler.on_upstream_sets_returned(&producer, sets);
+                self.scheduler.reconcile_first(&aggregator, (upstream, "has metric sets again"));
+            }
         }
     }
 

@@ -17,13 +17,12 @@
 //! [`FailureDetector::poll`]: crate::controller::failure_detector::FailureDetector::poll
 //! [walk-through]: crate::controller::group
 
-use super::effects::Urgency;
-use crate::agent::{DownReason, FailureKind, Silence};
-use crate::controller::Controller;
+use crate::agent::{DownReason, FailureKind, Message, Silence};
 use crate::controller::daemon::HealthChange;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::state::Connection;
-use crate::notation::{Name, Now};
+use crate::controller::{Action, Controller, boosting, sample_flow};
+use crate::notation::{MonoTime, Name, Now};
 
 impl Controller {
     /// Handles a late reply, a timeout or a belated response on a connection that is still open.
@@ -54,10 +53,23 @@ impl Controller {
             self.mark_down(failure, now);
         }
         self.emit(verdicts.warnings);
-        for suspect in verdicts.to_probe {
-            for Connection { aggregator, producer } in self.state.connections_to(&suspect) {
-                self.probe_samples(&aggregator, &[producer], Urgency::Immediately);
+        for suspect in &verdicts.new_suspects {
+            self.apply_boosts(boosting::for_suspect(&self.state, suspect), now);
+        }
+        for (suspect, since) in verdicts.to_probe {
+            for connection in self.state.connections_to(&suspect) {
+                self.probe_witness(connection, since);
             }
+        }
+    }
+
+    /// Queries a downstream aggregator about a producer that has been unresponsive since `since`.
+    fn probe_witness(&mut self, connection: Connection, since: MonoTime) {
+        let Some(reconciler) = self.state.daemons.get(&connection.aggregator) else { return };
+        let sets = sample_flow::witness_sets(&self.state, &connection, since);
+        if !sets.is_empty() {
+            let message = Message::QuerySets { session: reconciler.session(), sets, is_urgent: true };
+            self.actions.push(Action::Send { daemon: connection.aggregator, message });
         }
     }
 

@@ -19,6 +19,9 @@ impl Controller {
         if let Some(started) = &outcome.started_before_services {
             self.on_services_enabled(daemon, started, now);
         }
+        if outcome.has_begun_listening {
+            self.on_listening(daemon, now);
+        }
         if outcome.order_interrupted {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);
         }

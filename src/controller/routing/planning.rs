@@ -66,6 +66,7 @@ impl Controller {
         // The downstream level must disconnect from a replaced aggregator before it accepts the new owner's sets.
         for aggregator in self.replaced.on_planned(&self.state, group) {
             self.scheduler.plan_downstream_now(&self.state, &aggregator, "has been replaced, or is back", now.mono);
+            self.scheduler.plan_soon(&self.state, group, (&aggregator, "has been replaced, or is back"), now.mono);
         }
         self.update_members(group, outcome.awaits_sets, now);
         self.apply_plan(group, outcome, now);
@@ -94,12 +95,17 @@ impl Controller {
     fn apply_plan(&mut self, group: &Name, outcome: PlanOutcome, now: Now) {
         self.emit(outcome.facts);
         for takeover in outcome.taken_over {
-            let gap = self.gap_tracker.on_takeover(&self.state, group, &takeover, now);
-            self.emit([takeover.fact.with(gap)]);
+            let outage = self.gap_tracker.take_outage(&takeover.aggregator);
+            self.takeover_arrivals.add(&self.state, group, takeover, outage, now.mono);
+            self.poll_takeover_arrivals(now);
+            let aggregators = self.state.planners.keys().flat_map(|group| self.state.members(group));
+            for aggregator in aggregators.cloned().collect::<Vec<_>>() {
+                self.schedule_routine_probe(&aggregator);
+            }
         }
         for (aggregator, assignment) in outcome.assignments {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
-                reconciler.assign(assignment);
+                reconciler.assign(assignment, now.mono);
                 self.scheduler.reconcile_first(&aggregator, (group, "has a new plan"));
             }
         }

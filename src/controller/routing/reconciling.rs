@@ -6,7 +6,8 @@ use crate::agent::Message;
 use crate::controller::conditions::Location;
 use crate::controller::daemon::{ReconcileContext, ReconcileOutcome};
 use crate::controller::scheduler::Reason;
-use crate::controller::{Action, Controller, advertisements, set_weights};
+use crate::controller::{Action, Controller, advertisements, boosting, set_weights};
+use crate::desired::Subject;
 use crate::notation::{Name, Now};
 
 impl Controller {
@@ -29,6 +30,7 @@ impl Controller {
             is_paused: self.state.drains.is_paused(daemon),
             disconnected_aggregators: advertisements::aggregators_not_connected_to(&self.state, daemon),
             moved_and_down: self.state.daemons.moved_and_down(&self.state.site, daemon),
+            disconnected_and_up: self.state.daemons.disconnected_and_up(&self.state.site, daemon),
             now,
         };
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
@@ -39,7 +41,14 @@ impl Controller {
         if outcome.order.as_ref().is_some_and(|order| !order.changes.is_empty()) {
             debug!("changing {daemon}: {reason}");
         }
+        let mut boosts = Vec::new();
+        for change in outcome.order.iter().flat_map(|order| order.changes.iter()) {
+            if let Subject::ProducerStopped(producer) = &change.subject {
+                boosts.extend(boosting::for_released_sets(&self.state, self.replaced.names(), daemon, producer));
+            }
+        }
         self.apply_reconciliation(daemon, outcome, now);
+        self.apply_boosts(boosts, now);
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {
@@ -52,6 +61,9 @@ impl Controller {
             self.actions.push(Action::Send { daemon: daemon.clone(), message });
         }
         self.scheduler.on_reconciled(daemon, outcome.requeue_at, now.mono);
+        if !outcome.returned_sets.is_empty() {
+            self.on_sets_returned(daemon, &outcome.returned_sets);
+        }
         if let Some(findings) = outcome.findings {
             self.conditions.replace(Location::Daemon(daemon.clone()), findings, now.mono);
         }

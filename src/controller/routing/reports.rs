@@ -65,6 +65,9 @@ impl Controller {
         if was_down {
             self.probe_for_dead_connections(daemon, now);
         }
+        if was_down || has_restarted {
+            self.on_source_returned(daemon, now);
+        }
         if has_moved {
             self.on_host_moved(daemon, Duration::ZERO, now);
         }
@@ -81,7 +84,11 @@ impl Controller {
         if changes.has_enabled_services {
             self.on_services_enabled(daemon, &[], now);
         }
+        if changes.has_begun_listening {
+            self.on_listening(daemon, now);
+        }
         if changes.has_returned {
+            self.on_source_returned(daemon, now);
             self.probe_for_dead_connections(daemon, now);
         }
         self.plan_dependent_groups(daemon, now);

@@ -1,7 +1,9 @@
 //! Conditions about whether the producers of a group are being collected.
 
+use super::daemons::resume_command;
 use super::declare::conditions;
 use super::reasons::explain_down_reason;
+use super::wording::list;
 use crate::facts::{Cases, Condition, Phrase, Tone};
 use crate::notation::words::{are, many};
 use crate::notation::{Name, NameSet};
@@ -53,7 +55,13 @@ pub enum Obstacle {
     /// Another producer already delivers the same metric sets.
     DuplicateSets,
     /// maestro can connect to the daemons, but their aggregator cannot.
-    AggregatorCannotConnect,
+    AggregatorCannotConnect {
+        uses_munge: bool,
+    },
+    /// All aggregators that are up are paused.
+    OnlyPausedAggregators {
+        paused: NameSet,
+    },
     /// An obstacle that was received as JSON.
     Published {
         text: String,
@@ -138,7 +146,16 @@ impl Obstacle {
                 "Another producer already delivers the same metric sets, and an aggregator accepts each set only \
                  once. Remove the duplicate from `peers`."
             }
-            Obstacle::AggregatorCannotConnect => {
+            Obstacle::OnlyPausedAggregators { paused } => {
+                let verb = are(paused.len());
+                let command = resume_command(paused);
+                return format!("No aggregator can take over while {} {verb} paused. Run {command}.", list(paused));
+            }
+            Obstacle::AggregatorCannotConnect { uses_munge: true } => {
+                "maestro can reach the daemons, but their aggregator cannot. Check that munged is running on the \
+                 aggregator's host, and check its network."
+            }
+            Obstacle::AggregatorCannotConnect { uses_munge: false } => {
                 "maestro can reach the daemons, but their aggregator cannot. Check the aggregator's network, and run \
                  `getent ahosts HOST` there: ldmsd tries only the first address."
             }
@@ -206,7 +223,8 @@ impl Obstacle {
             Obstacle::DuplicateSets => {
                 "Another producer brings the metric sets of the same daemons: an aggregator takes each set once only."
             }
-            Obstacle::AggregatorCannotConnect => {
+            Obstacle::OnlyPausedAggregators { .. } => "only paused aggregators",
+            Obstacle::AggregatorCannotConnect { .. } => {
                 "Their aggregator has no connection, though maestro has: look at its network and, with \
                  `getent ahosts HOST`, at the first address that it finds for their hosts. It calls no other."
             }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::collection::Obstacle;
 use super::declare::conditions;
 use super::reasons::explain_down_reason;
 use super::wording::{list, plural};
@@ -87,20 +86,14 @@ pub fn while_paused(condition: Condition) -> Condition {
 }
 
 /// Returns the command that ends the pause of some daemons, in backticks.
-fn resume_command(daemons: &NameSet) -> String {
+pub(super) fn resume_command(daemons: &NameSet) -> String {
     let quote = if daemons.len() > 1 { "'" } else { "" };
     format!("`maestro_ctrl resume {quote}{}{quote}`", daemons.folded())
 }
 
-/// Returns the obstacle for producers that have no aggregator, because all aggregators that are up are `paused`.
-pub fn only_paused_aggregators(paused: &NameSet) -> Obstacle {
-    let text = format!(
-        "No aggregator can take over while {} {} paused. Run {}.",
-        list(paused),
-        are(paused.len()),
-        resume_command(paused)
-    );
-    Obstacle::Published { text, key: "only paused aggregators".to_owned() }
+fn still_running(paused: &NameSet, producers: &NameSet) -> String {
+    let (verb, count) = (are(paused.len()), many(producers.len(), "producer"));
+    format!("{} {verb} paused, and still running {count} that other aggregators have taken over", list(paused))
 }
 
 conditions! {
@@ -250,6 +243,27 @@ conditions! {
             .in_group(group)
             .object(group)
             .key(format!("handovers wait {group}"))
+    }
+
+    /// Paused aggregators still run producers that others have taken over, but nothing is stored twice.
+    HANDOVER_WAITING = StopsAwaitResume { group: Name, paused: NameSet, producers: NameSet } => {
+        Condition::new(Tone::Moving, still_running(paused, producers))
+            .advice(format!("maestro cannot stop producers on a paused aggregator. Run {}.", resume_command(paused)))
+            .affecting(producers)
+            .in_group(group)
+            .object(format!("{group} paused"))
+            .key(format!("stops wait {group}"))
+    }
+
+    /// Paused aggregators still run producers that others have taken over, and both store the data.
+    STORED_TWICE = StoredTwice { group: Name, paused: NameSet, producers: NameSet } => {
+        Condition::warning(format!("data is being stored twice: {}", still_running(paused, producers)))
+            .advice(format!("maestro cannot stop these producers until you run {}.", resume_command(paused)))
+            .resolution(format!("group {group} no longer stores data twice"))
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("stored twice {group}"))
     }
 
     /// An operator has paused all daemons.

@@ -61,7 +61,9 @@ impl Load<'_> {
             return self.record(new, Change::new(ChangeKind::GroupAdded, Loss::Nothing, &summary).in_group(name));
         };
         let moved = |kind, moved_producers, loss, summary: &str| {
-            Change { moved_producers, ..Change::new(kind, loss, summary) }.in_group(former).stating_loss()
+            let has_duplicates = moved_producers > 0 && !group.subscriptions.is_empty();
+            let change = Change { moved_producers, ..Change::new(kind, loss, summary) }.in_group(former);
+            change.stating_loss().causing(has_duplicates.then_some(Consequence::MessagesDuplicated))
         };
         // How many producers go from one aggregator to another, and what that costs.
         let handover = losses::of_handover(self.after, group);

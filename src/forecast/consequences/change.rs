@@ -81,6 +81,7 @@ pub enum Consequence {
     SamplingEnds,
     SamplesSkipped,
     NoTakeover,
+    MessagesDuplicated,
     KeepsRunning,
     StopAfterHandover,
     OldAddressInUse,
@@ -191,6 +192,7 @@ impl Consequence {
             Self::SamplingEnds => "Its metric sets are no longer sampled.",
             Self::SamplesSkipped => "Samples that are taken between two updates are not collected.",
             Self::NoTakeover => "No other aggregator takes over the producers.",
+            Self::MessagesDuplicated => "Streams and messages are delivered twice for a few seconds during a handover.",
             Self::KeepsRunning => "ldmsd keeps running with its current configuration until you stop it.",
             Self::StopAfterHandover => "Stop ldmsd after maestro logs that the daemon was removed (DAEMON_REMOVED).",
             Self::OldAddressInUse => {

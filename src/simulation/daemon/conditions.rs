@@ -22,6 +22,8 @@ pub struct Conditions {
     pub plugins_failing_in_transaction: BTreeSet<String>,
     /// It says that it starts producers, and starts none.
     pub forgets_starts: bool,
+    /// Its host has lost its munged: existing connections work, but no producer can make a new one.
+    pub lacks_munged: bool,
 }
 
 /// Where a plugin hangs in its sample function.

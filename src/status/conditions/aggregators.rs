@@ -7,9 +7,9 @@ use super::timing::is_recent;
 use crate::facts::catalog::collection::HandoverInProgress;
 use crate::facts::catalog::daemons::{
     AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
-    Failover, HandoversAwaitResume, SpareAggregatorPaused,
+    Failover, HandoversAwaitResume, SpareAggregatorPaused, StopsAwaitResume, StoredTwice,
 };
-use crate::facts::{Cases, Condition};
+use crate::facts::{Cases, Condition, Moving};
 use crate::notation::{Name, NameSet};
 use crate::placement::Readiness;
 use crate::status::exempted::terms_as_sentences;
@@ -79,6 +79,7 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
         conditions.push(drained(group, &members.drained, now_ms));
     }
     conditions.extend(spare_paused(group, status));
+    conditions.extend(leftovers_on_paused(group, status));
     if !group.awaited_pauses.is_empty() {
         conditions
             .push(HandoversAwaitResume { group: group.name.clone(), paused: group.awaited_pauses.clone() }.into());
@@ -102,6 +103,26 @@ fn spare_paused(group: &Group, status: &Status) -> Option<Condition> {
     let spares = count_spares(group, status);
     (spares < 2 && spares + paused.len() >= 2)
         .then(|| SpareAggregatorPaused { group: group.name.clone(), paused }.into())
+}
+
+/// Returns whether a move cannot end, because its old aggregator is paused.
+fn is_from_paused(moving: &Moving, group: &Group, status: &Status) -> bool {
+    group.aggregators.iter().any(|one| one.name == moving.from && status.readiness(group, one).is_paused)
+}
+
+/// Returns a condition if paused aggregators still run producers that have moved.
+fn leftovers_on_paused(group: &Group, status: &Status) -> Option<Condition> {
+    let moves = || group.moving.iter().filter(|moving| is_from_paused(moving, group, status));
+    let paused: NameSet = moves().map(|moving| moving.from.clone()).collect();
+    let producers = moves().flat_map(|moving| &moving.producers).cloned().collect();
+    let name = group.name.clone();
+    if paused.is_empty() {
+        None
+    } else if group.stores.is_empty() || group.collected_twice.is_empty() {
+        Some(StopsAwaitResume { group: name, paused, producers }.into())
+    } else {
+        Some(StoredTwice { group: name, paused, producers: group.collected_twice.clone() }.into())
+    }
 }
 
 fn cases(aggregators: &[&Aggregator]) -> Cases {
@@ -178,10 +199,14 @@ pub(in crate::status) fn lost_stores(status: &Status) -> NameSet {
     storing.map(|aggregator| aggregator.name.clone()).collect()
 }
 
-/// Returns the condition for the planned moves in a group. Moves off a drained aggregator belong to its own condition.
-pub(super) fn handovers(group: &Group) -> Option<Condition> {
+/// Returns the condition for the planned moves in a group. Moves off a drained or paused aggregator have their own.
+pub(super) fn handovers(group: &Group, status: &Status) -> Option<Condition> {
     let is_drained = |name: &Name| group.aggregators.iter().any(|one| one.name == *name && one.drained.is_some());
-    let moves: Vec<_> = group.moving.iter().filter(|moving| !is_drained(&moving.from)).collect();
+    let moves: Vec<_> = group
+        .moving
+        .iter()
+        .filter(|moving| !is_drained(&moving.from) && !is_from_paused(moving, group, status))
+        .collect();
     let route = match moves[..] {
         [] => return None,
         [only] => Some((only.from.clone(), only.to.clone())),

@@ -33,7 +33,7 @@ pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
         conditions.push(refusal.condition(loses_rows(refusal, status), status.at_ms));
     }
     conditions.extend(status.findings.iter().cloned());
-    conditions.extend(status.groups.iter().filter_map(aggregators::handovers));
+    conditions.extend(status.groups.iter().filter_map(|group| aggregators::handovers(group, status)));
     conditions.sort_by_key(rank);
     conditions
 }

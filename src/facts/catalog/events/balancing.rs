@@ -80,6 +80,8 @@ events! {
         load: Option<Load>,
         /// Whether the new aggregator is paused. No handover begins while the old one is.
         is_paused: bool,
+        /// Whether the group subscribes to streams or messages.
+        has_subscriptions: bool,
     } => {
         let Moving { from, to, producers } = moving;
         let count = many(producers.len(), "producer");
@@ -88,26 +90,18 @@ events! {
             move_event(format!("the handover of {count}{load} from {from} to {to} is waiting"), moving)
                 .advice(format!("{to} is paused, so collection continues on {from} {UNTIL_RESUMED}."))
         } else {
+            let duplicates = "Streams and messages are delivered twice until the handover is complete.";
             move_event(format!("maestro is handing over {count}{load} from {from} to {to}"), moving)
+                .advice(if *has_subscriptions { duplicates } else { "" })
         };
         event.measured(Measured::Moves(cause.label())).in_group(group)
     }
 
     /// The new aggregator of a planned move is collecting the producers, so the old one can stop them.
-    HANDOVER_IN_PROGRESS = HandoverComplete {
-        group: Name,
-        moving: Moving,
-        /// Whether the old aggregator is paused, so that maestro cannot stop the producers there.
-        is_paused: bool,
-    } => {
+    HANDOVER_IN_PROGRESS = HandoverComplete { group: Name, moving: Moving } => {
         let Moving { from, to, producers } = moving;
         let what = format!("{to} has taken over {} from {from}", many(producers.len(), "producer"));
-        let event = ClusterEvent { is_resolved: true, ..move_event(what, moving) }.in_group(group);
-        if *is_paused {
-            event.advice(format!("{from} is paused, so both aggregators collect the same data {UNTIL_RESUMED}."))
-        } else {
-            event
-        }
+        ClusterEvent { is_resolved: true, ..move_event(what, moving) }.in_group(group)
     }
 
     /// The new aggregator of a producer was not ready in time, so the producer stays on the old one.

@@ -13,6 +13,15 @@ use crate::notation::{Name, NameSet};
 /// The end of a sentence about something that a pause delays.
 pub(super) const UNTIL_RESUMED: &str = "until you run `maestro_ctrl resume`";
 
+/// The step at which an aggregator fails to collect a producer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stall {
+    Paused,
+    NotStarted,
+    NotConnected,
+    NoLookup,
+}
+
 /// How an aggregator that has come up joins its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Rejoin {
@@ -227,18 +236,46 @@ events! {
             .in_group(group)
     }
 
-    /// All producers of a failed aggregator are being collected again, by other aggregators or by the same one after a
-    /// restart. Producers whose own daemon is down do not count.
-    FAILOVER_COMPLETE = FailoverComplete { group: Name, aggregator: Name, producers: usize, elapsed: Duration } => {
+    /// The samples of all producers of a failed aggregator arrive again, through other aggregators or the same one after
+    /// a restart. Producers whose own daemon is down do not count.
+    FAILOVER_COMPLETE = FailoverComplete {
+        group: Name,
+        aggregator: Name,
+        producers: usize,
+        elapsed: Duration,
+        /// Whether the group subscribes to streams or messages.
+        has_subscriptions: bool,
+    } => {
+        let lost_messages = "Streams and messages that were published during the failover were lost.";
         ClusterEvent::info(format!(
             "{} of aggregator {aggregator} {} being collected again, {} after the failover began",
             many(*producers, "producer"),
             are(*producers),
             in_tenths(*elapsed)
         ))
+        .advice(if *has_subscriptions { lost_messages } else { "" })
         .measured(Measured::Takeover(*elapsed))
         .of([aggregator])
         .in_group(group)
+    }
+
+    /// An aggregator has failed to collect producers that it took over, and whose daemons are not known to be down.
+    FAILOVER_RETRIED = FailoverRetried { group: Name, moving: Moving, stall: Stall, uses_munge: bool } => {
+        let Moving { from, to, producers } = moving;
+        let count = many(producers.len(), "producer");
+        let (problem, check) = match stall {
+            Stall::Paused => ("has not started", "whether the pause is still needed"),
+            Stall::NotStarted => ("has not started", "the ldmsd log"),
+            Stall::NotConnected if *uses_munge => ("cannot connect to", "that munged is running, and check the network"),
+            Stall::NotConnected => ("cannot connect to", "the network and the ldmsd log"),
+            Stall::NoLookup => ("cannot look up the metric sets of", "the ldmsd log and the memory for metric sets"),
+        };
+        let what = format!("aggregator {from} {problem} {count} ({}) that it took over", list(producers));
+        ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::warning(what) }
+            .advice(format!("Samples are being lost, so maestro is trying {to} instead. On {from}, check {check}."))
+            .measured(Measured::Moves("loss"))
+            .of([from, to])
+            .in_group(group)
     }
 
     /// A minute after an aggregator failed, some of its producers are still not being collected.
@@ -272,6 +309,17 @@ events! {
             .advice(advice)
             .of([aggregator])
             .in_group(group)
+    }
+
+    /// A minute after a failed aggregator's producers were taken over, their samples are still missing on the last level.
+    FAILOVER_INCOMPLETE = FailoverUndelivered { group: Name, aggregator: Name, lacking: NameSet, elapsed: Duration } => {
+        let what = format!(
+            "the producers of aggregator {aggregator} are being collected again, but their samples have not reached {}, \
+             {} after the failure",
+            list(lacking),
+            lasting(millis(*elapsed))
+        );
+        ClusterEvent::warning(what).advice("Run `maestro_ctrl status` for the cause.").of([aggregator]).in_group(group)
     }
 
     /// A daemon has restarted, after exiting more than three times in a row within 10 s of maestro's first command.

@@ -1,0 +1,108 @@
+//! Restarts producers that would wait long for their next attempt to connect, although their daemons are up.
+//!
+//! An ldmsd retries a lost connection at the producer's `reconnect` interval, which many sites set to 20 s. A producer
+//! that is started connects within a second ([`crate::ldmsd::operations::ticks`]).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Reconciler;
+use crate::controller::update_schedule::UpdateSchedule;
+use crate::desired::Site;
+use crate::ldmsd::observation::ProducerState;
+use crate::notation::Interval;
+use crate::notation::{ExponentialBackoff, MonoTime, Name, Now};
+
+/// A restart saves no time if the `reconnect` interval is no longer than this.
+const MAX_RECONNECT_WAIT: Duration = Duration::from_secs(2);
+/// How long a producer that has just been started may take for its first attempt, on a busy aggregator.
+const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
+/// A producer is restarted only on a report that is this recent, because it may have connected since.
+const MAX_REPORT_AGE: Duration = Duration::from_millis(500);
+/// Restarts end once this delay has outgrown the `reconnect` interval.
+const BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: FIRST_ATTEMPT_TIMEOUT, max: Duration::MAX };
+
+/// The state of the restarts on one aggregator.
+#[derive(Debug, Default)]
+pub(super) struct SlowReconnects {
+    /// The producers that have not been polled since their daemons returned, each with the time of the return.
+    unpolled: BTreeMap<Name, MonoTime>,
+    /// How often each producer has been restarted since it was last connected.
+    restarts: BTreeMap<Name, u32>,
+}
+
+impl SlowReconnects {
+    /// Returns the producers whose state must be polled. If a sampler restarts between two probes of its aggregator,
+    /// the counters in these probes do not change.
+    pub(super) fn producers(&self) -> impl Iterator<Item = &Name> {
+        self.unpolled.keys()
+    }
+}
+
+/// Returns the duration of a `reconnect` interval, if it is so long that maestro does not wait for it.
+pub(in crate::controller) fn if_slow(reconnect: &Interval) -> Option<Duration> {
+    reconnect.duration().filter(|wait| *wait > MAX_RECONNECT_WAIT)
+}
+
+impl Reconciler {
+    /// Records that the daemon behind a producer is up again. Returns whether the aggregator needs reconciling.
+    pub(in crate::controller) fn on_source_returned(
+        &mut self,
+        site: &Site,
+        schedule: &UpdateSchedule,
+        producer: &Name,
+        now: Now,
+    ) -> bool {
+        let is_slow =
+            self.slow_reconnect(site, producer).is_some() || schedule.is_fetched_slowly(&site.relations, self.name());
+        if !is_slow || !self.is_up() {
+            return false;
+        }
+        self.slow_reconnects.unpolled.insert(producer.clone(), now.mono);
+        self.slow_reconnects.restarts.remove(producer);
+        // If the connection has died unnoticed, the boost's fetch reveals that.
+        self.returns.expect_sets(producer);
+        true
+    }
+
+    /// Returns the producers that are waiting for their next attempt to connect.
+    pub(in crate::controller) fn disconnected_producers(&self) -> impl Iterator<Item = &Name> {
+        let unconnected = self.view.producers.iter().filter(|(_, view)| view.is_started && !view.is_connected);
+        unconnected.map(|(name, _)| name).filter(|name| {
+            self.observed.producers.get(*name).is_some_and(|observed| observed.state == ProducerState::Disconnected)
+        })
+    }
+
+    fn slow_reconnect(&self, site: &Site, producer: &Name) -> Option<Duration> {
+        if_slow(&site.group_of(self.name())?.producers.get(producer)?.reconnect)
+    }
+
+    /// Requests a restart of those `disconnected` producers, whose daemons are up, that would otherwise wait long.
+    pub(super) fn restart_disconnected(&mut self, site: &Site, disconnected: Vec<Name>, now: MonoTime) {
+        let views = &self.view.producers;
+        let SlowReconnects { unpolled, restarts } = &mut self.slow_reconnects;
+        unpolled.retain(|producer, since| views.get(producer).is_some_and(|view| view.seen_at <= Some(*since)));
+        // A producer that is being restarted has no view for a moment.
+        let started = self.assignment.as_ref().map(|assignment| &assignment.started);
+        restarts.retain(|producer, _| {
+            started.is_some_and(|started| started.contains(producer))
+                && views.get(producer).is_none_or(|view| !view.is_connected)
+        });
+
+        for producer in disconnected {
+            let Some(reconnect) = self.slow_reconnect(site, &producer) else { continue };
+            let Some(view) = self.view.producers.get(&producer) else { continue };
+            let restarts = self.slow_reconnects.restarts.get(&producer).copied().unwrap_or(0);
+            // A producer that has lost its connection is restarted at once. One that has never connected waits first.
+            let is_new = view.connection_since.is_none();
+            let delay = BACKOFF.delay(restarts.max(u32::from(is_new)));
+            let earliest_report = (view.unready_since + delay).max(now - MAX_REPORT_AGE);
+            let is_due = view.seen_at >= Some(earliest_report) && (restarts == 0 || delay < reconnect);
+            if is_due && self.is_assigned(&producer) && !self.reconnections.is_restarting(&producer) {
+                self.slow_reconnects.restarts.insert(producer.clone(), restarts + 1);
+                self.reconnections.request_restart(producer);
+            }
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! Completes a takeover when its samples arrive on the last level, and reports it with the samples that it lost.
+//!
+//! One metric set for each new owner serves as a *tracer*. The routine probes of the last level query these sets.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::boosting::downstream_connections;
+use super::gap_tracker::{FIRST_FETCH_DELAY, Outage};
+use super::plan::CompletedTakeover;
+use super::sample_flow::longest_arrival_interval;
+use super::state::{ClusterState, Connection};
+use super::view::DaemonViews;
+use crate::desired::Coverage;
+use crate::facts::ClusterEvent;
+use crate::facts::catalog::events::failover::{FailoverComplete, FailoverUndelivered};
+use crate::notation::{MonoTime, Name, NameSet, Now};
+
+/// The downstream levels normally have a set this soon after its first fetch on the new owner.
+const USUAL_DELAY: Duration = Duration::from_secs(1);
+/// How long a takeover waits for its samples, in addition to the intervals on their way.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The takeovers whose producers are being collected, but whose samples have not been seen on the last level.
+#[derive(Debug, Default)]
+pub(super) struct TakeoverArrivals {
+    pending: Vec<Pending>,
+}
+
+#[derive(Debug)]
+struct Pending {
+    group: Name,
+    takeover: CompletedTakeover,
+    /// `None` if it is unknown what the failed aggregator was collecting.
+    outage: Option<Outage>,
+    /// When the last producer was ready on its new owner.
+    collected_at: MonoTime,
+    /// When the downstream level was last seen connected to the failed aggregator. Until then, a copy downstream may be
+    /// the frozen one that came through that aggregator.
+    connected_until: MonoTime,
+    /// The tracers that have not arrived yet.
+    tracers: Vec<Tracer>,
+    /// For each new owner, the latest time at which its tracer was found to be missing on the last level.
+    missing_at: BTreeMap<Name, MonoTime>,
+    /// What the updaters of each group fetch. This is cached, because compiling their expressions is expensive.
+    coverages: BTreeMap<Name, Vec<Coverage>>,
+}
+
+/// A metric set that was being sampled before the failure.
+#[derive(Debug)]
+struct Tracer {
+    /// The new owner, and the producer of the set there.
+    source: Connection,
+    set: String,
+    schema: String,
+}
+
+impl TakeoverArrivals {
+    pub(super) fn add(
+        &mut self,
+        state: &ClusterState,
+        group: &Name,
+        takeover: CompletedTakeover,
+        outage: Option<Outage>,
+        now: MonoTime,
+    ) {
+        let tracers = outage.as_ref().map(|outage| choose_tracers(state, group, &takeover, outage));
+        let groups = state.site.cluster.groups.iter();
+        let coverages =
+            groups.map(|(name, group)| (name.clone(), group.updaters.iter().filter_map(Coverage::of).collect()));
+        self.pending.push(Pending {
+            group: group.clone(),
+            takeover,
+            outage,
+            collected_at: now,
+            connected_until: MonoTime::ORIGIN,
+            tracers: tracers.unwrap_or_default(),
+            missing_at: BTreeMap::new(),
+            coverages: coverages.collect(),
+        });
+    }
+
+    /// Returns the metric sets that the next probe of an aggregator must query.
+    pub(super) fn sets_to_probe(&self, state: &ClusterState, aggregator: &Name) -> Vec<String> {
+        if self.pending.is_empty() || !state.is_aggregator(aggregator) {
+            return Vec::new();
+        }
+        let tracers = self.pending.iter().flat_map(|pending| pending.tracers_missing_on(state, aggregator));
+        tracers.map(|tracer| tracer.set.clone()).collect()
+    }
+
+    /// Returns the metric sets that have not arrived yet.
+    pub(super) fn awaited_sets(&self) -> impl Iterator<Item = &str> {
+        self.pending.iter().flat_map(|pending| &pending.tracers).map(|tracer| tracer.set.as_str())
+    }
+
+    /// Records the result of a probe or a survey. `queried` lists the sets of a probe.
+    pub(super) fn on_sets_listed(
+        &mut self,
+        state: &ClusterState,
+        aggregator: &Name,
+        queried: Option<&[String]>,
+        now: MonoTime,
+    ) {
+        for pending in &mut self.pending {
+            let missing = pending.tracers_missing_on(state, aggregator);
+            let confirmed = missing.filter(|tracer| queried.is_none_or(|sets| sets.contains(&tracer.set)));
+            let owners: Vec<Name> = confirmed.map(|tracer| tracer.source.aggregator.clone()).collect();
+            pending.missing_at.extend(owners.into_iter().map(|owner| (owner, now)));
+        }
+    }
+
+    /// Ends the takeovers whose samples have arrived or are overdue, and returns their events.
+    #[must_use]
+    pub(super) fn poll(&mut self, state: &ClusterState, now: Now) -> Vec<ClusterEvent> {
+        for pending in &mut self.pending {
+            let failed = &pending.takeover.aggregator;
+            if !state.daemons.is_up(failed) && !state.connections_to(failed).is_empty() {
+                pending.connected_until = now.mono;
+            }
+            let mut tracers = std::mem::take(&mut pending.tracers);
+            tracers.retain(|tracer| pending.lacking(state, tracer).next().is_some());
+            pending.tracers = tracers;
+        }
+        let has_ended = |pending: &mut Pending| {
+            let deadline = pending.collected_at + TIMEOUT + longest_arrival_interval(&state.site);
+            pending.tracers.is_empty() || now.mono >= deadline
+        };
+        self.pending.extract_if(.., has_ended).map(|pending| pending.into_event(state, now)).collect()
+    }
+
+    pub(super) fn reset(&mut self) {
+        self.pending.clear();
+    }
+}
+
+impl Pending {
+    fn into_event(mut self, state: &ClusterState, now: Now) -> ClusterEvent {
+        self.missing_at.retain(|_, time| *time > self.collected_at + FIRST_FETCH_DELAY + USUAL_DELAY);
+        let owners = state.planners.get(&self.group).map(|planner| planner.owners());
+        for (producer, ready_at) in &mut self.takeover.ready_at {
+            if let Some(missing_at) = owners.and_then(|owners| self.missing_at.get(owners.get(producer)?)) {
+                *ready_at = *missing_at - FIRST_FETCH_DELAY;
+            }
+        }
+        let gap = self.outage.as_ref().and_then(|outage| outage.gap(state, &self.group, &self.takeover.ready_at, now));
+        let lacking: NameSet = self.tracers.iter().flat_map(|tracer| self.lacking(state, tracer)).collect();
+        let elapsed = self.missing_at.into_values().max().unwrap_or(self.collected_at) - self.takeover.failed_at;
+        let (group, aggregator) = (self.group, self.takeover.aggregator);
+        let event: ClusterEvent = if lacking.is_empty() {
+            let has_subscriptions = state.group(&group).is_some_and(|group| !group.subscriptions.is_empty());
+            FailoverComplete { group, aggregator, producers: self.takeover.ready_at.len(), elapsed, has_subscriptions }
+                .into()
+        } else {
+            FailoverUndelivered { group, aggregator, lacking, elapsed: now.mono - self.takeover.failed_at }.into()
+        };
+        event.with(gap)
+    }
+
+    fn tracers_missing_on(&self, state: &ClusterState, aggregator: &Name) -> impl Iterator<Item = &Tracer> {
+        self.tracers.iter().filter(move |tracer| self.lacking(state, tracer).any(|name| name == *aggregator))
+    }
+
+    /// Returns the aggregators at the end of a tracer's path that have not shown a sample of it since the takeover.
+    fn lacking(&self, state: &ClusterState, tracer: &Tracer) -> impl Iterator<Item = Name> {
+        self.destinations(state, tracer).into_iter().filter(move |aggregator| {
+            let copy = state.daemons.get(aggregator).and_then(|daemon| daemon.copies().newest(&tracer.set));
+            let Some(copy) = copy.filter(|copy| copy.seen_at >= self.collected_at) else { return true };
+            if copy.seen_at <= self.connected_until {
+                copy.fetched_after < Some(self.collected_at)
+            } else {
+                copy.sampled_at.is_none()
+            }
+        })
+    }
+
+    /// Returns the last aggregators on a tracer's path that are up and fetch it. Returns none if the new owner no
+    /// longer has the set, because that is another failure.
+    fn destinations(&self, state: &ClusterState, tracer: &Tracer) -> Vec<Name> {
+        let Connection { aggregator: owner, producer } = &tracer.source;
+        let observed = state.daemons.observed(owner).and_then(|observed| observed.producers.get(producer));
+        let has_set = observed.is_some_and(|observed| observed.ready_sets().any(|set| set == tracer.set));
+        if !has_set || !state.daemons.is_up(owner) {
+            return Vec::new();
+        }
+        let mut destinations = Vec::new();
+        let mut to_visit = vec![owner.clone()];
+        while let Some(aggregator) = to_visit.pop() {
+            let mut next = downstream_connections(state, &aggregator);
+            next.retain(|next| state.daemons.is_up(&next.aggregator) && self.carries(state, next, tracer));
+            if next.is_empty() {
+                destinations.push(aggregator);
+            }
+            to_visit.extend(next.into_iter().map(|next| next.aggregator));
+        }
+        destinations
+    }
+
+    /// Returns whether an updater fetches a tracer over a connection.
+    fn carries(&self, state: &ClusterState, connection: &Connection, tracer: &Tracer) -> bool {
+        let coverages =
+            state.site.relations.group_of(&connection.aggregator).and_then(|group| self.coverages.get(group));
+        let fetches = |each: &Coverage| each.has(&connection.producer) && each.may_fetch(&tracer.set, &tracer.schema);
+        coverages.is_some_and(|coverages| coverages.iter().any(fetches))
+    }
+}
+
+/// Returns one tracer for each new owner.
+fn choose_tracers(state: &ClusterState, group: &Name, takeover: &CompletedTakeover, outage: &Outage) -> Vec<Tracer> {
+    let Some(planner) = state.planners.get(group) else { return Vec::new() };
+    let mut owners: BTreeSet<&Name> = takeover.ready_at.keys().filter_map(|name| planner.owners().get(name)).collect();
+    let mut tracers = Vec::new();
+    for (set, copy) in outage.sampled_sets().filter(|(_, copy)| takeover.ready_at.contains_key(&copy.producer)) {
+        if let Some(owner) = planner.owners().get(&copy.producer)
+            && owners.remove(owner)
+        {
+            let source = Connection::new(owner, &copy.producer);
+            tracers.push(Tracer { source, set: set.to_string(), schema: copy.schema.to_string() });
+        }
+    }
+    tracers
+}

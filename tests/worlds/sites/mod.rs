@@ -1,0 +1,10 @@
+//! Failover with the settings that sites use: long intervals, a long `reconnect`, advertisers, pauses and drains.
+
+mod leftovers;
+mod losses;
+mod messages;
+mod random;
+mod recovery;
+mod shape;
+mod slow_aggregators;
+mod takeovers;
