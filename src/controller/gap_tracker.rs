@@ -27,7 +27,7 @@ pub(super) struct GapTracker {
     outages: BTreeMap<Name, Outage>,
 }
 
-/// What a failed aggregator was collecting.
+/// The metric sets that a failed aggregator held, and the time up to which their samples were delivered.
 #[derive(Debug)]
 pub(super) struct Outage {
     /// The samples taken up to this time were delivered.

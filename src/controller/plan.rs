@@ -68,7 +68,7 @@ impl<'a> PlanContext<'a> {
     /// Returns the paused aggregators, on any level, through which the samples of an aggregator flow. They would lose
     /// samples in a handover, because maestro cannot give them a temporary updater.
     pub(super) fn paused_downstream(self, aggregator: &Name) -> NameSet {
-        // What an aggregator of another instance collects is unknown.
+        // This instance does not know the producers of another instance's aggregator.
         let may_collect = |downstream: &Name, producer: &Name| match self.views.observed(downstream) {
             Some(_) => self.views.running(downstream, producer).is_some_and(|view| !view.is_idle),
             None => self.views.is_up(downstream),

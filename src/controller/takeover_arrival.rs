@@ -42,7 +42,7 @@ struct Pending {
     tracers: Vec<Tracer>,
     /// For each new owner, the latest time at which its tracer was found to be missing on the last level.
     missing_at: BTreeMap<Name, MonoTime>,
-    /// What the updaters of each group fetch. This is cached, because compiling their expressions is expensive.
+    /// The filters of each group's updaters. They are cached, because compiling their expressions is expensive.
     coverages: BTreeMap<Name, Vec<Coverage>>,
 }
 

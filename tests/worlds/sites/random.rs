@@ -22,7 +22,7 @@ const INTERVALS_MS: [u64; 8] = [250, 1_000, 1_000, 2_000, 5_000, 10_000, 20_000,
 const FAILURES: [Ailment; 4] = [Ailment::Dead, Ailment::Hanging, Ailment::WithoutNetwork, Ailment::WithoutPower];
 /// A failure costs the samples of this period.
 const FAILOVER_US: u64 = 4 * SECOND_US;
-/// The same for a silent aggregator that has no downstream aggregator as a witness.
+/// The period whose samples are lost if a silent aggregator has no downstream aggregator as a witness.
 const UNWITNESSED_FAILOVER_US: u64 = 6 * SECOND_US;
 /// The longest time between two attempts of maestro to reach a sampler.
 const SAMPLER_RETRY_US: u64 = 5 * SECOND_US;
