@@ -79,8 +79,8 @@
 //!    the moved metric sets, on `agg-1` and on every downstream level. All affected daemons are queued.
 //! 7. [`Controller::reconcile_daemon`] calls [`Reconciler::reconcile`] for each queued daemon. [`desired::changes`]
 //!    generates `prdcr_start_regex` for `agg-1`, and the commands from `updtr_add` to `updtr_start` for `agg-1` and
-//!    `top`. **⇒** When `agg-1` has responded, the group is planned again. [`Takeovers::poll`] reports whether all
-//!    producers are being collected.
+//!    `top`. **⇒** When `agg-1` has responded, the group is planned again. [`Takeovers::poll`] checks whether all
+//!    producers are being collected. `TakeoverArrivals` reports the failover when their samples reach `top`.
 //!
 //! Next, `top` must disconnect from `agg-2`. Until it does, it keeps its stale copies of the metric sets and rejects
 //! the copies from `agg-1`:

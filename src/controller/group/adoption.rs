@@ -21,6 +21,8 @@ struct Location<'a> {
 /// metric sets: there the balancer assumes that each producer's home is where it runs.
 pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
     let has_standbys = standbys::are_enabled(context);
+    let mut views = context.up().flat_map(|(_, daemon)| daemon.producers.values());
+    state.was_collecting = views.any(|view| view.state().is_ready());
     for (producer, locations) in started_producers(context) {
         let Some((producer, _)) = context.group.producers.get_key_value(producer) else { continue };
         if is_split(context.group, producer) {

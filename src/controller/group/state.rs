@@ -31,7 +31,10 @@ pub(super) struct GroupState {
     pub(super) boosted: BTreeMap<Name, MonoTime>,
     /// The paused downstream aggregators for which the latest plan has delayed a handover.
     pub(super) awaited_pauses: NameSet,
-    /// Whether every producer has delivered a sample since the group was placed.
+    /// Whether the aggregators already had ready metric sets when this instance began to manage the group.
+    pub(super) was_collecting: bool,
+    /// Whether the group has finished starting: every producer has delivered a sample since the group was placed. One
+    /// producer is enough if the group was already collecting.
     pub(super) has_delivered: bool,
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maestro::facts::catalog::events::balancing::HandoverComplete;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::simulation::daemon::Imitation;
+use maestro::status::Verdict;
 
 use super::shape::{SHAPE, Shape, names};
 use crate::clusters::read;
@@ -239,4 +240,21 @@ fn node_that_restarts_while_maestro_is_down_loses_no_sample_once_it_is_configure
     world.run_for(3 * SECOND_US);
     world.start_maestro();
     assert_eq!(SHAPE.finish(world, 0), [""; 0]);
+}
+
+#[test]
+fn node_that_restarts_with_maestro_does_not_make_a_running_site_look_like_a_starting_one() {
+    let shape = Shape { interval_us: 60 * SECOND_US, ..SHAPE };
+    let mut world = shape.world(1);
+    shape.settle(&mut world, 5 * SECOND_US);
+    world.stop_maestro();
+    world.kill(&name("node-1"));
+    world.restart(&name("node-1"));
+    world.start_maestro();
+
+    world.run_for(20 * SECOND_US);
+
+    let (verdict, sentence) = world.verdict();
+    assert_eq!(verdict, Verdict::Ok, "{sentence}");
+    assert_eq!(shape.finish(world, 0), [""; 0]);
 }
