@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{Collected, Observed, Scope, Sections};
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
+use crate::notation::Name;
 
 /// A request from the controller to an agent.
 #[derive(Debug, Clone)]
@@ -32,6 +33,8 @@ pub enum Message {
         session: u64,
         /// Whether to query the progress of the storage policies too. With 3,000 sets, that takes the aggregator 0.3 s.
         stores: bool,
+        /// The storage policies whose plugins are to report their sent rows.
+        senders: Vec<Name>,
     },
     /// Apply changes. The result is a [`Report::Done`].
     Order(Order),

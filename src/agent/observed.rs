@@ -9,7 +9,7 @@ use crate::ldmsd::observation::{
     AtStart, NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater,
     PublishedSet,
 };
-use crate::ldmsd::status::{CollectedSet, SetMemory, Stored};
+use crate::ldmsd::status::{CollectedSet, SenderStats, SetMemory, Stored};
 use crate::notation::Name;
 
 /// The parts of a daemon to query. The default scope is empty.
@@ -60,6 +60,8 @@ pub struct Collected {
     pub memory: Option<SetMemory>,
     /// The progress of each storage policy; `None` if it was not requested, or if the query would crash the daemon.
     pub stored: Option<BTreeMap<Name, Stored>>,
+    /// The statistics of the storage policies that were asked for their sent rows, and have statistics.
+    pub senders: BTreeMap<Name, SenderStats>,
 }
 
 /// The result of a status query. A field is `None` if it was not queried, or if the response could not be parsed.

@@ -30,7 +30,7 @@ use super::query::{Fingerprint, StatusQuery, full_scope};
 use super::{AgentSettings, DownReason, FailureKind, LeaseCheck, Message, Order, Report, Scope, Sections};
 use crate::ldmsd::Numbering;
 use crate::ldmsd::hazards::Known;
-use crate::notation::MonoTime;
+use crate::notation::{MonoTime, Name};
 
 mod exchange;
 mod requests;
@@ -98,9 +98,10 @@ enum Stage {
 }
 
 /// A request for all metric sets that an aggregator collects.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 struct SetListing {
     include_stores: bool,
+    senders: Vec<Name>,
 }
 
 #[derive(Debug)]
@@ -147,8 +148,8 @@ impl Session {
                     self.schedule.probe_immediately();
                 }
             }
-            Message::ListSets { session, stores } => {
-                self.requested_listing = (session == current).then_some(SetListing { include_stores: stores });
+            Message::ListSets { session, stores, senders } => {
+                self.requested_listing = (session == current).then_some(SetListing { include_stores: stores, senders });
             }
             Message::Order(order) if order.session == current => {
                 self.queued_orders.push_back(QueuedOrder { order, lease, queued_at: now });

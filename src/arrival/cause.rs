@@ -1,5 +1,6 @@
 //! The reasons why a metric set can be missing.
 
+use crate::ldmsd::status::SetAccess;
 use crate::notation::Name;
 
 /// Why a metric set is missing. Problems are reported in the order of the variants.
@@ -7,6 +8,8 @@ use crate::notation::Name;
 pub enum Cause {
     /// Several samplers use the same set name, so only one of their sets arrives.
     SameName,
+    /// The aggregator may not read the set, so the sampler does not offer it.
+    NotPermitted { access: SetAccess },
     /// No updater matches the set, although this storage policy does.
     NotFetched { policy: String },
     /// The aggregator has no memory left for metric sets.
@@ -53,6 +56,14 @@ pub enum StoreFault {
     HangsOnList,
     /// The store plugin has stored nothing.
     Refuses,
+    /// The store plugin takes no samples, and its container may be locked.
+    Locked,
+    /// The policy lacks this key, without which its plugin stores nothing.
+    LacksKey(&'static str),
+    /// The store plugin takes samples, but its own statistics show that it sends none to its server.
+    NotSent,
+    /// The container has other columns than the set has metrics.
+    OtherColumns,
     /// The policy stores other sets of the same schema, which have different metrics.
     OtherMetrics,
     /// The sets of the schema differ in their metrics, so the policy can store only the kind that arrived first. This
@@ -69,6 +80,6 @@ pub enum StoreFault {
 impl StoreFault {
     /// Returns whether the fault affects all policies that use the same store plugin.
     pub(super) fn affects_whole_plugin(self) -> bool {
-        matches!(self, StoreFault::Hangs | StoreFault::HangsOnList | StoreFault::Refuses)
+        matches!(self, StoreFault::Hangs | StoreFault::HangsOnList | StoreFault::Refuses | StoreFault::Locked)
     }
 }

@@ -97,7 +97,9 @@ impl SetCheck<'_> {
         let accepts_advertisements = !self.level.group.listeners.is_empty();
         match self.level.group.producers.get(&copy.producer) {
             Some(producer) => Some(&producer.daemon),
-            None if accepts_advertisements => Some(&copy.producer),
+            None if accepts_advertisements => {
+                Some(self.level.advertisers.get(&copy.producer).copied().unwrap_or(&copy.producer))
+            }
             None => None,
         }
     }

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use super::{Cause, Missing, SamplingFault, SetCopies, StoreFault};
 use crate::facts::Condition;
 use crate::facts::catalog::metric_sets::{
-    AffectedSets, SetMemoryFull, SetNameConflict, SetsNotPulled, SetsNotReady, SetsStale,
+    AffectedSets, SetMemoryFull, SetNameConflict, SetsNotPermitted, SetsNotPulled, SetsNotReady, SetsStale,
 };
 use crate::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
 use crate::facts::catalog::storage::{
-    DecompositionNoRows, DecompositionRequired, SchemaMismatch, StoreMetricMissing, StoreNotWriting, StoreSite,
-    StoreStalled,
+    DecompositionNoRows, DecompositionRequired, NotWriting, SchemaMismatch, StoreColumnsChanged, StoreMetricMissing,
+    StoreNotSending, StoreNotWriting, StoreSite, StoreStalled,
 };
+use crate::ldmsd::status::SetAccess;
 use crate::notation::Name;
 
 /// Metric sets that are missing for the same cause.
@@ -42,6 +43,9 @@ fn summarize(group: Name, cause: Cause, mut missing: Vec<Missing>, aggregators: 
             missing.retain(|missing| !seen_names.insert(Arc::clone(&missing.set)));
             sets.lost = count_distinct(&missing);
             SetNameConflict { group, name, sets }.into()
+        }
+        Cause::NotPermitted { access: SetAccess { uid, gid, mode } } => {
+            SetsNotPermitted { group, sets, uid, gid, mode }.into()
         }
         Cause::NotFetched { policy } => SetsNotPulled { group, policy, sets }.into(),
         Cause::NoMemory { aggregator } => {
@@ -98,7 +102,11 @@ fn store_fault(fault: StoreFault, site: StoreSite, sets: AffectedSets) -> Condit
     match fault {
         StoreFault::Hangs => StoreStalled { site, sets, has_lists: false }.into(),
         StoreFault::HangsOnList => StoreStalled { site, sets, has_lists: true }.into(),
-        StoreFault::Refuses => StoreNotWriting { site, sets }.into(),
+        StoreFault::Refuses => StoreNotWriting { site, sets, reason: NotWriting::Unknown }.into(),
+        StoreFault::Locked => StoreNotWriting { site, sets, reason: NotWriting::MayBeLocked }.into(),
+        StoreFault::LacksKey(key) => StoreNotWriting { site, sets, reason: NotWriting::LacksKey(key) }.into(),
+        StoreFault::NotSent => StoreNotSending { site, sets }.into(),
+        StoreFault::OtherColumns => StoreColumnsChanged { site, sets }.into(),
         StoreFault::OtherMetrics => SchemaMismatch { site, sets, is_confirmed: true }.into(),
         StoreFault::OneKind => SchemaMismatch { site, sets, is_confirmed: false }.into(),
         StoreFault::NoSuchMetric => StoreMetricMissing { site, sets }.into(),

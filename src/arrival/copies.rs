@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::policy_filter::PolicyFilter;
+use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use crate::agent::Collected;
 use crate::cluster::Ticks;
 use crate::ldmsd::observation::ObservedPolicy;
-use crate::ldmsd::status::{CollectedSet, SetMemory, SetState, Stored, StoredSet};
+use crate::ldmsd::status::{CollectedSet, SenderStats, SetMemory, SetState, Stored, StoredSet};
 use crate::notation::Name;
 use crate::notation::shared::Dense;
 use crate::notation::time::{MonoTime, WallTime};
@@ -148,6 +149,8 @@ pub struct SetCopies {
     pub(super) store_progress: BTreeMap<Name, HashMap<Arc<str>, StoreProgress>>,
     /// Whether the daemon reports the stored samples of each set, rather than one total per policy.
     pub(super) reports_progress_per_set: bool,
+    /// The progress of the storage policies that report their sent rows.
+    pub(super) senders: BTreeMap<Name, SenderProgress>,
 }
 
 impl SetCopies {
@@ -162,6 +165,7 @@ impl SetCopies {
         if is_full_poll {
             self.sets = std::mem::take(&mut self.sets).dense();
             self.memory = collected.memory;
+            self.record_senders(collected.senders);
             self.polled_at = Some(now);
             self.watched.retain(|producer, _| progress_by_producer.contains_key(producer));
         }
@@ -178,6 +182,14 @@ impl SetCopies {
             }
         }
         progress_by_producer
+    }
+
+    /// A policy without statistics has just been started, or is gone.
+    fn record_senders(&mut self, reports: BTreeMap<Name, SenderStats>) {
+        self.senders.retain(|policy, _| reports.contains_key(policy));
+        for (policy, report) in reports {
+            self.senders.entry(policy).or_insert_with(|| SenderProgress::new(report)).record(report);
+        }
     }
 
     /// Inserts a copy for each polled set, continuing its history in `previous_sets`. Returns the producers' progress.

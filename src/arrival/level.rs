@@ -5,13 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Cause, SetCopies, SetCopy};
-use crate::cluster::{AggregatorGroup, Ticks, UpdaterMode};
+use crate::cluster::{AggregatorGroup, Cluster, Ticks, UpdaterMode};
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, WallTime};
 
+/// A digest of the columns of each table that an aggregator writes to, by `PATH/CONTAINER/SCHEMA`.
+pub type Columns = BTreeMap<String, u64>;
+
 /// A group of aggregators, with the context that is needed to check its metric sets.
 pub struct Level<'a> {
+    pub cluster: &'a Cluster,
     pub group: &'a AggregatorGroup,
+    /// The daemon behind each advertised producer that has been identified.
+    pub advertisers: &'a BTreeMap<&'a Name, &'a Name>,
     /// The members that have been polled, each with its metric sets.
     pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
     /// Takes an aggregator and a producer, and returns whether the aggregator should collect the producer.
@@ -30,6 +36,8 @@ pub struct Level<'a> {
     pub has_lists: &'a dyn Fn(&str) -> bool,
     /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
     pub metrics_of: &'a dyn Fn(&Name, &str) -> Option<u64>,
+    /// The recorded columns of each aggregator's tables.
+    pub columns: BTreeMap<&'a Name, &'a Columns>,
 }
 
 impl Level<'_> {

@@ -9,6 +9,7 @@
 
 mod cause;
 mod collection;
+mod columns;
 mod conditions;
 mod copies;
 mod level;
@@ -17,6 +18,7 @@ mod memory;
 mod plugin_stats;
 mod policy_filter;
 mod sampling;
+mod sender_progress;
 mod storage;
 mod store_progress;
 #[cfg(test)]
@@ -27,9 +29,10 @@ use std::sync::Arc;
 
 pub use cause::{Cause, SamplingFault, StoreFault};
 pub use collection::is_late;
+pub use columns::current_columns;
 pub use conditions::{MissingSets, group_by_cause};
 pub use copies::{ProducerProgress, SetCopies, SetCopy};
-pub use level::{Arrived, Level, Missing};
+pub use level::{Arrived, Columns, Level, Missing};
 pub use loss_estimate::{GapEstimate, newest_arrived};
 pub use memory::{memory_warning, producer_limits};
 pub use plugin_stats::{NewSample, PluginStats};

@@ -7,22 +7,25 @@
 //!
 //! A plugin that hangs shows the same unfinished sample at each poll ([`crate::ldmsd::operations::blocking`]).
 
+mod plugin_state;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use litemap::LiteMap;
 
+use self::plugin_state::{PluginState, RunState};
 use super::plugin_stats::MIN_SAMPLES_TO_CLASSIFY;
 use super::{NewSample, PluginStats, SamplingFault};
 use crate::cluster::Ticks;
 use crate::desired::SamplerPlugin;
 use crate::ldmsd::observation::NewestSample;
 use crate::notation::shared::Dense;
-use crate::notation::time::{MonoTime, WallTime, fraction};
+use crate::notation::time::{MonoTime, WallTime};
 use crate::notation::{ExponentialBackoff, Name};
 
-/// A sample is on schedule if it deviates by at most the interval divided by this number.
-const JITTER_DIVISOR: u64 = 40;
 /// A sample is late after two intervals plus this margin.
 const LATE_MARGIN: Duration = Duration::from_secs(1);
 /// The delay before a plugin is started again if the previous start did not make it sample.
@@ -85,94 +88,12 @@ impl UnfinishedSample {
     }
 }
 
-/// The state of a plugin without new samples, according to the replies to `start`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum RunState {
-    #[default]
-    Unknown,
-    /// Every `start` was refused as busy.
-    Running,
-    /// At least one `start` was not refused as busy.
-    Stopped,
-}
-
-#[derive(Debug, Default)]
-struct PluginState {
-    /// The configured sampling interval.
-    interval: Duration,
-    has_exclusive_thread: bool,
-    /// Whether the last poll showed a metric set of the plugin.
-    has_sets: bool,
-    /// Whether the last poll showed a sample in one of those sets.
-    has_samples: bool,
-    /// The timestamp of the newest sample, by the daemon's clock; `None` if this instance has not seen one.
-    sampled_at: Option<WallTime>,
-    /// An estimate of `sampled_at` on maestro's clock. Lost samples are counted from this time.
-    estimated_sampled_at: MonoTime,
-    /// The poll that first showed the newest sample, or the last start, interval change or reconnection if that is
-    /// later.
-    waiting_since: MonoTime,
-    /// The last poll that proved that the plugin had finished a new sample.
-    finished_at: Option<MonoTime>,
-    /// When the plugin resumed sampling after its last interruption.
-    resumed_at: Option<MonoTime>,
-    /// Whether the plugin has been found interrupted and has not sampled since.
-    is_interrupted: bool,
-    run_state: RunState,
-    /// The number of `start` commands since the newest sample.
-    start_attempts: u32,
-    reloaded_at: Option<MonoTime>,
-}
-
-impl PluginState {
-    /// Returns the schedule of the samples, or `None` without a sample or an interval.
-    fn ticks(&self) -> Option<Ticks> {
-        if self.interval.is_zero() {
-            return None;
-        }
-        Some(Ticks::through(self.sampled_at?, self.interval))
-    }
-
-    /// Returns whether a new sample fits the schedule of the previous one, or `None` if there is no schedule yet.
-    fn is_on_schedule(&self, sampled_at: WallTime) -> Option<bool> {
-        let ticks = self.ticks()?;
-        let deviation = ticks.since_last(sampled_at).min(ticks.until_next(sampled_at));
-        Some(deviation <= fraction(self.interval, JITTER_DIVISOR))
-    }
-
-    /// Records a sample that was taken between `previous_poll` and `now`.
-    fn record_new_sample(&mut self, sampled_at: WallTime, previous_poll: MonoTime, now: MonoTime) {
-        if self.is_interrupted {
-            self.resumed_at = Some(self.estimate_resumption(previous_poll, now));
-        }
-        self.estimated_sampled_at = match self.sampled_at {
-            Some(previous) => (self.estimated_sampled_at + (sampled_at - previous)).clamp(previous_poll, now),
-            None => now,
-        };
-        self.sampled_at = Some(sampled_at);
-        self.waiting_since = now;
-        self.start_attempts = 0;
-        self.is_interrupted = false;
-        self.run_state = RunState::Unknown;
-    }
-
-    /// Estimates when an interrupted plugin took its first sample, which `previous_poll` did not yet show.
-    fn estimate_resumption(&self, previous_poll: MonoTime, now: MonoTime) -> MonoTime {
-        let first_sample_after_start = self.waiting_since + self.interval;
-        // If that sample was due before the previous poll, something other than maestro's `start` revived the plugin.
-        if self.run_state == RunState::Stopped && first_sample_after_start >= previous_poll {
-            first_sample_after_start.min(now)
-        } else {
-            previous_poll.midpoint(now)
-        }
-    }
-}
-
 impl SamplingTracker {
     /// Sets the plugins that should sample. Plugins that were already configured keep their history.
     pub fn set_plugins(&mut self, plugins: impl Iterator<Item = SamplerPlugin>, now: MonoTime) {
         let mut previous = std::mem::take(&mut self.plugins);
-        let configured = plugins.map(|SamplerPlugin { name, interval, has_exclusive_thread }| {
+        let configured = plugins.map(|SamplerPlugin { name, ticks, has_exclusive_thread, is_event_driven }| {
+            let interval = ticks.interval();
             let plugin = match previous.remove(&name) {
                 Some(plugin) if plugin.interval == interval => plugin,
                 Some(plugin) => PluginState { interval, waiting_since: now, ..plugin },
@@ -180,7 +101,7 @@ impl SamplingTracker {
                     PluginState { interval, waiting_since: now, estimated_sampled_at: now, ..PluginState::default() }
                 }
             };
-            (name, PluginState { has_exclusive_thread, ..plugin })
+            (name, PluginState { offset_us: ticks.offset_us, has_exclusive_thread, is_event_driven, ..plugin })
         });
         self.plugins = configured.collect::<LiteMap<_, _>>().dense();
     }
@@ -191,6 +112,7 @@ impl SamplingTracker {
             plugin.waiting_since = now;
             plugin.estimated_sampled_at = now;
             plugin.is_interrupted = false;
+            plugin.first_sample = None;
             plugin.run_state = RunState::Unknown;
         }
         self.unfinished = LiteMap::new();
@@ -208,17 +130,21 @@ impl SamplingTracker {
             let sampled_at = sample.and_then(|sample| WallTime::from_timestamp(sample.time_us));
             plugin.has_sets = sample.is_some();
             plugin.has_samples = sampled_at.is_some();
-            let Some(sampled_at) = sampled_at else { continue };
+            let Some((sample, sampled_at)) = sample.zip(sampled_at) else { continue };
             if plugin.sampled_at == Some(sampled_at) {
                 continue;
             }
             let has_finished_sample = self.unfinished.get(name).is_none_or(|sample| sample.shows_progress(now));
-            if has_finished_sample {
-                plugin.finished_at = Some(now);
-            } else if plugin.is_interrupted {
-                // Beginning a sample is not a recovery.
+            // Beginning a sample is not a recovery.
+            if plugin.is_interrupted
+                && !(has_finished_sample && plugin.confirms_recovery(sampled_at, previous_poll, now))
+            {
                 continue;
             }
+            if has_finished_sample {
+                plugin.finished_at = Some(now);
+            }
+            plugin.record_timing(sampled_at, sample);
             if let Some(is_on_schedule) = plugin.is_on_schedule(sampled_at) {
                 new_samples.push(NewSample { plugin: name.clone(), is_on_schedule });
             }
@@ -257,6 +183,7 @@ impl SamplingTracker {
         }
         if !was_running {
             plugin.run_state = RunState::Stopped;
+            plugin.failed_sample = plugin.first_sample.take().map(|first| first.sampled_at).or(plugin.failed_sample);
             if let Some(sample) = self.unfinished.get_mut(name) {
                 sample.has_failed = true;
             }
@@ -324,12 +251,18 @@ impl SamplingTracker {
         plugin_stats: &PluginStats,
         is_refused: bool,
     ) -> Option<SamplingFault> {
+        // ldmsd has confirmed that the plugin runs, and nothing shows that it should sample regularly.
+        if plugin.run_state == RunState::Running && !plugin_stats.is_periodic(name) {
+            return None;
+        }
         if plugin.is_interrupted {
             return Some(SamplingFault::Stopped);
         }
         let stalled_for = self.last_poll() - plugin.waiting_since;
         let is_overdue = is_late(stalled_for, plugin.interval);
-        if !plugin_stats.is_periodic(name) {
+        // A plugin can fail before it has taken enough samples to be classified.
+        let seems_periodic = plugin.is_on_tick && !plugin.is_event_driven && !plugin_stats.is_event_driven(name);
+        if !plugin_stats.is_periodic(name) && !seems_periodic {
             let is_silent = is_overdue
                 && plugin.sampled_at.is_none()
                 && !plugin_stats.has_sampled(name)
@@ -408,133 +341,44 @@ impl SamplingTracker {
         self.plugins.get(plugin)?.resumed_at.filter(|resumed_at| *resumed_at > stopped_at)
     }
 
+    /// Returns when to poll for the second sample of an interrupted plugin, unless none is expected any more.
+    pub fn next_confirmation(&self) -> Option<MonoTime> {
+        let last_poll = self.last_poll();
+        let plugins = self.plugins.values().filter(|plugin| plugin.first_sample.is_some());
+        let expected = plugins.filter(|plugin| !is_late(last_poll - plugin.waiting_since, plugin.interval));
+        expected.map(|plugin| last_poll + plugin.interval).min()
+    }
+
+    /// Returns whether a plugin's library is known to sample only on events.
+    pub fn is_event_driven(&self, plugin: &Name) -> bool {
+        self.plugins.get(plugin).is_some_and(|plugin| plugin.is_event_driven)
+    }
+
+    /// Returns how long a plugin takes for a sample; `None` if that is negligible, or the plugin is interrupted.
+    pub fn sample_duration(&self, plugin: &Name) -> Option<Duration> {
+        let plugin = self.plugins.get(plugin).filter(|plugin| plugin.duration_us > 0 && !plugin.is_interrupted)?;
+        Some(Duration::from_micros(plugin.duration_us))
+    }
+
+    /// Returns the results of [`Self::sample_duration`] for all plugins that have one.
+    pub fn sample_durations(&self) -> Vec<Duration> {
+        self.plugins.keys().filter_map(|plugin| self.sample_duration(plugin)).collect()
+    }
+
+    /// Returns the other plugins that may have to wait while a plugin samples.
+    pub fn sharing_thread_with(&self, plugin: &Name) -> impl Iterator<Item = &Name> {
+        let shares = |plugin: &PluginState| !plugin.has_exclusive_thread;
+        let is_shared = self.plugins.get(plugin).is_some_and(shares);
+        let others = self.plugins.iter().filter(move |(name, other)| is_shared && *name != plugin && shares(other));
+        others.map(|(name, _)| name)
+    }
+
+    pub fn configured_ticks(&self, plugin: &Name) -> Option<Ticks> {
+        self.plugins.get(plugin)?.configured_ticks()
+    }
+
     /// Returns the configured sampling interval of a plugin.
     pub fn interval(&self, plugin: &Name) -> Option<Duration> {
         self.plugins.get(plugin).map(|plugin| plugin.interval)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const SECOND: Duration = Duration::from_secs(1);
-    const SECOND_US: u64 = 1_000_000;
-
-    fn at(second: u64) -> MonoTime {
-        MonoTime::from_micros(second * SECOND_US)
-    }
-
-    fn plugin() -> Name {
-        Name::from("meminfo")
-    }
-
-    /// Returns a tracker whose only plugin should sample every second from `now` on.
-    fn tracker_at(now: MonoTime) -> SamplingTracker {
-        let mut tracker = SamplingTracker::default();
-        tracker.set_plugins(
-            [SamplerPlugin { name: plugin(), interval: SECOND, has_exclusive_thread: false }].into_iter(),
-            now,
-        );
-        tracker
-    }
-
-    fn finished_sample(time_us: u64) -> LiteMap<Name, NewestSample> {
-        [(plugin(), NewestSample { time_us, is_unfinished: false })].into_iter().collect()
-    }
-
-    fn unfinished_sample(time_us: u64) -> LiteMap<Name, NewestSample> {
-        [(plugin(), NewestSample { time_us, is_unfinished: true })].into_iter().collect()
-    }
-
-    /// Polls two daemons every two seconds, and returns their faults at the end. `timestamps_at` takes the elapsed
-    /// seconds, and returns the newest timestamp of each daemon in microseconds, or 0 for none.
-    fn faults_after(seconds: u64, timestamps_at: impl Fn(u64) -> [u64; 2]) -> [Option<SamplingFault>; 2] {
-        let mut stats = PluginStats::default();
-        let mut trackers = [SamplingTracker::default(), SamplingTracker::default()];
-        for second in (0..seconds).step_by(2) {
-            let now = at(1 + second);
-            for (tracker, time_us) in trackers.iter_mut().zip(timestamps_at(second)) {
-                tracker.set_plugins(
-                    [SamplerPlugin { name: plugin(), interval: SECOND, has_exclusive_thread: false }].into_iter(),
-                    now,
-                );
-                for NewSample { plugin: name, is_on_schedule } in tracker.record_poll(&finished_sample(time_us), now) {
-                    stats.record_sample(name, is_on_schedule);
-                }
-            }
-        }
-        trackers.map(|tracker| tracker.faults(&stats, &BTreeSet::new()).next().map(|overdue| overdue.fault))
-    }
-
-    #[test]
-    fn periodic_plugin_is_reported_where_it_stopped_or_never_sampled() {
-        let on_time = |second: u64| (1_000 + second) * SECOND_US + 700;
-        assert_eq!(
-            faults_after(30, |second| [on_time(second), on_time(second.min(10))]),
-            [None, Some(SamplingFault::Stopped)]
-        );
-        assert_eq!(faults_after(30, |second| [on_time(second), 0]), [None, Some(SamplingFault::Absent)]);
-        assert_eq!(faults_after(30, |second| [on_time(second.min(10)); 2]), [Some(SamplingFault::Stopped); 2]);
-        assert_eq!(faults_after(30, |_| [0, 0]), [Some(SamplingFault::Silent); 2]);
-    }
-
-    #[test]
-    fn event_driven_plugin_is_not_reported_when_it_goes_idle() {
-        let irregular = |second: u64| (1_000 + second) * SECOND_US + second * 331_417 % SECOND_US;
-        assert_eq!(faults_after(60, |second| [irregular(second.min(30)), 0]), [None, None]);
-    }
-
-    #[test]
-    fn slow_plugin_is_not_hung_if_each_poll_finds_it_in_a_new_sample() {
-        let mut tracker = tracker_at(at(0));
-        for second in (5..60).step_by(5) {
-            tracker.record_poll(&unfinished_sample((1_000 + second) * SECOND_US), at(second));
-            assert_eq!(tracker.faults(&PluginStats::default(), &BTreeSet::new()).count(), 0);
-        }
-        assert_eq!(tracker.unfinished_for(&plugin()), None, "its configuration can be changed");
-    }
-
-    /// The plugin stops between two polls. maestro restarts it without success, and later an operator starts it.
-    #[test]
-    fn interruption_lasts_from_the_last_sample_to_the_next() {
-        let mut stats = PluginStats::default();
-        for _ in 0..MIN_SAMPLES_TO_CLASSIFY {
-            stats.record_sample(plugin(), true);
-        }
-        let mut tracker = tracker_at(at(0));
-        for (second, newest) in [(5, 1_005), (10, 1_010), (15, 1_011), (20, 1_011), (25, 1_011), (30, 1_011)] {
-            tracker.record_poll(&finished_sample(newest * SECOND_US), at(second));
-            if second == 20 {
-                assert_eq!(
-                    tracker.decide_restart(&plugin(), SamplingFault::Stopped, false, at(second)),
-                    Some(Restart::Start)
-                );
-                tracker.record_start(&plugin(), Restart::Start, false, at(second));
-            }
-        }
-        let fault =
-            tracker.faults(&stats, &BTreeSet::new()).next().map(|overdue| (overdue.fault, overdue.last_sample_at));
-        assert_eq!(fault, Some((SamplingFault::Stopped, at(11))));
-
-        tracker.record_poll(&finished_sample(1_033 * SECOND_US), at(35));
-        assert_eq!(tracker.resumed_at(&plugin(), at(11)), Some(MonoTime::from_micros(32_500_000)));
-    }
-
-    #[test]
-    fn stopped_plugin_is_restarted_with_backoff_and_reloaded_once_an_hour() {
-        let mut tracker = tracker_at(at(0));
-        let mut starts = 0;
-        let mut reloads = 0;
-        for second in 0..7_200 {
-            tracker.record_poll(&finished_sample(SECOND_US), at(second));
-            if let Some(restart) = tracker.decide_restart(&plugin(), SamplingFault::Stopped, false, at(second)) {
-                tracker.record_start(&plugin(), restart, false, at(second));
-                starts += 1;
-                reloads += usize::from(restart == Restart::Reload);
-            }
-        }
-        assert!((12..24).contains(&starts), "{starts} starts");
-        assert_eq!(reloads, 2);
     }
 }

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use super::columns::mismatched_sets;
 use super::policy_filter::PolicyFilter;
+use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy, StoreFault};
-use crate::cluster::StoragePolicy;
+use crate::cluster::{StoragePolicy, StoreProperty};
 use crate::notation::Name;
 
 /// Returns the metric sets that a storage policy of the group matches but does not store, although new samples arrive.
@@ -33,6 +35,19 @@ impl PolicyCheck<'_> {
     /// Returns the sets that the aggregator reports as not stored. Falls back to a prediction if the aggregator does
     /// not report the progress of each set.
     fn unstored_sets(&self) -> Vec<Missing> {
+        let policy = self.policy;
+        let lacking = self.level.cluster.store_library_of(policy).missing_keys(policy).next();
+        let is_stalled = self.copies.senders.get(&policy.name).is_some_and(SenderProgress::is_stalled);
+        if let Some(fault) = lacking.map(StoreFault::LacksKey).or(is_stalled.then_some(StoreFault::NotSent)) {
+            let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
+            let sets = self.copies.ready_matching(&filter);
+            return sets.filter_map(|(set, copy)| self.missing(set, copy, fault)).collect();
+        }
+        let mismatched = mismatched_sets(self.level, self.aggregator, self.copies, policy, self.arrived);
+        if !mismatched.is_empty() {
+            let sets = mismatched.into_iter();
+            return sets.filter_map(|(set, copy)| self.missing(set, copy, StoreFault::OtherColumns)).collect();
+        }
         if let Some(progress) = self.copies.store_progress.get(&self.policy.name) {
             let missing = self.observed_faults(progress);
             if self.copies.reports_progress_per_set || !missing.is_empty() {
@@ -48,7 +63,13 @@ impl PolicyCheck<'_> {
             self.schemas_where(progress_by_set, |progress| !progress.is_stalled() && progress.stored_samples() > 0);
         let dropped_schemas =
             self.schemas_where(progress_by_set, |progress| progress.stored.is_some_and(|stored| stored.is_dropped));
-        let hang = if self.group_stores_undecomposed_lists() { StoreFault::HangsOnList } else { StoreFault::Hangs };
+        let (hang, refusal) = if self.level.cluster.store_library_of(self.policy).has(StoreProperty::LocksContainer) {
+            (StoreFault::Locked, StoreFault::Locked)
+        } else if self.group_stores_undecomposed_lists() {
+            (StoreFault::HangsOnList, StoreFault::Refuses)
+        } else {
+            (StoreFault::Hangs, StoreFault::Refuses)
+        };
 
         let mut missing = Vec::new();
         for (set, progress) in progress_by_set {
@@ -62,7 +83,7 @@ impl PolicyCheck<'_> {
                     Some(stored) if stored.is_decomposed => StoreFault::NoRows,
                     None if stored_schemas.contains(schema) => StoreFault::OtherMetrics,
                     None if !self.policy.metrics.is_empty() => StoreFault::NoSuchMetric,
-                    _ => StoreFault::Refuses,
+                    _ => refusal,
                 }
             } else {
                 continue;

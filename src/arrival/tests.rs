@@ -85,7 +85,10 @@ impl Fixture {
             let upstream_aggregators =
                 group.producers.keys().filter(|producer| producer.starts_with("127.42.2")).cloned().collect();
             let (missing, arrived) = find_missing_sets(&Level {
+                cluster: &self.cluster,
                 group,
+                advertisers: &BTreeMap::new(),
+                columns: BTreeMap::new(),
                 aggregators: aggregators.clone(),
                 collects: &|_, _| true,
                 upstream_aggregators: &upstream_aggregators,

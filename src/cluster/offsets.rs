@@ -4,6 +4,7 @@
 //! and misses the others: 12 to 29 % of them, as seen on real daemons ([`crate::ldmsd::operations::ticks`]).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
 use crate::notation::{Interval, Name};
@@ -64,6 +65,29 @@ impl Cluster {
 
     pub fn collisions(&self) -> Vec<Collision> {
         Pass::through(self).collisions
+    }
+}
+
+impl Updater {
+    /// Returns how long after the start of a sample the updater has its last chance to fetch that sample. Returns `None`
+    /// if the updater has no known schedule.
+    pub fn fetch_delay(&self, samples: Ticks) -> Option<Duration> {
+        let delay_us = match self.mode {
+            UpdaterMode::Push | UpdaterMode::OnChange => return None,
+            UpdaterMode::Auto => AFTER_HINT_US,
+            UpdaterMode::Pull => {
+                let fetches = Ticks::of(Some(&self.interval), self.offset.as_ref())?;
+                let (shorter_us, longer_us) =
+                    (fetches.interval_us.min(samples.interval_us), fetches.interval_us.max(samples.interval_us));
+                // The delay would differ from one sample to the next.
+                if !longer_us.is_multiple_of(shorter_us) {
+                    return None;
+                }
+                let first_us = (fetches.offset_us + longer_us - samples.offset_us) % shorter_us;
+                first_us + samples.interval_us - shorter_us
+            }
+        };
+        Some(Duration::from_micros(delay_us))
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Advertiser, Cluster, Service, Subscription};
+use super::{Advertiser, Cluster, Plugin, ProducerKind, Service, Subscription};
 use crate::notation::Name;
 use crate::notation::shared::Dense;
 
@@ -28,7 +28,7 @@ impl Relations {
             for aggregator in &group.aggregators {
                 relations.group_of.insert(aggregator.clone(), name.clone());
             }
-            for producer in group.producers.values() {
+            for producer in group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge) {
                 let collectors = relations.collected_by.entry(producer.daemon.clone()).or_default();
                 collectors.push((name.clone(), producer.name.clone()));
             }
@@ -49,7 +49,8 @@ impl Relations {
         }
         let mut below: BTreeMap<Name, BTreeSet<Name>> =
             cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).collect();
-        for (aggregator, group) in &relations.group_of {
+        for (aggregator, group) in relations.group_of.iter().filter(|(_, group)| !cluster.groups[*group].only_bridges())
+        {
             for above in relations.groups_above(aggregator) {
                 below.entry(above.clone()).or_default().insert(group.clone());
             }
@@ -124,14 +125,26 @@ impl Relations {
         self.sampler_groups.get(daemon).map_or(&[], Vec::as_slice)
     }
 
-    /// The services that a daemon is to offer: those that the configuration switches on, and those that a subscription
-    /// needs.
+    /// The services that a daemon is to offer: those that the configuration switches on, and those that a subscription,
+    /// a plugin or a sampler policy needs.
     pub fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<Service> {
         let Some(daemon) = cluster.daemons.get(name) else { return BTreeSet::new() };
         let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
-        let is_needed = |service: Service| subscriptions.iter().any(|one| service.carries(one));
+        let is_needed = |service: Service| {
+            subscriptions.iter().any(|one| service.carries(one))
+                || self.plugins_of(cluster, name).any(|plugin| plugin.services().contains(&service))
+                || (service == Service::Messages && daemon.has_sampler_policy())
+        };
         let is_wanted = |service: &Service| daemon.switches(*service).unwrap_or_else(|| is_needed(*service));
         Service::ALL.into_iter().filter(is_wanted).collect()
+    }
+
+    /// Returns the plugins of a daemon, except those of its storage policies.
+    pub fn plugins_of<'a>(&'a self, cluster: &'a Cluster, daemon: &Name) -> impl Iterator<Item = &'a Plugin> + use<'a> {
+        let entries = self.sampler_groups_of(daemon).iter().filter_map(|entry| cluster.samplers.get(entry));
+        let group = self.group_of(daemon).and_then(|group| cluster.groups.get(group));
+        let keys = entries.flat_map(|entry| &entry.plugins).chain(group.into_iter().flat_map(|group| &group.plugins));
+        keys.filter_map(|key| cluster.plugins.get(key))
     }
 
     /// The subscriptions that a daemon takes part in, as subscriber or as source.

@@ -4,17 +4,21 @@
 //! level by the rules in [`crate::arrival`].
 
 mod comparison;
+mod hidden_sets;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::comparison::{compare_with_upstream, group_problems, stuck_connection, surveyed_copies, unsampled_sets};
+use self::comparison::{
+    Comparison, compare_with_upstream, group_problems, stuck_connection, surveyed_copies, unsampled_sets,
+};
+use self::hidden_sets::HiddenSets;
 use super::daemon::Reconciler;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::slowest_ticks;
 use super::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
-use crate::arrival::{Cause, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
+use crate::arrival::{Cause, Columns, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
 use crate::cluster::Ticks;
 use crate::facts::catalog::events::daemons::PluginSamplesLost;
 use crate::facts::{ClusterEvent, Condition, ConditionId};
@@ -49,6 +53,7 @@ pub(super) struct ArrivalMonitor {
     last_evaluation: MonoTime,
     /// The sets that the last survey found missing for a cause that a second survey has to confirm.
     suspects: BTreeSet<(Cause, Arc<str>)>,
+    hidden_sets: HiddenSets,
     /// The active alerts, by the ID of their condition.
     alerts: BTreeMap<ConditionId, Alert>,
     /// How many producers each aggregator has memory for, if that is fewer than its group has.
@@ -81,6 +86,7 @@ pub(super) struct SurveyRequest {
     pub(super) aggregator: Name,
     pub(super) session: u64,
     pub(super) include_stores: bool,
+    pub(super) senders: Vec<Name>,
 }
 
 /// The result of a completed survey.
@@ -94,6 +100,8 @@ pub(super) struct Evaluation {
     pub(super) stuck: BTreeSet<Connection>,
     /// The groups in which the producer limit of an aggregator has changed.
     pub(super) groups_to_replan: BTreeSet<Name>,
+    /// The columns to record for each aggregator that has begun or ceased to write to a table.
+    pub(super) changed_columns: Vec<(Name, Columns)>,
 }
 
 impl ArrivalMonitor {
@@ -128,6 +136,7 @@ impl ArrivalMonitor {
             aggregator: name.clone(),
             session: daemon.session(),
             include_stores: self.start_store_query(name, daemon.observed(), now.mono),
+            senders: daemon.reporting_senders(),
         });
         Some(Survey::Started(requests.collect()))
     }
@@ -204,9 +213,15 @@ impl ArrivalMonitor {
         let mut stuck = BTreeSet::new();
         let mut limits = BTreeMap::new();
         let mut alerts = Vec::new();
+        let mut changed_columns = Vec::new();
         for (group, planner) in planners {
-            let (mut missing, arrived_here) = compare_with_upstream(state, group, &arrived);
+            let advertisers = planner.advertisers(&state.site, group, &state.daemons).into_iter();
+            let advertisers = advertisers.map(|(daemon, producer)| (producer, daemon)).collect();
+            let comparison = compare_with_upstream(state, group, &advertisers, &arrived);
+            let Comparison { mut missing, arrived: arrived_here, changed_columns: columns } = comparison;
             arrived.insert(group, arrived_here);
+            changed_columns.extend(columns);
+            missing.extend(self.hidden_sets.find(state, group, &advertisers, now.mono));
             missing.retain(|set| self.confirm(set, &previous_suspects));
             stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
 
@@ -229,7 +244,7 @@ impl ArrivalMonitor {
         let resolved = self.replace_alerts(state, alerts, now);
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluation = now.mono;
-        Evaluation { alerts_changed, resolved, stuck, groups_to_replan }
+        Evaluation { alerts_changed, resolved, stuck, groups_to_replan, changed_columns }
     }
 
     /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.

@@ -16,6 +16,7 @@ use super::state::ClusterState;
 use super::view::DaemonViews;
 use crate::cluster::Collision;
 use crate::facts::catalog::metric_sets::UpdaterOffsetConflict;
+use crate::facts::catalog::storage::RowsUnidentified;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ObservedPlugin;
 use crate::notation::{MonoTime, Name};
@@ -86,6 +87,14 @@ impl GroupAudit {
             findings.push(Finding::new(|all| UpdaterOffsetConflict { groups: all.places }));
         }
 
+        // A decomposition may add the producer name, and only the aggregator can read its file.
+        for policy in group.stores.values().filter(|policy| policy.decomposition.is_none()) {
+            let samplers = state.site.cluster.unidentified_samplers(&state.site.relations, &name, policy);
+            if !samplers.is_empty() {
+                let finding = Finding::new(|all| RowsUnidentified { groups: all.places, samplers: all.objects });
+                findings.push(finding.with_objects(samplers));
+            }
+        }
         let is_complete = most_producers_deliver(state, planner);
         let mut needs_retry = !is_complete;
         if is_complete {

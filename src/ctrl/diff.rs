@@ -185,7 +185,7 @@ impl Report {
 fn style(loss: Loss) -> Style {
     match loss {
         Loss::Data => AnsiColor::Red.on_default(),
-        Loss::Samples(_) | Loss::SamplesAbove(_) => AnsiColor::Yellow.on_default(),
+        Loss::Samples(_) | Loss::SamplesAbove(_) | Loss::QueuedRows => AnsiColor::Yellow.on_default(),
         Loss::Nothing => Style::new(),
     }
 }

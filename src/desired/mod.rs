@@ -25,6 +25,7 @@ mod sent;
 mod services;
 mod site;
 pub mod startup;
+mod store_plugins;
 mod strangers;
 #[cfg(test)]
 mod tests;
@@ -45,8 +46,9 @@ pub use pruning::note_what_left;
 pub use renamed::Renamed;
 pub use review::{needing_restart, review};
 pub use second_cluster::is_shared;
-pub use services::{failed_to_listen, has_levels_of_logs, no_log_file};
+pub use services::{failed_to_listen, has_levels_of_logs, is_enabled, no_log_file};
 pub use site::Site;
+pub use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
 pub use strangers::Strangers;
 pub use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 pub(crate) use updaters::{belongs_to, is_made_by_maestro};
@@ -66,15 +68,16 @@ pub fn changes(
     let mut changes = Vec::new();
     services::changes(config, last_applied, numbering, &mut changes);
     // Old samplers go before new ones are loaded, which may publish sets of the same names.
-    plugins::prune(config, observed, numbering, false, &mut changes);
+    plugins::prune(config, observed, last_applied, numbering, false, &mut changes);
     plugins::changes(config, observed, last_applied, numbering, &mut changes);
+    services::sampler_policy(config, last_applied, &mut changes);
     services::logs(config, last_applied, numbering, &mut changes);
     let going = producers::going(config, observed, last_applied);
     producers::changes(config, observed, last_applied, &going, &mut changes);
     advertising::changes(config, observed, last_applied, &mut changes);
     policies::changes(config, observed, last_applied, numbering, &mut changes);
     // A store plugin can only go when no policy uses it any more.
-    plugins::prune(config, observed, numbering, true, &mut changes);
+    plugins::prune(config, observed, last_applied, numbering, true, &mut changes);
     updaters::changes(config, observed, last_applied, &going, &mut changes);
     producers::start_standbys(config, observed, &going, &mut changes);
     changes

@@ -5,9 +5,13 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::config::{PluginWanted, Schedule};
-use crate::cluster::{Cluster, Plugin, PluginConfig};
+use crate::cluster::{Cluster, DEFAULT_COMPONENT_ID, Plugin, PluginConfig, StoreProperty};
 use crate::notation::spread::{Spread, spread};
 use crate::notation::{Name, hostlist};
+
+/// For a store that needs a `config` command and has no options. ldmsd rejects an empty command, and the plugin ignores
+/// an unknown option.
+const PLACEHOLDER_OPTION: &str = "defaults=true";
 
 /// A plugin that samplers or aggregators run. If it makes metric sets, it is told whose they are where the YAML does not
 /// say so. Other plugins refuse what they do not know.
@@ -16,21 +20,19 @@ pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
         interval: interval.clone(),
         offset: plugin.offset.clone(),
         exclusive_thread: plugin.exclusive_thread,
+        is_adjustable: false,
     });
     // A sampler samples nothing before it is configured, so it is configured even if the YAML says nothing about it.
     let nothing_special = [PluginConfig::Attributes(BTreeMap::new())];
     let given = if plugin.config.is_empty() { &nothing_special } else { plugin.config.as_slice() };
     let instance = format!("{daemon}/{}", plugin.instance);
     let identity =
-        [("producer", daemon.as_str()), ("instance", instance.as_str()), ("component_id", "${LDMS_COMPONENT_ID}")];
-    let makes_sets = schedule.is_some() || plugin.samples_messages();
+        [("producer", daemon.as_str()), ("instance", instance.as_str()), ("component_id", DEFAULT_COMPONENT_ID)];
     // Some plugins need no options, but a daemon refuses an empty `config`.
     let needs_something = given.iter().all(|config| config == &nothing_special[0]);
-    let says_whose = given.iter().any(|config| match config {
-        PluginConfig::Line(_) => config.identity().any(|(key, _)| key != "component_id"),
-        PluginConfig::Attributes(_) => true,
-    });
-    let to_attributes = if makes_sets || needs_something { &identity[..] } else { &[] };
+    let has_mapping = given.iter().any(|config| matches!(config, PluginConfig::Attributes(_)));
+    let says_whose = has_mapping || !plugin.gets_default_identity();
+    let to_attributes = if plugin.makes_sets() || needs_something { &identity[..] } else { &[] };
     let to_lines = if says_whose { &[] } else { to_attributes };
     let configs = options(given, to_attributes, to_lines);
     let is_as_formerly = !to_attributes.is_empty() && to_lines.is_empty();
@@ -39,7 +41,10 @@ pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
 }
 
 pub(super) fn store_plugin(plugin: &Plugin) -> PluginWanted {
-    let configs = options(&plugin.config, &[], &[]);
+    let mut configs = options(&plugin.config, &[], &[]);
+    if configs.is_empty() && plugin.store_library().has(StoreProperty::NeedsConfig) {
+        configs.push(PLACEHOLDER_OPTION.to_owned());
+    }
     PluginWanted { plugin: plugin.plugin.clone(), formerly: configs.clone(), configs, schedule: None }
 }
 

@@ -12,13 +12,14 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{DaemonConfig, PluginWanted, Schedule};
 use super::inventory::{instance_name, observed_name};
 use super::policies;
 use super::sent::LastApplied;
+use super::store_plugins::{self, Restriction};
+use crate::cluster::Ticks;
 use crate::ldmsd::observation::{ObservedPlugin, UpdateHint};
 use crate::ldmsd::{Attribute, Command, Numbering, Observation, Verb};
 use crate::notation::alternation::alternations;
@@ -43,6 +44,20 @@ const STRICT: [&str; 2] = ["blob_msg_writer", SILENT_AFTER_REFUSAL];
 const SILENT_AFTER_REFUSAL: &str = "blob_stream_writer";
 const SILENCE: &str = "config was not sent, because this plugin rejected an earlier configuration and another would hang \
          ldmsd. Restart this ldmsd";
+
+/// The name prefixes of plugins that sample only when a job, a mount, a file or a message appears.
+const EVENT_DRIVEN_PLUGINS: [&str; 10] = [
+    "app_sampler",
+    "file_importer",
+    "linux_proc_sampler",
+    "jobinfo",
+    "hello_",
+    "blob_",
+    "stream_",
+    "json_stream_sampler",
+    "slurm_sampler",
+    "lustre_",
+];
 
 /// The option of a plugin that says who may read its metric sets.
 const PERMISSION: &str = "perm=";
@@ -75,6 +90,16 @@ pub(super) fn changes(
         }
         let entry = entry(&name, wanted, found, last_applied);
         let is_store = config.policies.values().any(|policy| policy.instance == *instance);
+        let restriction = store_plugins::restriction(&name, &wanted.plugin, &entry, observed, last_applied, numbering);
+        if let Some(restriction) = restriction
+            && !found.is_some_and(|found| is_another(wanted, found))
+        {
+            let steps = restricted(&name, wanted, found.is_some(), &restriction);
+            if !steps.is_empty() {
+                changes.push(Change { subject: Subject::Plugin(name), steps, remember: Some(entry) });
+            }
+            continue;
+        }
         let steps = match found {
             None => from_nothing(&name, wanted),
             Some(_) if falls_silent(&name, wanted, last_applied) => {
@@ -83,7 +108,12 @@ pub(super) fn changes(
             Some(found) if may_be_permitted(&name, wanted, found, last_applied) => permit(wanted, found),
             Some(found) if is_another(wanted, found) || last_applied.contradicts(&entry) => {
                 let users = Users::of(instance, wanted, found, config, observed, numbering);
-                anew(&name, wanted, &users)
+                let mut steps = anew(&name, wanted, &users);
+                if store_plugins::would_term_crash(&name, last_applied) {
+                    steps.retain(|step| step.command.verb == Verb::Term);
+                    steps.iter_mut().for_each(|step| step.withheld = store_plugins::TERM_WOULD_CRASH);
+                }
+                steps
             }
             Some(found) => match &wanted.schedule {
                 Some(schedule) => running(&name, wanted, schedule, found, (last_applied, &entry), numbering),
@@ -105,23 +135,56 @@ pub(super) fn changes(
     }
 }
 
+/// Returns the steps for a store plugin that accepts only one configuration.
+fn restricted(name: &Name, wanted: &PluginWanted, is_loaded: bool, restriction: &Restriction) -> Vec<Step> {
+    match restriction {
+        Restriction::LoadOnly if is_loaded => Vec::new(),
+        Restriction::LoadOnly => vec![Step::accepting(load(name, wanted), LOADED)],
+        _ if !is_loaded => from_nothing(name, wanted),
+        Restriction::Reload => unload(name, true).chain(from_nothing(name, wanted)).collect(),
+        Restriction::Withhold(withheld) => {
+            configure(name, wanted, (&[], "")).map(|step| Step { withheld, ..step }).collect()
+        }
+    }
+}
+
 /// A plugin that is configured to sample at a known interval.
 #[derive(Debug)]
 pub struct SamplerPlugin {
     /// The name of the plugin instance on the daemon.
     pub name: Name,
-    pub interval: Duration,
+    pub ticks: Ticks,
     pub has_exclusive_thread: bool,
+    /// Whether the library is known to sample only when a job, a mount or a message appears.
+    pub is_event_driven: bool,
 }
 
 /// Returns the plugins of a daemon that should sample.
-pub fn samplers(config: &DaemonConfig, numbering: Numbering) -> impl Iterator<Item = SamplerPlugin> {
+pub fn samplers(
+    config: &DaemonConfig,
+    observed: &Observation,
+    numbering: Numbering,
+) -> impl Iterator<Item = SamplerPlugin> {
     config.plugins.iter().filter_map(move |(instance, wanted)| {
+        let wanted = as_it_can_be(wanted, numbering);
         let schedule = wanted.schedule.as_ref()?;
-        let interval = schedule.interval.duration()?;
         let name = instance_name(instance, &wanted.plugin, numbering);
-        Some(SamplerPlugin { name, interval, has_exclusive_thread: schedule.exclusive_thread })
+        let sets = observed.plugins.get(&name).into_iter().flat_map(|found| &found.sets);
+        let adjusted =
+            sets.filter(|_| schedule.is_adjustable).find_map(|set| i64::try_from(set.hint?.interval_us).ok());
+        let interval = adjusted.map_or_else(|| schedule.interval.clone(), Interval::from_us);
+        let offset = schedule.offset.as_ref().filter(|offset| offset.us().is_some());
+        Some(SamplerPlugin {
+            name,
+            ticks: Ticks::of(Some(&interval), offset)?,
+            has_exclusive_thread: schedule.exclusive_thread,
+            is_event_driven: is_event_driven(&wanted.plugin),
+        })
     })
+}
+
+pub(super) fn is_event_driven(library: &str) -> bool {
+    EVENT_DRIVEN_PLUGINS.iter().any(|prefix| library.starts_with(prefix))
 }
 
 /// Has a plugin sample that ldmsd has stopped by itself: starts it again, or loads it anew.
@@ -254,11 +317,14 @@ pub(super) fn assume(
     for (instance, wanted) in &config.plugins {
         let name = instance_name(instance, &wanted.plugin, numbering);
         let (Some(schedule), Some(found)) = (&wanted.schedule, observed.plugins.get(&name)) else { continue };
-        let has_no_hints = found.sets.iter().all(|set| set.hint.is_none());
-        if has_no_hints && last_applied.holds(&entry(&name, wanted, Some(found), last_applied)) {
+        let hides_schedule = schedule.is_adjustable || found.sets.iter().all(|set| set.hint.is_none());
+        if hides_schedule && last_applied.holds(&entry(&name, wanted, Some(found), last_applied)) {
             last_applied.assume(started(&name, schedule));
         }
     }
+    store_plugins::review(config, observed, last_applied, numbering, |name, wanted, last_applied| {
+        entry(name, wanted, observed.plugins.get(&observed_name(name, true, numbering)), last_applied)
+    });
 }
 
 fn from_nothing(name: &Name, wanted: &PluginWanted) -> Vec<Step> {
@@ -303,7 +369,10 @@ fn is_another(wanted: &PluginWanted, found: &ObservedPlugin) -> bool {
 fn is_known(library: &str, observed: &Observation, last_applied: &LastApplied) -> bool {
     let is_loaded =
         |(name, found): (&Name, &ObservedPlugin)| **name == *library || found.plugin.as_deref() == Some(library);
-    observed.plugins.iter().any(is_loaded) || last_applied.remembers(&loadable(library))
+    // In the last case an instance of that name has been loaded before, and trying the library out would crash ldmsd.
+    observed.plugins.iter().any(is_loaded)
+        || last_applied.remembers(&loadable(library))
+        || store_plugins::would_term_crash(&library.into(), last_applied)
 }
 
 /// Loads a library under its own name, and unloads it: a plugin that works does not give way to a slip of the pen.
@@ -377,6 +446,7 @@ fn unload(name: &Name, is_store: bool) -> impl Iterator<Item = Step> {
 pub(super) fn prune(
     config: &DaemonConfig,
     observed: &Observation,
+    last_applied: &LastApplied,
     numbering: Numbering,
     stores: bool,
     changes: &mut Vec<Change>,
@@ -385,7 +455,8 @@ pub(super) fn prune(
         let name = instance_name(&plugin.instance, &plugin.library, numbering);
         // On 4.4 all instances of a library are the same one.
         let is_wanted = config.plugins.iter().any(|(other, w)| instance_name(other, &w.plugin, numbering) == name);
-        if !is_wanted && plugin.is_on(observed, numbering) {
+        let must_stay = store_plugins::must_stay_loaded(&name, &plugin.library, last_applied);
+        if !is_wanted && !must_stay && plugin.is_on(observed, numbering) {
             let steps = unload(&name, plugin.is_store).collect();
             // The configuration of this instance must not be taken for that of a later instance of the same name.
             let entry = AppliedEntry::new(format!("plugin {name}"), UNLOADED);
@@ -394,7 +465,7 @@ pub(super) fn prune(
     }
 }
 
-/// The steps for a sampler that is loaded. If it has no set with a hint, nobody knows whether it is configured and
+/// The steps for a sampler that is loaded. If it has no set, nobody knows whether it is configured and
 /// started. Sending both again does no harm, because a running sampler refuses. This is done once for each run of the
 /// daemon, since a sampler may rightly have no set (no such device on this node).
 fn running(
@@ -406,12 +477,12 @@ fn running(
     numbering: Numbering,
 ) -> Vec<Step> {
     let hints: Vec<UpdateHint> = plugin.sets.iter().filter_map(|set| set.hint).collect();
-    if hints.is_empty() && !last_applied.holds(entry) {
+    if plugin.sets.is_empty() && !last_applied.holds(entry) {
         // On 4.4, only its set shows that a sampler is configured.
         let accept = if numbering == Numbering::V44 { (&[][..], "") } else { SAMPLER_CONFIGURED };
         return configure(name, wanted, accept).chain([start(name, schedule)]).collect();
     }
-    if hints.iter().all(|hint| runs_by(*hint, schedule)) {
+    if schedule.is_adjustable || hints.iter().all(|hint| runs_by(*hint, schedule)) {
         // A stopped sampler keeps its hint, and 4.4 gives one to a sampler that was never started. Starting does no
         // harm to a sampler that runs.
         return if last_applied.holds(entry) { Vec::new() } else { vec![start(name, schedule)] };

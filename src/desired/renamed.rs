@@ -5,6 +5,7 @@
 
 use super::config::{DaemonConfig, PluginWanted};
 use super::inventory::{instance_name, observed_name};
+use super::plugins::is_event_driven;
 use super::site::Site;
 use crate::ldmsd::{Numbering, Observation};
 use crate::notation::Name;
@@ -23,7 +24,9 @@ impl Site {
     /// The first plugin of a daemon whose metric sets would get other names than they have. The daemon should be as
     /// `config` says.
     pub fn renamed(&self, config: &DaemonConfig, observed: &Observation, numbering: Numbering) -> Option<Renamed> {
-        let mut plugins = config.plugins.iter().filter(|(_, wanted)| wanted.schedule.is_some());
+        // An event-driven plugin names its sets after the events. A restart gives those sets a hint too.
+        let periodic = config.plugins.iter().filter(|(_, wanted)| !is_event_driven(&wanted.plugin));
+        let mut plugins = periodic.filter(|(_, wanted)| wanted.schedule.is_some());
         plugins.find_map(|(instance, wanted)| {
             let name = instance_name(instance, &wanted.plugin, numbering);
             let found = observed.plugins.get(&observed_name(&name, false, numbering))?;

@@ -58,6 +58,7 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
 pub fn needing_restart(config: &DaemonConfig, last_applied: &LastApplied, numbering: Numbering) -> BTreeSet<String> {
     let mut wanted: Vec<Change> = Vec::new();
     services::changes(config, &LastApplied::default(), numbering, &mut wanted);
+    services::sampler_policy(config, &LastApplied::default(), &mut wanted);
     let wanted: BTreeSet<String> = wanted.iter().map(|change| change.subject.to_string()).collect();
     let services = last_applied.keys().filter(|key| services::stays_until_restart(key) && !wanted.contains(*key));
     let subscriptions = producers::subscriptions_beyond(config, last_applied);

@@ -3,7 +3,7 @@
 //! Of the text of a command only a digest is kept. It is only compared, never sent, and it goes into the checkpoint, where
 //! secrets among the options must not appear.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use litemap::LiteMap;
@@ -108,6 +108,16 @@ impl LastApplied {
     /// Whether anything has been sent for a subject in this run of the daemon.
     pub fn knows(&self, subject: &Subject) -> bool {
         self.sent.contains_key(&subject.to_string())
+    }
+
+    /// Returns whether the daemon has accepted what was last sent for a subject, and nobody can have undone it.
+    pub(super) fn is_in_force(&self, subject: &Subject) -> bool {
+        self.sent.get(&subject.to_string()).is_some_and(|sent| sent.standing == Standing::InForce)
+    }
+
+    /// Returns whether anything has been sent under the key of an entry.
+    pub(super) fn has_key_of(&self, entry: &AppliedEntry) -> bool {
+        self.remembers(entry) || self.contradicts(entry)
     }
 
     /// Whether this run of the daemon was given updaters.
@@ -257,6 +267,9 @@ pub struct DaemonRecord {
     /// The groups whose producers it may have.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub groups: BTreeSet<Name>,
+    /// A digest of the columns of each SOS table that it writes to, by `PATH/CONTAINER/SCHEMA`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub columns: BTreeMap<String, u64>,
     /// The other objects that it may have.
     #[serde(flatten)]
     pub has: Shared<Inventory>,

@@ -7,13 +7,18 @@ use std::collections::BTreeMap;
 use super::change::{AppliedEntry, Change, Step, Subject, with_keys};
 use super::config::{DaemonConfig, ListenWanted};
 use super::sent::LastApplied;
-use crate::cluster::Endpoint;
+use crate::cluster::{Endpoint, Service};
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 
 /// The object exists already, which is what was wanted.
 const EXISTS: &[i32] = &[17];
 const LISTENS_OTHERWISE: &str = "listen was not sent, because ldmsd is already listening there and applies a new authentication, \
          `quota` or `rx_rate` only at startup. Restart this ldmsd";
+/// The daemon has the sampler policy from its own configuration file.
+const EXISTS_OR_RUNS: &[i32] = &[16, 17];
+const STAYS_DISABLED: &str =
+    "stream_enable was not sent, because ldmsd 4.4 cannot enable a disabled stream service. Restart this ldmsd";
+
 /// The object does not exist any more.
 const GONE: &[i32] = &[2];
 
@@ -37,13 +42,21 @@ pub(super) fn changes(
         let set = Command::new(Verb::Env).with(Attribute::String, format!("{variable}={value}"));
         blind(Subject::Environment(variable.clone()), None, set.into());
     }
-    for setting in config.settings.iter().filter(|setting| log_of(setting).is_none()) {
+    for setting in config.settings.iter().filter(|setting| log_of(setting).is_none() && !is_sampler_policy(setting)) {
         blind(Subject::Setting(setting.verb.to_string()), None, setting.clone().into());
     }
-    // 4.4 has no message service and always runs its stream service.
-    for service in config.services.iter().rev().filter(|_| numbering == Numbering::V45) {
-        let switch_on = Verb::from_word(service.word()).map(|verb| Command::new(verb).into());
-        switch_on.into_iter().for_each(|step| blind(Subject::Service(*service), None, step));
+    // 4.4 has no message service. Its stream service runs from the start, and can only be disabled.
+    let is_v44 = numbering == Numbering::V44;
+    for service in config.services.iter().rev() {
+        let subject = Subject::Service(*service);
+        if !is_v44 {
+            blind(subject, None, enabling(*service).into());
+        } else if last_applied.knows(&subject) {
+            blind(subject, None, Step { withheld: STAYS_DISABLED, ..enabling(*service).into() });
+        }
+    }
+    for service in config.disabled_services.iter().filter(|service| !is_v44 || **service == Service::Streams) {
+        blind(Subject::Service(*service), None, disabling(*service).into());
     }
     for domain in config.auth_domains.values() {
         let options = domain.options.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ");
@@ -75,6 +88,41 @@ pub(super) fn changes(
         let withheld = if !has_failed && last_applied.contradicts(&entry) { LISTENS_OTHERWISE } else { "" };
         let listen = Step::accepting(command, if has_failed { &[] } else { EXISTS });
         blind(subject, None, Step { withheld, ..listen });
+    }
+}
+
+fn enabling(service: Service) -> Command {
+    Command::new(match service {
+        Service::Streams => Verb::StreamEnable,
+        Service::Messages => Verb::MsgEnable,
+    })
+}
+
+fn disabling(service: Service) -> Command {
+    Command::new(match service {
+        Service::Streams => Verb::StreamDisable,
+        Service::Messages => Verb::MsgDisable,
+    })
+}
+
+/// Returns whether the last command that the daemon's process received for a service has enabled it.
+pub fn is_enabled(service: Service, last_applied: &LastApplied) -> bool {
+    last_applied.remembers(&AppliedEntry::new(Subject::Service(service).to_string(), &enabling(service).to_string()))
+}
+
+fn is_sampler_policy(setting: &Command) -> bool {
+    matches!(setting.verb, Verb::SmplrpAdd | Verb::SmplrpStart)
+}
+
+/// Adds and starts the daemon's sampler policy. It needs the message service and the plugins that it changes.
+pub(super) fn sampler_policy(config: &DaemonConfig, last_applied: &LastApplied, changes: &mut Vec<Change>) {
+    for command in config.settings.iter().filter(|setting| is_sampler_policy(setting)) {
+        let subject = Subject::Setting(command.verb.to_string());
+        let entry = AppliedEntry::new(subject.to_string(), &command.to_string());
+        if !last_applied.holds(&entry) {
+            let steps = vec![Step::accepting(command.clone(), EXISTS_OR_RUNS)];
+            changes.push(Change { subject, steps, remember: Some(entry) });
+        }
     }
 }
 

@@ -38,7 +38,8 @@ impl Site {
             cluster.groups.iter().map(|(name, group)| (name.clone(), GroupProducers::of(&cluster, group))).collect();
         let by_node = ByNode::of(&cluster);
         let mut aggregators_below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
-        let aggregators = cluster.groups.values().flat_map(|group| &group.aggregators);
+        let aggregators =
+            cluster.groups.values().filter(|group| !group.only_bridges()).flat_map(|group| &group.aggregators);
         for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
             aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
         }
@@ -64,12 +65,8 @@ impl Site {
     /// configure may have others.
     pub fn should_sample(&self, daemon: &Name) -> bool {
         let Site { cluster, relations, .. } = self;
-        if let Some(group) = self.group_of(daemon) {
-            return !group.plugins.is_empty();
-        }
-        let groups = relations.sampler_groups_of(daemon).iter().filter_map(|group| cluster.samplers.get(group));
-        groups.into_iter().any(|group| !group.plugins.is_empty())
-            || cluster.daemons.get(daemon).is_none_or(|daemon| daemon.control_endpoint().is_none())
+        let has_plugins = relations.plugins_of(cluster, daemon).any(|plugin| !plugin.stores());
+        has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
     }
 
     /// Whether the configuration leaves it open if a daemon has metric sets of its own. It may have plugins in a

@@ -1,9 +1,9 @@
 //! The maestro manual.
 //!
 //! - **Concepts:** [`concepts`], [`failover`], [`balancing`]
-//! - **Tasks:** [`quick_start`], [`service`], [`configuration`], [`configuration_changes`], [`migrate_from_files`],
-//!   [`migrate_from_python`], [`monitoring`], [`routine_operations`], [`maintenance`], [`high_availability`],
-//!   [`security`], [`sizing`], [`troubleshooting`]
+//! - **Tasks:** [`quick_start`], [`service`], [`configuration`], [`configuration_changes`], [`stores`],
+//!   [`migrate_from_files`], [`migrate_from_python`], [`monitoring`], [`routine_operations`], [`maintenance`],
+//!   [`high_availability`], [`security`], [`sizing`], [`troubleshooting`]
 //! - **Reference:** [`conditions`], [`events`], [`command_line`], [`yaml_keys`], [`etcd_yaml`], [`http_api`],
 //!   [`metrics`], [`alerts`], [`limits`], [`supported_versions`], [`known_issues`], [`compatibility`],
 //!   [`changelog`]
@@ -55,6 +55,7 @@ pages! {
     security,
     service,
     sizing,
+    stores,
     supported_versions,
     troubleshooting,
     yaml_keys,

@@ -70,7 +70,7 @@ impl Addresses {
             daemon.endpoints.sort_by(|a, b| a.name.cmp(&b.name));
             if let Some(stated) = &node.stated {
                 daemon.environment.clone_from(&stated.environment);
-                let is_on = |service| stated.services.contains(&service).then_some(true);
+                let is_on = |service| stated.services.get(&service).copied();
                 (daemon.stream_enable, daemon.msg_enable) = (is_on(Service::Streams), is_on(Service::Messages));
                 daemon.options.clone_from(&stated.options);
             }

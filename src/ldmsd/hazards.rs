@@ -1,4 +1,4 @@
-//! Says which commands would harm a daemon and are therefore not sent to it. All such rules are in this file.
+//! Says which commands would harm a daemon and are therefore not sent to it.
 //!
 //! All of it was measured on real daemons: see [`crate::ldmsd::operations::deadly`],
 //! [`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::stores`] and [`crate::ldmsd::protocol::traps`].
@@ -28,7 +28,8 @@
 //! Some hazards are left to the caller. A producer that was started by `prdcr_start` can never be deleted on 4.5
 //! and the development line; `prdcr_start_regex` avoids that. And stopping a producer during the tick of the level
 //! above can kill the aggregator there. The caller also avoids commands that would wait for a hung plugin
-//! ([`crate::ldmsd::operations::blocking`]).
+//! ([`crate::ldmsd::operations::blocking`]), and those that crash only with certain store plugins, because a command does
+//! not show its plugin's library ([`crate::cluster::StoreProperty`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 

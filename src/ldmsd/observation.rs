@@ -10,8 +10,8 @@ use litemap::LiteMap;
 use serde::{Deserialize, Deserializer};
 
 use super::status::field::{flag, given, is_running, number, number_or_zero};
+pub use super::status::{SetAccess, SetState, UpdateHint};
 use super::status::{SetInfo, SetOrigin};
-pub use super::status::{SetState, UpdateHint};
 use crate::notation::shared::Dense;
 use crate::notation::{Name, UpdaterMode};
 
@@ -315,6 +315,8 @@ pub struct NewestSample {
     pub time_us: u64,
     /// The plugin began the sample at that time and has not ended it.
     pub is_unfinished: bool,
+    /// How long the last finished sample took.
+    pub duration_us: u64,
 }
 
 /// A metric set that a daemon publishes, not one that it has collected.
@@ -328,6 +330,7 @@ pub struct PublishedSet {
     pub has_lists: bool,
     /// Stands for its list of metrics; `None` where the daemon does not tell it.
     pub metrics: Option<u64>,
+    pub access: SetAccess,
 }
 
 impl Observation {
@@ -349,6 +352,7 @@ impl Observation {
                 hint: set.update_hint,
                 has_lists: set.heap_size_bytes > 0,
                 metrics: set.metrics,
+                access: set.access,
             };
             (set.name.clone(), published)
         })
@@ -364,7 +368,10 @@ impl Observation {
             let set = own.max_by_key(|set| (set.timestamp_us, !set.consistent))?;
             // A set that was never sampled is inconsistent, too.
             let is_unfinished = set.timestamp_us > 0 && !set.consistent;
-            Some((plugin.plugin.clone(), NewestSample { time_us: set.timestamp_us, is_unfinished }))
+            Some((
+                plugin.plugin.clone(),
+                NewestSample { time_us: set.timestamp_us, is_unfinished, duration_us: set.duration_us },
+            ))
         };
         plugins.iter().filter_map(newest).collect()
     }

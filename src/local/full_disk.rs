@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::facts::Condition;
-use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive};
+use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
 use crate::notation::NameSet;
 
 /// The disk is expected to take as much in the coming time as it has taken in the last.
@@ -22,6 +22,8 @@ const LOOKS_WITH_ROOM: u32 = 3;
 pub(super) enum Seen {
     /// The directory is not there, or not for maestro.
     Nothing,
+    /// The directory does not exist, and its store does not create it.
+    Missing,
     /// The look does not return.
     NoAnswer,
     ReadOnly,
@@ -38,6 +40,7 @@ pub(super) enum Trouble {
     Full,
     NearlyFull,
     ReadOnly,
+    Missing,
     Hangs,
 }
 
@@ -57,6 +60,7 @@ impl Disk {
         let before = self.last.replace(seen);
         self.trouble = match seen {
             Seen::Nothing => None,
+            Seen::Missing => Some(Trouble::Missing),
             Seen::NoAnswer => Some(Trouble::Hangs),
             Seen::ReadOnly => Some(Trouble::ReadOnly),
             Seen::Room { left: 0, .. } => {
@@ -98,14 +102,16 @@ impl Disk {
 }
 
 impl Trouble {
-    /// Returns the condition for the disk on which `aggregators` store below `path`.
-    pub(super) fn condition(self, aggregators: &NameSet, path: &Path) -> Condition {
+    /// Returns the condition for the disk on which `aggregators` store below `path`. `may_lock` says that a
+    /// crash can leave a container there locked.
+    pub(super) fn condition(self, aggregators: &NameSet, path: &Path, may_lock: bool) -> Condition {
         let aggregators = aggregators.clone();
         let path = path.to_owned();
         match self {
-            Trouble::Full => DiskFull { aggregators, path }.into(),
+            Trouble::Full => DiskFull { aggregators, path, may_lock }.into(),
             Trouble::NearlyFull => DiskNearlyFull { aggregators, path }.into(),
             Trouble::ReadOnly => DiskReadOnly { aggregators, path }.into(),
+            Trouble::Missing => StorePathMissing { aggregators, path }.into(),
             Trouble::Hangs => DiskUnresponsive { aggregators, path }.into(),
         }
     }
@@ -173,7 +179,7 @@ mod tests {
     #[test]
     fn what_rows_are_lost_of_is_an_alarm() {
         let daemons: NameSet = ["top-1", "top-2"].into_iter().map(Name::from).collect();
-        let fact = |trouble: Trouble| trouble.condition(&daemons, Path::new("/data/csv"));
+        let fact = |trouble: Trouble| trouble.condition(&daemons, Path::new("/data/csv"), false);
         let key = "found the disk of top-[1-2] is full, /data/csv has no room left";
         assert_eq!((fact(Trouble::Full).tone, &*fact(Trouble::Full).key), (Tone::Alarm, key));
         assert_eq!(fact(Trouble::ReadOnly).tone, Tone::Alarm);

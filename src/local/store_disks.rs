@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::full_disk::{Disk, Seen, Trouble};
 use super::{ThisHost, hosts_here};
-use crate::cluster::Cluster;
-use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive};
+use crate::cluster::{Cluster, StoreProperty};
+use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
 use crate::facts::{Code, Condition, Facts};
 use crate::notation::{Name, NameSet};
 
@@ -30,7 +30,8 @@ const MOST_FILES: usize = 10_000;
 const KEPT_FROM_ROOT: u64 = 4096;
 
 /// The codes of all conditions about disks.
-const DISK_CODES: [Code; 4] = [DiskFull::CODE, DiskNearlyFull::CODE, DiskReadOnly::CODE, DiskUnresponsive::CODE];
+const DISK_CODES: [Code; 5] =
+    [StorePathMissing::CODE, DiskFull::CODE, DiskNearlyFull::CODE, DiskReadOnly::CODE, DiskUnresponsive::CODE];
 
 /// Who stores below a directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,6 +39,10 @@ struct Storing {
     aggregators: NameSet,
     /// The directories of the files, as far as their names are known.
     containers: BTreeSet<PathBuf>,
+    /// Whether a store needs the directory to exist.
+    must_exist: bool,
+    /// Whether a crash can leave a container locked.
+    may_lock: bool,
 }
 
 /// States what is wrong with the disks that aggregators of this machine store on, for each new configuration. Ends with
@@ -79,8 +84,8 @@ fn storing_hosts(cluster: &Cluster) -> BTreeSet<&str> {
     aggregators.map(|daemon| daemon.host.as_str()).collect()
 }
 
-/// The directories that store plugins on these hosts write below. Variables, and where a relative path begins, only
-/// ldmsd knows.
+/// The directories that store plugins on these hosts write below. Only ldmsd knows where a relative path begins,
+/// and the variables that `environment` does not define.
 fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf, Storing> {
     let mut directories: BTreeMap<PathBuf, Storing> = BTreeMap::new();
     for group in cluster.groups.values() {
@@ -90,11 +95,14 @@ fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf,
             continue;
         }
         for policy in group.stores.values() {
-            let configs = cluster.plugins.get(&policy.plugin).into_iter().flat_map(|plugin| &plugin.config);
-            let paths = configs.flat_map(|config| config.values_of("path"));
-            for path in paths.filter(|path| path.starts_with('/') && !path.contains("${")) {
-                let storing = directories.entry(path.into()).or_default();
-                storing.aggregators.extend(aggregators.iter().copied().cloned());
+            let Some(plugin) = cluster.plugins.get(&policy.plugin) else { continue };
+            for aggregator in aggregators.iter().filter_map(|name| cluster.daemons.get(*name)) {
+                let path = plugin.data_path().map(|path| aggregator.expand(path));
+                let Some(path) = path.filter(|path| path.starts_with('/') && !path.contains("${")) else { continue };
+                let storing = directories.entry(PathBuf::from(&path)).or_default();
+                storing.aggregators.insert(aggregator.name.clone());
+                storing.must_exist |= plugin.store_library().has(StoreProperty::NeedsExistingPath);
+                storing.may_lock |= plugin.store_library().has(StoreProperty::LocksContainer);
                 let container = policy.container.as_ref().filter(|container| !container.contains("${"));
                 storing.containers.extend(container.map(|container| format!("{path}/{container}").into()));
             }
@@ -105,7 +113,7 @@ fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf,
 
 /// States what is wrong with the disk of a directory. Never ends.
 async fn watch_disk(path: PathBuf, storing: Storing, facts: Facts) {
-    let condition = |trouble: Trouble| trouble.condition(&storing.aggregators, &path);
+    let condition = |trouble: Trouble| trouble.condition(&storing.aggregators, &path, storing.may_lock);
     let start = Instant::now();
     let (mut disk, mut known) = (Disk::default(), None);
     let mut tell = |seen: Seen| {
@@ -126,8 +134,8 @@ async fn watch_disk(path: PathBuf, storing: Storing, facts: Facts) {
         }
     };
     loop {
-        let (path, containers) = (path.clone(), storing.containers.clone());
-        let mut looking = spawn_blocking(move || look(&path, &containers));
+        let (path, storing) = (path.clone(), storing.clone());
+        let mut looking = spawn_blocking(move || look(&path, &storing));
         let seen = match timeout(PATIENCE, &mut looking).await {
             Ok(seen) => seen,
             Err(_) => {
@@ -141,12 +149,16 @@ async fn watch_disk(path: PathBuf, storing: Storing, facts: Facts) {
 }
 
 /// Looks at the disk of a directory, which may take for ever.
-fn look(path: &Path, containers: &BTreeSet<PathBuf>) -> Seen {
-    // ldmsd makes what is missing of the path.
+fn look(path: &Path, Storing { containers, must_exist, .. }: &Storing) -> Seen {
+    let mountinfo = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let is_there =
         |found: &std::io::Result<fs::Metadata>| !found.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    if *must_exist && !is_there(&fs::metadata(path)) && !is_hidden_by_systemd(path, &mountinfo) {
+        return Seen::Missing;
+    }
+    // Most stores create what is missing of the path.
     let Some(Ok(nearest)) = path.ancestors().map(fs::metadata).find(is_there) else { return Seen::Nothing };
-    if is_read_only(nearest.dev(), &fs::read_to_string("/proc/self/mountinfo").unwrap_or_default()) {
+    if is_read_only(nearest.dev(), &mountinfo) {
         return Seen::ReadOnly;
     }
     // A directory that is missing may be on another disk, which only ldmsd sees.
@@ -170,6 +182,16 @@ fn size_of_files(directories: &BTreeSet<PathBuf>) -> Option<u64> {
         }
     }
     Some(sizes.iter().sum())
+}
+
+/// Returns whether systemd shows this process a private or empty directory in place of a parent of `path`.
+fn is_hidden_by_systemd(path: &Path, mountinfo: &str) -> bool {
+    mountinfo.lines().any(|mount| {
+        let mut fields = mount.split(' ').skip(3);
+        let is_substitute =
+            fields.next().is_some_and(|root| root.contains("systemd-private") || root.contains("/inaccessible/"));
+        is_substitute && fields.next().is_some_and(|mount_point| path.starts_with(mount_point))
+    })
 }
 
 /// Whether the file system of a device is read-only for everybody, by the `mountinfo` of this process. systemd shows
@@ -199,6 +221,7 @@ mod tests {
         let storing = Storing {
             aggregators: [Name::from("top")].into_iter().collect(),
             containers: BTreeSet::from(["/data/csv/all".into()]),
+            ..Storing::default()
         };
         assert_eq!(stored("/data/csv", "10.0.0.31"), BTreeMap::from([("/data/csv".into(), storing)]));
         for (path, host) in [("/data/csv", "10.0.0.21"), ("\"${DATA}/csv\"", "10.0.0.31"), ("csv", "10.0.0.31")] {
@@ -217,8 +240,34 @@ mod tests {
     #[test]
     fn a_look_shows_the_room_and_a_missing_directory_nothing() {
         let directory = tempfile::tempdir().unwrap();
-        assert!(matches!(look(directory.path(), &BTreeSet::new()), Seen::Room { left: 1.., stored: None }));
-        assert_eq!(look(&directory.path().join("missing"), &BTreeSet::new()), Seen::Nothing);
+        assert!(matches!(look(directory.path(), &Storing::default()), Seen::Room { left: 1.., stored: None }));
+        assert_eq!(look(&directory.path().join("missing"), &Storing::default()), Seen::Nothing);
+    }
+
+    #[test]
+    fn missing_directory_is_a_fault_only_for_sos_and_a_kafka_path_is_not_watched() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("missing");
+        let seen = |library: &str| {
+            let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");
+            let yaml = yaml.replace("/nowhere", &path.to_string_lossy()).replace("store_csv", library);
+            let directories = directories(&crate::spec::sound(&yaml), &BTreeSet::from(["10.0.0.31".to_owned()]));
+            directories.get(&path).map(|storing| look(&path, storing))
+        };
+        assert_eq!(
+            ["store_sos", "store_csv", "store_kafka"].map(seen),
+            [Some(Seen::Missing), Some(Seen::Nothing), None]
+        );
+    }
+
+    #[test]
+    fn private_tmp_of_systemd_hides_a_directory() {
+        let mountinfo = "70 47 8:1 /tmp/systemd-private-0a-maestro.service-x/tmp /tmp rw - ext4 /dev/sda1 rw\n\
+                         71 47 8:2 / /data rw - ext4 /dev/sda2 rw\n";
+        assert_eq!(
+            ["/tmp/sos", "/data/sos"].map(|path| is_hidden_by_systemd(Path::new(path), mountinfo)),
+            [true, false]
+        );
     }
 
     #[test]

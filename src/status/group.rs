@@ -47,6 +47,9 @@ pub struct Group {
     /// Whether its aggregators do not tell which metric sets they store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stores_unseen: bool,
+    /// Whether a store of the group sends its rows to a server, so that their delivery cannot be verified.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sends_rows: bool,
     /// The daemons that have advertised themselves, with the names that their producers have here.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub advertised: BTreeMap<Name, Name>,
@@ -95,8 +98,18 @@ impl Status {
     }
 }
 
-/// Said of stores whose work no request shows.
-pub(super) const UNSEEN: &str = " (not verified)";
+impl Group {
+    /// Returns what to append to the names of the group's storage policies, if their result is unknown.
+    pub(super) fn storage_caveat(&self) -> &'static str {
+        if self.sends_rows {
+            " (delivery not verified)"
+        } else if self.stores_unseen {
+            " (not verified)"
+        } else {
+            ""
+        }
+    }
+}
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Aggregator {

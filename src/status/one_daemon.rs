@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::group::UNSEEN;
 use super::nodes::{concerning, describe_exemption};
 use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, Why, loses_rows, nodes};
@@ -230,8 +229,8 @@ impl Teller<'_> {
                 steps: Vec::new(),
             };
             way.steps = steps(&way);
-            if let Some(stores) = way.steps.get_mut(1).filter(|_| told.is_some_and(|group| group.stores_unseen)) {
-                stores.push_str(UNSEEN);
+            if let Some((stores, group)) = way.steps.get_mut(1).zip(told) {
+                stores.push_str(group.storage_caveat());
             }
             ways.push(way);
         }

@@ -61,8 +61,10 @@ impl Refusal {
 
     pub(super) fn condition(&self, is_losing_rows: bool, now_ms: u64) -> Condition {
         let Refusal { subject, command, answer: reply, since_ms, daemons, .. } = self.clone();
-        // Instances exchange only the text of the reply, which begins with the error code.
-        let is_plugin_missing = command.starts_with("config ") && reply.starts_with("2 ");
+        // Instances exchange only the text of the reply, which begins with the error code. A plugin that lacks
+        // a file has the same code as a missing plugin.
+        let is_plugin_missing =
+            command.starts_with("config ") && reply.starts_with("2 ") && !reply.contains("configuring");
         CommandRejected { daemons, subject, command, reply, is_plugin_missing, is_losing_rows, since_ms, now_ms }.into()
     }
 }

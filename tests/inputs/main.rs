@@ -6,6 +6,7 @@
 #[expect(unreachable_pub, reason = "it belongs to several test programs")]
 mod compare;
 mod completion;
+mod data_loss;
 mod import;
 mod lint;
 mod notifiers;

@@ -221,6 +221,18 @@ impl Examples {
         self.add(PluginBlocked { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("is blocked"));
         self.add(PluginNoSamples { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("samples nothing"));
         self.add(PluginIdle { plugin: plugin(), samplers: nodes() }, &key("finds nothing to sample"));
+        let (duration, fetch_delay) = (Duration::from_millis(600), Duration::from_millis(150));
+        self.add(
+            PluginTooSlow {
+                plugin: plugin(),
+                samplers: nodes(),
+                lost_sets: 2,
+                duration,
+                fetch_delay,
+                delayed: only("vmstat"),
+            },
+            &key("is too slow"),
+        );
     }
 
     fn metric_sets(&mut self) {
@@ -274,7 +286,22 @@ impl Examples {
             );
         }
         let not_stored = "found meminfo of n[1-2] is not stored on top";
-        self.add(StoreNotWriting { site: site(), sets: sets() }, not_stored);
+        for reason in [NotWriting::Unknown, NotWriting::MayBeLocked, NotWriting::LacksKey("decomposition")] {
+            self.add(StoreNotWriting { site: site(), sets: sets(), reason }, not_stored);
+        }
+        self.add(StoreNotSending { site: site(), sets: sets() }, not_stored);
+        self.add(StoreColumnsChanged { site: site(), sets: sets() }, not_stored);
+        self.add(StoreLocked { aggregators: only("top") }, "found the SOS container of top may be locked");
+        self.add(StoreChangeBlocked { aggregators: only("top") }, "found a change of a store blocks top");
+        self.add(
+            StoreNeedsRestart { aggregators: only("top"), plugin: "kafka".into() },
+            "found the config of store kafka is not in force on top",
+        );
+        self.add(RowsUnidentified { groups: only("top"), samplers: nodes() }, "found the rows of top name no node");
+        self.add(
+            SetsNotPermitted { group: "top".into(), sets: sets(), uid: 0, gid: 0, mode: 0o440 },
+            "found top may not read metric sets with user 0, group 0 and permissions 0440",
+        );
         self.add(SchemaMismatch { site: site(), sets: sets(), is_confirmed: true }, not_stored);
         self.add(StoreMetricMissing { site: site(), sets: sets() }, not_stored);
         self.add(DecompositionNoRows { site: site(), sets: sets() }, not_stored);
@@ -350,7 +377,15 @@ impl Examples {
         let path = || PathBuf::from("/data");
         let error = || "why".to_owned();
         self.add(
-            DiskFull { aggregators: only("top"), path: path() },
+            StorePathMissing { aggregators: only("top"), path: path() },
+            "found the disk of top lacks a directory, /data does not exist",
+        );
+        self.add(
+            DiskFull { aggregators: only("top"), path: path(), may_lock: true },
+            "found the disk of top is full, /data has no room left",
+        );
+        self.add(
+            DiskFull { aggregators: only("top"), path: path(), may_lock: false },
             "found the disk of top is full, /data has no room left",
         );
         self.add(

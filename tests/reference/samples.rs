@@ -128,6 +128,7 @@ fn group() -> Group {
         ages: vec![Aged { age_s: 1, producers: names() }],
         stores: names(),
         stores_unseen: true,
+        sends_rows: true,
         advertised: [("node-1".into(), "node-1:411".into())].into(),
     }
 }

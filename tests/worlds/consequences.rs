@@ -91,7 +91,7 @@ fn assert_true(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcom
     let (foretold, outcome) = load(yaml, edits, with_maestro);
     let samples = foretold.iter().map(|change| match change.loss {
         Loss::Samples(count) | Loss::SamplesAbove(count) => count,
-        Loss::Data | Loss::Nothing => 0,
+        Loss::Data | Loss::Nothing | Loss::QueuedRows => 0,
     });
     let expected = samples.max().unwrap_or(0);
     let is_as_told =

@@ -6,7 +6,7 @@ use maestro::cluster::{AggregatorGroup, whole_of};
 use maestro::desired::{Change, Subject};
 use maestro::facts::catalog::events::balancing::HandoverStarted;
 use maestro::facts::catalog::events::daemons::CommandAccepted;
-use maestro::facts::catalog::{daemon_settings, daemons, metric_sets, storage};
+use maestro::facts::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
 use maestro::facts::{ClusterEvent, Code, Condition};
 use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::ProducerState;
@@ -33,7 +33,7 @@ const LOOKED_UP_TWICE_US: u64 = 30 * SECOND_US;
 const LONGEST_TRUST_DELAY_US: u64 = 310 * SECOND_US;
 
 /// The conditions that report a mistake in the configuration or on a daemon. No fault of a world may cause one.
-pub(crate) const FINDINGS: [Code; 13] = [
+pub(crate) const FINDINGS: [Code; 19] = [
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
     daemon_settings::DuplicateProducers::CODE,
@@ -43,20 +43,28 @@ pub(crate) const FINDINGS: [Code; 13] = [
     daemon_settings::SetDeletionDeferred::CODE,
     daemon_settings::SetNamesWillChange::CODE,
     daemons::ClockSkew::CODE,
+    metric_sets::SetsNotPermitted::CODE,
     metric_sets::UpdaterMatchesNothing::CODE,
     metric_sets::UpdaterOffsetConflict::CODE,
+    plugins::PluginTooSlow::CODE,
+    storage::StoreChangeBlocked::CODE,
+    storage::StoreColumnsChanged::CODE,
+    storage::StoreNeedsRestart::CODE,
+    storage::StoreNotSending::CODE,
     storage::StoragePolicyCrashes::CODE,
     storage::StoragePolicyMatchesNothing::CODE,
 ];
 
 /// The conditions whose loss is in a store, so that they can be true while all samples arrive.
-const STORAGE_LOSSES: [Code; 8] = [
+const STORAGE_LOSSES: [Code; 10] = [
     metric_sets::SetsNotPulled::CODE,
     storage::DecompositionNoRows::CODE,
     storage::DecompositionRequired::CODE,
     storage::SchemaMismatch::CODE,
     storage::StoragePolicyMatchesNothing::CODE,
+    storage::StoreColumnsChanged::CODE,
     storage::StoreMetricMissing::CODE,
+    storage::StoreNotSending::CODE,
     storage::StoreNotWriting::CODE,
     storage::StoreStalled::CODE,
 ];

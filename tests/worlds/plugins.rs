@@ -143,3 +143,54 @@ fn sets_with_other_metrics_than_the_first_are_said_not_to_be_stored() {
         world.skip_convergence_check();
     }
 }
+
+#[test]
+fn a_plugin_whose_failed_samples_have_new_timestamps_is_reloaded_and_critical_until_then() {
+    for imitation in [Imitation::V45, Imitation::Main, Imitation::V44] {
+        let mut world = World::new(1, imitation, read(TREE));
+        world.start_maestro();
+        world.run_for(30 * SECOND_US);
+        let (node, begin_us) = (name("node-2"), world.now_us());
+        let plugins_failing_until_reload = ["loadavg".to_owned()].into();
+        world.set_conditions(&node, Conditions { plugins_failing_until_reload, ..Conditions::default() });
+        world.set_conditions(&node, Conditions::default());
+
+        let mut verdicts = Vec::new();
+        for _ in 0..90 {
+            world.run_for(SECOND_US);
+            verdicts.push(world.verdict().0);
+        }
+
+        verdicts.dedup();
+        assert_eq!(verdicts, [Verdict::Ok, Verdict::Critical, Verdict::Ok], "{imitation:?}");
+        let sent = |verb| world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb).count();
+        assert_eq!((sent(Verb::Start), sent(Verb::Term), recoveries(&world).len()), (2, 1, 1), "{imitation:?}");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn a_plugin_that_fails_before_it_is_classified_is_started_again() {
+    let only_on_one_node =
+        TREE.replace("[ meminfo, loadavg ] }", "[ meminfo ] }, { daemons: node-2, plugins: [ loadavg ] }");
+    for restarts_maestro in [false, true] {
+        let mut world = World::new(1, Imitation::V45, read(&only_on_one_node));
+        world.start_maestro();
+        world.run_for(4 * SECOND_US);
+        if restarts_maestro {
+            world.stop_maestro();
+        }
+        with_failing(&mut world, &name("node-2"), &["loadavg"]);
+        with_failing(&mut world, &name("node-2"), &[]);
+        if restarts_maestro {
+            world.start_maestro();
+        }
+        world.run_for(40 * SECOND_US);
+
+        let recovered_us = world.now_us();
+        world.run_for(10 * SECOND_US);
+        assert_eq!(world.samples_missing(recovered_us), [""; 0]);
+        assert_eq!(problems(&world), []);
+        world.assert_converges();
+    }
+}

@@ -4,6 +4,7 @@ use super::{parse_json, set_memory_command};
 use crate::agent::Collected;
 use crate::ldmsd::status::CollectedSet;
 use crate::ldmsd::{Attribute, Command, Response, Verb};
+use crate::notation::Name;
 
 /// Returns the query for one metric set. The command does not name the producer, because ldmsd can never delete a
 /// producer that this command has named.
@@ -18,23 +19,28 @@ pub(in crate::agent) fn parse_named(names: Vec<String>, responses: &[Response]) 
 }
 
 /// Returns the queries for all collected metric sets, and optionally for the progress of the storage policies.
-pub(in crate::agent) fn commands_for_all(include_stores: bool) -> Vec<Command> {
+pub(in crate::agent) fn commands_for_all(include_stores: bool, senders: &[Name]) -> Vec<Command> {
     // `daemon_status` comes first because its timeout is short, so a daemon that hangs is noticed sooner.
     let mut commands = vec![Command::new(Verb::DaemonStatus), set_memory_command(), Command::new(Verb::PrdcrSetStatus)];
     if include_stores {
         commands.push(Command::new(Verb::StoreTimeStats));
     }
+    commands.extend(senders.iter().map(|policy| Command::new(Verb::StrgpPiStats).with(Attribute::Name, policy)));
     commands
 }
 
 /// Parses the responses to [`commands_for_all`]. Returns `None` if the daemon did not list its sets.
-pub(in crate::agent) fn parse_all(responses: &[Response]) -> Option<Collected> {
-    let [_daemon_status, memory, sets, stores @ ..] = responses else { return None };
+pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) -> Option<Collected> {
+    let [_daemon_status, memory, sets, ..] = responses else { return None };
+    let responses_to = |verb| commands.iter().zip(responses).filter(move |(command, _)| command.verb == verb);
+    let senders = responses_to(Verb::StrgpPiStats)
+        .filter_map(|(command, response)| Some((command.get(Attribute::Name)?.into(), response.json().ok()?)));
     Some(Collected {
         sets: parse_json(sets)?,
         queried_sets: None,
         memory: parse_json(memory),
-        stored: stores.first().and_then(parse_json),
+        stored: responses_to(Verb::StoreTimeStats).find_map(|(_, response)| parse_json(response)),
+        senders: senders.collect(),
     })
 }
 

@@ -55,7 +55,7 @@ impl Session {
             return Some(self.stale_status_request());
         }
         if let Some(listing) = self.requested_listing.take() {
-            return Some(self.set_listing_request(listing));
+            return Some(self.set_listing_request(&listing));
         }
         if now >= self.schedule.next_probe() {
             return Some(self.periodic_request(now));
@@ -123,9 +123,9 @@ impl Session {
         Request { commands: query.commands(), purpose: Purpose::Status(query) }
     }
 
-    fn set_listing_request(&self, listing: SetListing) -> Request {
+    fn set_listing_request(&self, listing: &SetListing) -> Request {
         let is_store_query_safe = self.hazards.check([&Command::new(Verb::StoreTimeStats)]).is_ok();
-        let commands = metric_sets::commands_for_all(listing.include_stores && is_store_query_safe);
+        let commands = metric_sets::commands_for_all(listing.include_stores && is_store_query_safe, &listing.senders);
         Request { purpose: Purpose::SetListing, commands }
     }
 }

@@ -40,7 +40,7 @@ impl Session {
             Purpose::Probe { .. } if self.stage == Stage::FirstProbe => self.on_first_probe(&responses, duration, now),
             Purpose::Probe { sets } => self.on_probe(sets, &responses, duration, now),
             Purpose::SetListing => {
-                let collected = metric_sets::parse_all(&responses)?;
+                let collected = metric_sets::parse_all(&batch.commands, &responses)?;
                 Some(Report::Sets { session: self.connection.session, collected })
             }
             Purpose::Status(query) => Some(self.on_status(&query, &responses, directory, duration, now)),

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::arrival::{
-    Arrived, Cause, Level, Missing, MissingSets, SetCopies, find_missing_sets, group_by_cause, memory_warning,
-    schemas_of,
+    Arrived, Cause, Columns, Level, Missing, MissingSets, SetCopies, current_columns, find_missing_sets,
+    group_by_cause, memory_warning, schemas_of,
 };
-use crate::controller::daemon::PluginFault;
+use crate::controller::daemon::{PluginFault, Reconciler};
 use crate::controller::state::{ClusterState, Connection};
 use crate::controller::update_schedule::fetch_interval;
 use crate::notation::Name;
@@ -15,14 +15,23 @@ use crate::notation::Name;
 /// The metric sets that have reached a group, by set name.
 pub(super) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
 
-/// Returns the metric sets that a group lacks, and those that have reached it. `arrived` has the upstream groups' sets.
+#[derive(Default)]
+pub(super) struct Comparison {
+    pub(super) missing: Vec<Missing>,
+    pub(super) arrived: ArrivedSets,
+    /// The columns of each aggregator for which they differ from the recorded ones.
+    pub(super) changed_columns: Vec<(Name, Columns)>,
+}
+
+/// Finds the metric sets that a group lacks, and those that have reached it. `arrived` has the upstream groups' sets.
 pub(super) fn compare_with_upstream(
     state: &ClusterState,
     name: &Name,
+    advertisers: &BTreeMap<&Name, &Name>,
     arrived: &BTreeMap<&Name, ArrivedSets>,
-) -> (Vec<Missing>, ArrivedSets) {
-    let Some(planner) = state.planners.get(name) else { return Default::default() };
-    let Some(group) = state.group(name) else { return Default::default() };
+) -> Comparison {
+    let Some(planner) = state.planners.get(name) else { return Comparison::default() };
+    let Some(group) = state.group(name) else { return Comparison::default() };
     let upstream_groups: BTreeSet<&Name> = state.upstream_groups(name).collect();
     let upstream_sets = upstream_groups
         .into_iter()
@@ -30,8 +39,10 @@ pub(super) fn compare_with_upstream(
         .flatten()
         .map(|(set, arrived)| (Arc::clone(set), arrived.clone()))
         .collect();
-    find_missing_sets(&Level {
+    let level = Level {
+        cluster: &state.site.cluster,
         group,
+        advertisers,
         aggregators: surveyed_copies(state, name),
         collects: &|aggregator, producer| planner.owners().get(producer).is_none_or(|owner| owner == aggregator),
         upstream_aggregators: state.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
@@ -41,7 +52,19 @@ pub(super) fn compare_with_upstream(
         wanted_by: &|schema| starved_policy(state, name, schema),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
         metrics_of: &|sampler, set| state.daemons.get(sampler)?.observed().published.get(set)?.metrics,
-    })
+        columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
+    };
+    let (mut missing, arrived) = find_missing_sets(&level);
+    // ldmsd passes no unfinished sample to a store, so the store is not to blame. The plugin is reported instead.
+    missing.retain(|each| {
+        let is_too_slow = |sampler: &Reconciler| sampler.is_sampled_too_slowly(&state.site, &each.set);
+        !(matches!(each.cause, Cause::NotStored { .. }) && state.daemons.get(&each.sampler).is_some_and(is_too_slow))
+    });
+    let changed_columns = level.aggregators.iter().filter_map(|&(aggregator, copies)| {
+        let columns = current_columns(&level, aggregator, copies, &arrived);
+        (columns != *state.daemons.get(aggregator)?.columns()).then(|| (aggregator.clone(), columns))
+    });
+    Comparison { changed_columns: changed_columns.collect(), missing, arrived }
 }
 
 /// Returns the metric sets of each aggregator of a group that has responded to a survey.

@@ -13,19 +13,6 @@ use crate::ldmsd::observation::ObservedPlugin;
 use crate::notation::{MonoTime, Name, Now};
 use crate::status::Refusal;
 
-/// The name prefixes of plugins that sample only when a job, a mount or a message appears.
-const EVENT_DRIVEN_PLUGINS: [&str; 9] = [
-    "app_sampler",
-    "linux_proc_sampler",
-    "jobinfo",
-    "hello_",
-    "blob_",
-    "stream_",
-    "json_stream_sampler",
-    "slurm_sampler",
-    "lustre_",
-];
-
 /// A plugin that should be sampling and is not.
 #[derive(Debug)]
 pub(in crate::controller) struct PluginFault {
@@ -129,7 +116,7 @@ impl Reconciler {
             let has_never_sampled =
                 fault == SamplingFault::Silent || (fault == SamplingFault::Blocked && schedule.is_none());
             // A refused plugin has been reported already, and an event-driven plugin may have had no event yet.
-            if has_never_sampled && (refused.contains(plugin) || self.is_event_driven(plugin)) {
+            if has_never_sampled && (refused.contains(plugin) || self.sampling.is_event_driven(plugin)) {
                 continue;
             }
             let sets = self.observed.plugins.get(plugin).into_iter().flat_map(|observed| &observed.sets);
@@ -150,14 +137,6 @@ impl Reconciler {
             _ => None,
         });
         plugins.collect()
-    }
-
-    /// Returns whether a plugin waits for events. For a plugin that has never sampled anywhere, only
-    /// its name shows that.
-    fn is_event_driven(&self, plugin: &Name) -> bool {
-        let library =
-            self.observed.plugins.get(plugin).and_then(|observed| observed.plugin.as_deref()).unwrap_or(plugin);
-        EVENT_DRIVEN_PLUGINS.iter().any(|prefix| library.starts_with(prefix))
     }
 }
 

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use super::Reconciler;
 use crate::controller::finding::Finding;
 use crate::desired::startup::{NotInForce, not_in_force};
-use crate::desired::{DaemonConfig, Renamed, Site, Strangers};
+use crate::desired::{DaemonConfig, Renamed, Site, Strangers, stores_needing_restart};
 use crate::facts::catalog::daemon_settings::{
     CommandIneffective, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
 };
+use crate::facts::catalog::storage::StoreNeedsRestart;
 
 impl Reconciler {
     /// Returns all current findings of the daemon.
@@ -21,6 +22,8 @@ impl Reconciler {
         findings.extend(self.quarantine.findings());
         findings.extend(self.hung_plugins.findings());
         findings.extend(self.options_needing_restart(site));
+        findings.extend(self.stores_needing_restart(config));
+        findings.extend(self.slow_plugins(site));
         findings.extend(self.clock.finding(self.name()));
         findings
     }
@@ -59,6 +62,12 @@ impl Reconciler {
                 subject: subject.clone(),
                 command: command.clone(),
             })
+        })
+    }
+
+    fn stores_needing_restart(&self, config: &DaemonConfig) -> impl Iterator<Item = Finding> {
+        stores_needing_restart(config, &self.last_applied).cloned().map(|plugin| {
+            Finding::new(move |all| StoreNeedsRestart { aggregators: all.places, plugin: plugin.clone() })
         })
     }
 

@@ -64,6 +64,10 @@ impl ProcessIdentity {
         self.command_count.zip(count).is_some_and(|(known, count)| count > known + expected)
     }
 
+    pub(super) fn count_has_grown_by(&self, count: Option<u64>, commands: u64) -> bool {
+        self.command_count.is_some_and(|known| count == Some(known + commands))
+    }
+
     pub(super) fn name_prefix(&self) -> Option<&str> {
         self.name_prefix.as_deref()
     }

@@ -39,10 +39,13 @@ impl Reconciler {
             Report::Up { observed, .. } | Report::Observed { observed, .. } | Report::Done { observed, .. } => {
                 strip_from_observation(observed, prefix);
             }
-            Report::Sets { collected: Collected { stored: Some(stored), .. }, .. } => {
-                retain_prefixed(stored, prefix);
+            Report::Sets { collected: Collected { stored, senders, .. }, .. } => {
+                retain_prefixed(senders, prefix);
+                if let Some(stored) = stored {
+                    retain_prefixed(stored, prefix);
+                }
             }
-            Report::Sets { .. } | Report::Silence(_) | Report::Down { .. } => {}
+            Report::Silence(_) | Report::Down { .. } => {}
         }
         event
     }

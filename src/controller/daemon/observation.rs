@@ -26,7 +26,9 @@ impl Reconciler {
 
         let mut has_changed = self.identity.record_command_count(observed.cfg_cntr);
         if let Some(samples) = &observed.newest {
+            let durations = self.sampling.sample_durations();
             outcome.samples = Some(self.sampling.record_poll(samples, now.mono));
+            has_changed |= durations != self.sampling.sample_durations();
             let newest_us = samples.values().map(|sample| sample.time_us).max().unwrap_or_default();
             has_changed |= self.clock.record_newest_sample(WallTime::from_timestamp(newest_us), now);
             // A hung plugin may have recovered, which releases its changes.

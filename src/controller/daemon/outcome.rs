@@ -36,6 +36,8 @@ pub(in crate::controller) struct ObserveOutcome {
     /// The daemon went down with changes in flight. The checkpoint must record which of them may have been applied,
     /// because the daemon does not report everything.
     pub(in crate::controller) order_interrupted: bool,
+    /// The likely causes for which the daemon has stopped responding.
+    pub(in crate::controller) explanations: Vec<Finding>,
     /// Set if the daemon has come up or gone down.
     pub(in crate::controller) health_change: Option<HealthChange>,
     /// Other events for operators.

@@ -32,6 +32,12 @@ impl PolicyQuarantine {
         self.started_at.insert(policy, now);
     }
 
+    /// Records that the daemon's outage has a cause that no quarantine can remove, so that no policy is blamed for it.
+    pub(super) fn acquit_all(&mut self) {
+        self.started_at.clear();
+        self.crashes.clear();
+    }
+
     pub(super) fn on_daemon_down(&mut self, now: MonoTime) {
         self.down_since.get_or_insert(now);
     }

@@ -9,7 +9,10 @@ use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconcile
 use crate::agent::Order;
 use crate::arrival::{PluginStats, Restart};
 use crate::controller::update_schedule::DELETION_WINDOW;
-use crate::desired::{Assignment, Change, DaemonConfig, Site, Subject, changes, doubt_messages, revival, samplers};
+use crate::desired::{
+    Assignment, Change, DaemonConfig, Site, Subject, changes, doubt_messages, revival, samplers,
+    withhold_premature_policies,
+};
 use crate::facts::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved, WriterConflictEnded};
 use crate::notation::Now;
 
@@ -39,12 +42,13 @@ impl Reconciler {
         self.boost_returned(site, schedule, &assignment, &mut outcome, now);
 
         let config = self.desired_state(site, &assignment, plugin_stats, &mut outcome, now);
-        self.sampling.set_plugins(samplers(&config, self.numbering), now.mono);
+        self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
         let needed = if is_paused { Vec::new() } else { self.needed_changes(&config, plugin_stats, now) };
         let deletion_delay = self.deletion_delay(site, schedule, now);
         let due = self.select_due(needed, &config, deletion_delay, &mut outcome, now);
 
         if !due.changes.is_empty() {
+            self.record_store_starts(&due.changes, &config, now.mono);
             self.order_changes(due, &config, &mut outcome);
         } else if due.awaits_tick {
             // The wait is short, so nothing is queried meanwhile.
@@ -104,9 +108,13 @@ impl Reconciler {
     /// Returns the changes that lead to `config`, and those that restart interrupted plugins.
     fn needed_changes(&mut self, config: &DaemonConfig, plugin_stats: &PluginStats, now: Now) -> Vec<Change> {
         let mut needed = changes(config, &self.observed, &self.last_applied, self.numbering);
+        withhold_premature_policies(&mut needed, config, &self.last_applied, self.numbering);
         self.hung_plugins.withhold(&mut needed, &self.sampling, now.mono);
         if self.hung_plugins.awaits_observation() {
             self.refresh.request_set_poll(now.mono);
+        }
+        if let Some(due) = self.sampling.next_confirmation() {
+            self.refresh.request_set_poll(due.max(now.mono));
         }
         let start_is_safe = self.observed.start_is_safe();
         for PluginFault { plugin, fault, .. } in self.faults(plugin_stats) {

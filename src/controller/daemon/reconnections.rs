@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::cluster::Service;
-use crate::desired::{Assignment, LastApplied, Subject};
+use crate::desired::{Assignment, LastApplied, is_enabled};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::{MonoTime, Name};
@@ -111,7 +111,7 @@ impl Reconnections {
 /// sent a service that was added to the configuration while no maestro was running.
 pub(super) fn lacks_services(observed: &Observation, last_applied: &LastApplied, wanted: &BTreeSet<Service>) -> bool {
     let is_unconfigured = observed.plugins.is_empty() && observed.producers.is_empty() && observed.updaters.is_empty();
-    let was_never_sent = |service: &Service| !last_applied.knows(&Subject::Service(*service));
+    let was_never_sent = |service: &Service| !is_enabled(*service, last_applied);
     is_unconfigured || (!last_applied.is_empty() && wanted.iter().any(was_never_sent))
 }
 

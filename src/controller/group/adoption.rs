@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::standbys;
 use super::state::{GroupState, is_split};
+use crate::cluster::ProducerKind;
 use crate::controller::plan::PlanContext;
 use crate::notation::Name;
 use crate::placement::{Aggregator, blocks_by};
@@ -24,8 +25,8 @@ pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
     let mut views = context.up().flat_map(|(_, daemon)| daemon.producers.values());
     state.was_collecting = views.any(|view| view.state().is_ready());
     for (producer, locations) in started_producers(context) {
-        let Some((producer, _)) = context.group.producers.get_key_value(producer) else { continue };
-        if is_split(context.group, producer) {
+        let Some((producer, configured)) = context.group.producers.get_key_value(producer) else { continue };
+        if configured.kind == ProducerKind::Bridge || is_split(context.group, producer) {
             continue;
         }
         // Prefer an aggregator that collects the producer, and among those its home.
@@ -61,7 +62,7 @@ fn started_producers(context: PlanContext<'_>) -> BTreeMap<&Name, Vec<Location<'
 /// Otherwise that aggregator must have been down, and it is the producer's home.
 fn infer_homes(owners: &BTreeMap<Name, Name>, context: PlanContext<'_>) -> BTreeMap<Name, Name> {
     let aggregators = &context.group.aggregators;
-    let producers: Vec<Name> = context.group.producers.keys().cloned().collect();
+    let producers: Vec<Name> = context.group.collected_producers().cloned().collect();
     let weight = |aggregator: &Name| context.site.cluster.workload_of(aggregator).weight.percent();
     let total_weight: u64 = aggregators.iter().map(|aggregator| u64::from(weight(aggregator))).sum();
     let mut loads: BTreeMap<&Name, u64> = BTreeMap::new();

@@ -33,6 +33,9 @@ pub(super) fn build(
     if standbys::are_enabled(context) {
         add_standbys(&mut assignments, state);
     }
+    for assignment in assignments.values_mut() {
+        assignment.started.extend(context.group.bridges().map(|bridge| bridge.name.clone()));
+    }
     stop_disconnected(&mut assignments, context);
     stop_former_advertisers(&mut assignments, context);
     assignments

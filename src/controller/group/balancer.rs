@@ -93,11 +93,12 @@ pub(super) fn are_weights_known(context: PlanContext<'_>) -> bool {
     !context.is_weighed || samplers.all(|view| view.source.sets.is_some() || view.health == Health::Down)
 }
 
-/// Returns the configured producers that need an owner, in order: all except those that have been split into shares.
+/// Returns the configured producers that need an owner, in order: all except bridges, and those that have been split
+/// into shares.
 pub(super) fn placeable_producers(context: PlanContext<'_>) -> Vec<&Name> {
     let split: BTreeSet<&Name> =
         context.group.producers.values().filter_map(|producer| Some(&producer.share.as_ref()?.of)).collect();
-    context.group.producers.keys().filter(|name| !split.contains(name)).collect()
+    context.group.collected_producers().filter(|name| !split.contains(name)).collect()
 }
 
 /// Returns the weight and the current aggregators of each producer. Aggregators are given by their index in the group.

@@ -176,6 +176,7 @@ impl<'a> Diagnosis<'a> {
             (Some(Producer { share: None, daemon, .. }), Why::NotReady | Why::NoSets) if is_collected(daemon) => {
                 Some(Obstacle::DuplicateSets)
             }
+            (Some(Producer { kind: ProducerKind::Passive, .. }), Why::NotConnected) => Some(Obstacle::AwaitsBridge),
             (Some(Producer { daemon, .. }), Why::NotConnected) if is_lasting && context.views.is_up(daemon) => {
                 Some(Obstacle::AggregatorCannotConnect { uses_munge: context.source_uses_munge(name) })
             }
@@ -263,12 +264,10 @@ impl<'a> Diagnosis<'a> {
             || self.context.share(name).is_some_and(|share| self.collected.contains(&share.of))
     }
 
-    /// Returns whether a configured producer cannot have metric sets. An aggregator only connects to a bridge.
+    /// Returns whether a configured producer cannot have metric sets.
     fn has_nothing_to_collect(&self, name: &Name) -> bool {
         let Some(producer) = self.context.group.producers.get(name) else { return false };
-        let may_have_sets =
-            || self.should_have_sets(&producer.daemon) || self.context.site.may_sample(&producer.daemon);
-        producer.kind == ProducerKind::Bridge || !may_have_sets()
+        !self.should_have_sets(&producer.daemon) && !self.context.site.may_sample(&producer.daemon)
     }
 
     /// Returns whether a daemon should have metric sets, because it samples them or collects them.

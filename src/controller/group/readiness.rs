@@ -7,7 +7,6 @@ use super::balancer;
 use super::eligibility::Eligibility;
 use super::handover_progress::first_update_delay;
 use super::state::GroupState;
-use crate::cluster::ProducerKind;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, ProducerView};
 use crate::facts::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
@@ -161,8 +160,8 @@ fn loads(state: &GroupState, context: PlanContext<'_>) -> Vec<AggregatorLoad> {
     context.up().map(|(aggregator, _)| load(aggregator)).collect()
 }
 
-/// Returns whether a producer should have metric sets. An aggregator only connects to a bridge, and collects nothing
-/// from it. An advertised producer, which may be unknown to the configuration, is assumed to have sets.
+/// Returns whether a producer should have metric sets. An advertised producer, which may be unknown to the
+/// configuration, is assumed to have sets.
 pub(super) fn should_deliver(context: PlanContext<'_>, producer: &Name) -> bool {
     let Some(producer) = context.group.producers.get(producer) else { return true };
     let daemon = &producer.daemon;
@@ -170,5 +169,5 @@ pub(super) fn should_deliver(context: PlanContext<'_>, producer: &Name) -> bool 
         context.site.relations.group_of(daemon).is_some()
             && context.views.of(daemon).is_some_and(|view| view.producers.values().any(|view| view.state().has_sets()))
     };
-    producer.kind != ProducerKind::Bridge && (context.site.should_sample(daemon) || is_aggregator_with_sets())
+    context.site.should_sample(daemon) || is_aggregator_with_sets()
 }

@@ -7,6 +7,7 @@ use super::diagnosis::Diagnosis;
 use super::state::Moves;
 use super::{GroupPlanner, balancer, uncollected};
 use crate::cluster::Exemption;
+use crate::cluster::StoreProperty;
 use crate::controller::drains::DrainCause;
 use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
@@ -32,6 +33,9 @@ impl GroupPlanner {
         self.explain_pause(context, &mut summary.uncollected);
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
+        let libraries = || context.group.stores.values().map(|policy| context.site.cluster.store_library_of(policy));
+        let can_verify_stores = libraries().all(|library| library.has(StoreProperty::CallProvesRow))
+            && !context.up().any(|(name, _)| hides_stored_sets(name));
         let aggregators = context.group.aggregators.iter();
         let candidates = self.eligibility.candidates(&self.state, context, self.placed_at).into_iter();
         Group {
@@ -48,7 +52,8 @@ impl GroupPlanner {
             collected_twice: self.collected_twice(context),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
-            stores_unseen: !context.group.stores.is_empty() && context.up().any(|(name, _)| hides_stored_sets(name)),
+            stores_unseen: !context.group.stores.is_empty() && !can_verify_stores,
+            sends_rows: libraries().any(|library| library.has(StoreProperty::SendsRows)),
             advertised: advertisers.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
         }
     }

@@ -3,6 +3,7 @@
 use crate::agent::{Collected, Message};
 use crate::controller::arrival_monitor::{Evaluation, Survey, SurveyRequest};
 use crate::controller::conditions::Location;
+use crate::controller::daemon::Activity;
 use crate::controller::{Action, Controller, plan_context, sample_flow};
 use crate::notation::{Name, Now};
 
@@ -33,8 +34,8 @@ impl Controller {
     pub(in crate::controller) fn poll_arrival_monitor(&mut self, now: Now) {
         match self.arrival_monitor.poll(&self.state, now) {
             Some(Survey::Started(requests)) => {
-                for SurveyRequest { aggregator, session, include_stores } in requests {
-                    let message = Message::ListSets { session, stores: include_stores };
+                for SurveyRequest { aggregator, session, include_stores, senders } in requests {
+                    let message = Message::ListSets { session, stores: include_stores, senders };
                     self.actions.push(Action::Send { daemon: aggregator, message });
                 }
             }
@@ -49,6 +50,12 @@ impl Controller {
             self.conditions.invalidate();
         }
         self.emit(evaluation.resolved);
+        for (aggregator, columns) in evaluation.changed_columns {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                reconciler.set_columns(columns);
+                self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, &aggregator, Activity::Busy);
+            }
+        }
         let repairs = self.connection_repair.on_stuck_sets(&self.state, evaluation.stuck, now.mono);
         self.apply_repairs(repairs, now);
         for group in &evaluation.groups_to_replan {

@@ -18,6 +18,7 @@
 //! [walk-through]: crate::controller::group
 
 use crate::agent::{DownReason, FailureKind, Message, Silence};
+use crate::controller::conditions::Location;
 use crate::controller::daemon::HealthChange;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::state::Connection;
@@ -87,6 +88,10 @@ impl Controller {
         self.gap_tracker.on_down(&self.state, daemon, copies, failure.since, now);
         self.crash_loops.on_down(daemon, now.mono);
         self.conditions.on_daemon_down(daemon);
+        if !outcome.explanations.is_empty() {
+            self.crash_loops.forget(daemon);
+            self.conditions.add(Location::Daemon(daemon.clone()), std::mem::take(&mut outcome.explanations), now.mono);
+        }
         if outcome.needs_replan {
             self.crash_loops.on_member_lost(&self.state, daemon, now.mono);
             self.scheduler.plan_group_now(&self.state, daemon, "is down", now.mono);

@@ -32,7 +32,7 @@ use super::{
     Advertising, Assignment, Change, DaemonConfig, LastApplied, Roles, Site, advertising, plugins, policies, producers,
     services, updaters,
 };
-use crate::cluster::{Cluster, Daemon, PluginConfig};
+use crate::cluster::{Cluster, Daemon, PluginConfig, Service};
 use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
 use crate::notation::Name;
 use crate::placement::{Aggregator, blocks_by};
@@ -87,7 +87,7 @@ impl StartupFiles {
         for (name, group) in &cluster.groups {
             let mut started: BTreeMap<Name, BTreeSet<Name>> =
                 group.aggregators.iter().map(|aggregator| (aggregator.clone(), BTreeSet::new())).collect();
-            let producers: Vec<Name> = group.producers.keys().cloned().collect();
+            let producers: Vec<Name> = group.collected_producers().cloned().collect();
             // If all are drained, they collect all the same: no other can.
             let has_others = group.aggregators.iter().any(|aggregator| !cluster.is_drained(aggregator));
             let is_usable = |aggregator: &Name| !has_others || !cluster.is_drained(aggregator);
@@ -98,7 +98,8 @@ impl StartupFiles {
             let usable = started.iter().filter(|(aggregator, _)| is_usable(aggregator));
             let counts = usable.map(|(aggregator, own)| (aggregator.clone(), own.len()));
             held.insert(name, counts.collect());
-            for (aggregator, started) in started {
+            for (aggregator, mut started) in started {
+                started.extend(group.bridges().map(|bridge| bridge.name.clone()));
                 let assignment = Assignment { started, ..Assignment::default() };
                 assignments.insert(aggregator, Arc::new(assignment));
             }
@@ -162,6 +163,8 @@ impl StartupFiles {
         let mut config = self.site.daemon_config(&daemon.name, &roles, &Observation::default());
         // They are among the options.
         config.settings.clear();
+        // The message service is disabled at startup anyway, and 4.4 exits if its file has `msg_disable`.
+        config.disabled_services.remove(&Service::Messages);
         // The control endpoint comes first, because an advertised producer is named after the first port on which its
         // daemon listens.
         let mut listens = Vec::new();

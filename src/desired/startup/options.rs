@@ -88,7 +88,9 @@ pub fn log_rotation_interval(options: &BTreeMap<String, String>) -> Option<Durat
 /// The options that ldmsd takes while it runs, as requests. One that is wrong is left out: `--check` tells of it.
 pub(in crate::desired) fn while_running(options: &BTreeMap<String, String>) -> Vec<Command> {
     let commands = options.iter().filter_map(|(option, value)| commands_of(option, value).ok()).flatten();
-    let taken = commands.filter(|command| matches!(command.verb, Verb::LogLevel | Verb::MetricSetsDefaultAuthz));
+    let taken = commands.filter(|command| {
+        matches!(command.verb, Verb::LogLevel | Verb::MetricSetsDefaultAuthz | Verb::SmplrpAdd | Verb::SmplrpStart)
+    });
     // In a file, all parameters are one text.
     taken.filter_map(|command| Command::from_words(command.to_string().split_whitespace()).ok()).collect()
 }

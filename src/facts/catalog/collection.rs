@@ -27,6 +27,8 @@ pub enum Obstacle {
         reason: String,
     },
     NotConnected,
+    /// The producers are passive, and their daemons have not connected.
+    AwaitsBridge,
     NotReady,
     NoSets,
     Stale,
@@ -91,6 +93,10 @@ impl Obstacle {
                 let reason = explain_down_reason(reason);
                 return format!("The daemon behind each producer is down ({reason}). Restart its ldmsd.");
             }
+            Obstacle::AwaitsBridge => {
+                "The producers are passive, so the aggregator is waiting for the daemons to connect. Check that each \
+                 daemon has a `bridge` to this aggregator, and connects from the address in its `hosts`."
+            }
             Obstacle::NotConnected => {
                 "The aggregator cannot connect, and keeps retrying. Check that the ldmsd on each node is running and \
                  reachable from the aggregator."
@@ -100,7 +106,7 @@ impl Obstacle {
             }
             Obstacle::NoSets => {
                 "The aggregator is connected, but finds no metric sets. Check the ldmsd log on each node for sampler \
-                 plugins that failed to start."
+                 plugins that failed to start, and check that the sets' `perm` lets the aggregator read them."
             }
             Obstacle::Stale => {
                 "The aggregator is connected, but receives no new samples. Check for hung sampler plugins or an \
@@ -186,7 +192,7 @@ impl Obstacle {
             Obstacle::DaemonDown { reason } => {
                 return format!("Its daemon is down ({reason}). Collected again as soon as it is back.");
             }
-            Obstacle::NotConnected => "The aggregator has no connection. It keeps trying.",
+            Obstacle::NotConnected | Obstacle::AwaitsBridge => "The aggregator has no connection. It keeps trying.",
             Obstacle::NotReady => "The aggregator has not prepared the metric sets yet. It keeps trying.",
             Obstacle::NoSets => {
                 "Connected, but no metric sets are offered. The plugins do not run, or refuse their configuration."

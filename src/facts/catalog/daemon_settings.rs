@@ -32,15 +32,19 @@ conditions! {
         let action = if *is_plugin_missing {
             "ldmsd did not create the plugin instance. Most plugins allow only one instance per daemon, so give the \
              instance the name of its plugin."
+        } else if reply.contains("this ldmsd") {
+            // maestro has withheld the command, and the reply says what to do.
+            ""
         } else if command.starts_with("config ") {
-            "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` in the YAML file."
+            "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` \
+             or the file that it names."
         } else {
             "maestro retries with backoff. Check the ldmsd log for the cause."
         };
         let effect = if *is_losing_rows { " Data is not being stored." } else { "" };
         let phrase = Phrase::new("daemon", &format!("rejected {subject}"), &format!("{{are}} no longer rejecting {subject}"));
         Condition::per_daemon(tone, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
-            .advice(format!("`{command}` failed with error {}.{effect} {action}", quote_text(reply)))
+            .advice(format!("`{command}` failed with error {}.{effect} {action}", quote_text(reply)).trim_end())
             .object(subject)
             .key(format!("refused {subject}: {command} {reply}"))
     }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::declare::conditions;
-use super::wording::{list, plural};
+use super::wording::{SEE_UNLOCK, list, plural};
 use crate::facts::Condition;
 use crate::notation::words::{capital, many};
 use crate::notation::{Name, NameSet};
@@ -35,10 +35,15 @@ fn disk_key(aggregators: &NameSet, state: &str, path: &Path, detail: &str) -> St
 
 conditions! {
     /// The disk of a store on this host has no free space, and the stored files have stopped growing.
-    DISK_FULL = DiskFull { aggregators: NameSet, path: PathBuf } => {
+    DISK_FULL = DiskFull { aggregators: NameSet, path: PathBuf, may_lock: bool } => {
+        let action = if *may_lock {
+            format!("An ldmsd that writes to SOS crashes on a full disk, and can lock its container. Free some space. {SEE_UNLOCK}")
+        } else {
+            "Free some space; storing then resumes automatically.".to_owned()
+        };
         let disk = disk(aggregators, path);
         Condition::critical(0, format!("{disk} is full"))
-            .advice("Rows written to this store are being lost. Free some space; storing then resumes automatically.")
+            .advice(format!("Rows written to this store are being lost. {action}"))
             .resolution(format!("{disk} has free space again"))
             .affecting(aggregators)
             .object(path.display())
@@ -61,14 +66,25 @@ conditions! {
     DISK_READ_ONLY = DiskReadOnly { aggregators: NameSet, path: PathBuf } => {
         let disk = disk(aggregators, path);
         Condition::critical(0, format!("{disk} is read-only"))
-            .advice(
-                "No rows can be stored there, and ldmsd crashes when it opens the store. Make the disk writable, or \
-                 fix the store's `path`.",
-            )
+            .advice("No rows can be stored there. Make the disk writable, or fix the store's `path`.")
             .resolution(format!("{disk} is writable again"))
             .affecting(aggregators)
             .object(path.display())
             .key(disk_key(aggregators, "is read-only", path, "cannot be written"))
+    }
+
+    /// The directory of a store on this host does not exist, and the store plugin does not create it.
+    STORE_PATH_MISSING = StorePathMissing { aggregators: NameSet, path: PathBuf } => {
+        let directory = format!("the store directory {} on {}", path.display(), list(aggregators));
+        Condition::critical(0, format!("{directory} does not exist"))
+            .advice(
+                "store_sos does not create its `path`, so no rows are being stored. Create the directory and make it \
+                 writable for the ldmsd, or correct `path`.",
+            )
+            .resolution(format!("{directory} exists"))
+            .affecting(aggregators)
+            .object(path.display())
+            .key(disk_key(aggregators, "lacks a directory", path, "does not exist"))
     }
 
     /// A check of the disk of a store on this host has not returned within 30 seconds.

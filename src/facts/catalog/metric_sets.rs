@@ -103,6 +103,21 @@ conditions! {
             ))
     }
 
+    /// The permissions of metric sets hide them from their aggregator.
+    SETS_NOT_PERMITTED = SetsNotPermitted { group: Name, sets: AffectedSets, uid: u32, gid: u32, mode: u16 } => {
+        let access = format!("user {uid}, group {gid} and permissions 0{mode:03o}");
+        sets.critical(format!("{group} may not read {}", sets.data()))
+            .advice(format!(
+                "This data is not being collected. The metric sets have {access}, so the samplers hide them from an \
+                 aggregator that runs as another user. Set `perm` or `gid` in the plugin's `config`, or set \
+                 `metric_sets_default_authz` for the samplers."
+            ))
+            .resolution(format!("{group} no longer lacks metric sets with {access}"))
+            .in_group(group)
+            .object(format!("{uid}:{gid}:{mode:o} via {group}"))
+            .key(format!("found {group} may not read metric sets with {access}"))
+    }
+
     /// A storage policy matches metric sets that no updater pulls. `policy` includes the policy's group.
     SETS_NOT_PULLED = SetsNotPulled { group: Name, policy: String, sets: AffectedSets } => {
         sets.critical(format!("no updater of {group} pulls {}", sets.data()))

@@ -1,5 +1,7 @@
 //! Conditions about sampler plugins that take no samples.
 
+use std::time::Duration;
+
 use super::declare::conditions;
 use super::wording::list;
 use crate::facts::{Condition, Tone};
@@ -45,6 +47,39 @@ conditions! {
                  (LDMS 4.5 or later).",
             );
         about(condition, plugin, samplers, "is blocked")
+    }
+
+    /// A plugin has not finished its sample when the aggregator fetches it.
+    PLUGIN_TOO_SLOW = PluginTooSlow {
+        plugin: Name,
+        samplers: NameSet,
+        lost_sets: usize,
+        /// How long a sample takes on one of the samplers.
+        duration: Duration,
+        /// How long after the start of a sample the aggregator fetches.
+        fetch_delay: Duration,
+        /// The plugins that run in the same thread.
+        delayed: NameSet,
+    } => {
+        let others = if delayed.is_empty() {
+            String::new()
+        } else {
+            format!(
+                " Other plugins ({}) wait for it and can lose samples too, so set `exclusive_thread: true` for \
+                 {plugin} (LDMS 4.5 or later).",
+                list(delayed)
+            )
+        };
+        let what = format!("plugin {plugin} samples too slowly on {}", list(samplers));
+        let condition = Condition::critical(*lost_sets, what).advice(format!(
+            "A sample takes {} ms, but the aggregator fetches after {} ms and discards the unfinished sample. Give the \
+             updater an `offset` after the end of the sample. An offset can be at most half of the `interval`, so you \
+             may need a longer interval.{others}",
+            duration.as_millis(),
+            fetch_delay.as_millis()
+        ));
+        about(condition, plugin, samplers, "is too slow")
+            .resolution(format!("plugin {plugin} is no longer too slow on {}", list(samplers)))
     }
 
     /// A plugin has never taken a sample on any daemon.

@@ -2,7 +2,7 @@
 
 use super::declare::conditions;
 use super::metric_sets::{AffectedSets, Mismatch, in_groups};
-use super::wording::list;
+use super::wording::{SEE_UNLOCK, list};
 use crate::facts::Condition;
 use crate::notation::{Name, NameSet};
 
@@ -26,6 +26,17 @@ impl StoreSite {
             .object(format!("{store} on {aggregator}"))
             .key(format!("found {} is not stored on {aggregator}", sets.in_key()))
     }
+}
+
+const LOCKED: &str = "The SOS container may be locked by an ldmsd that died while writing. A restart does not help.";
+
+/// What is known about why a store writes nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NotWriting {
+    Unknown,
+    MayBeLocked,
+    /// The storage policy lacks this key, which its plugin needs.
+    LacksKey(&'static str),
 }
 
 conditions! {
@@ -55,11 +66,91 @@ conditions! {
     }
 
     /// A store plugin has never stored a sample.
-    STORE_NOT_WRITING = StoreNotWriting { site: StoreSite, sets: AffectedSets } => {
+    STORE_NOT_WRITING = StoreNotWriting { site: StoreSite, sets: AffectedSets, reason: NotWriting } => {
+        let StoreSite { aggregator, store, .. } = site;
+        site.not_storing(sets).advice(match reason {
+            NotWriting::Unknown => format!(
+                "Store plugin {store} has rejected its configuration or cannot write. Check the ldmsd log of \
+                 {aggregator}."
+            ),
+            NotWriting::MayBeLocked => {
+                format!("Store plugin {store} takes no samples. Check the ldmsd log of {aggregator}. {LOCKED} {SEE_UNLOCK}")
+            }
+            NotWriting::LacksKey(key) => {
+                format!("The plugin of storage policy {store} stores nothing without a `{key}`. Add one to the policy.")
+            }
+        })
+    }
+
+    /// An aggregator has stopped responding soon after it began to write to a SOS container.
+    STORE_LOCKED = StoreLocked { aggregators: NameSet } => {
+        let places = list(aggregators);
+        Condition::warning(format!("{places} stopped responding after opening a SOS container"))
+            .advice(format!("{LOCKED} {SEE_UNLOCK}"))
+            .resolution(format!("{places} no longer seems to be blocked by a SOS container"))
+            .affecting(aggregators)
+            .key(format!("found the SOS container of {places} may be locked"))
+    }
+
+    /// The statistics of a store plugin show that its rows do not leave the aggregator.
+    STORE_NOT_SENDING = StoreNotSending { site: StoreSite, sets: AffectedSets } => {
         site.not_storing(sets).advice(format!(
-            "Store plugin {} has rejected its configuration or cannot write. Check the ldmsd log of {}.",
+            "Storage policy {} is sending no rows to Kafka. Rows wait in the ldmsd's memory, and are lost after \
+             `message.timeout.ms` (default: 5 minutes). Check that the brokers in `container` are reachable from {}, \
+             and that they accept writes to the topic.",
             site.store, site.aggregator
         ))
+    }
+
+    /// An aggregator has not responded to the stop of a policy that first delivers its queued rows.
+    STORE_CHANGE_BLOCKED = StoreChangeBlocked { aggregators: NameSet } => {
+        let places = list(aggregators);
+        Condition::warning(format!("a change of a Kafka store is blocking {places}"))
+            .advice(
+                "The Kafka broker is probably unreachable. ldmsd continues when its queued rows are delivered, or are \
+                 lost after `message.timeout.ms` (default: 5 minutes). Check the broker.",
+            )
+            .resolution(format!("the change of the Kafka store is no longer blocking {places}"))
+            .affecting(aggregators)
+            .key(format!("found a change of a store blocks {places}"))
+    }
+
+    /// A store plugin keeps its first configuration, which differs from the configured one.
+    STORE_NEEDS_RESTART = StoreNeedsRestart { aggregators: NameSet, plugin: Name } => {
+        let places = list(aggregators);
+        Condition::advisory(format!("the `config` of store plugin {plugin} is not in effect on {places}"))
+            .advice(
+                "The plugin keeps running with its previous settings. Restart the ldmsd to apply the new ones. All \
+                 instances of this plugin in one ldmsd must have the same `config`.",
+            )
+            .resolution(format!("store plugin {plugin} matches the configuration"))
+            .affecting(aggregators)
+            .object(plugin)
+            .key(format!("found the config of store {plugin} is not in force on {places}"))
+    }
+
+    /// Metric sets have other metrics than the SOS container has columns.
+    STORE_COLUMNS_CHANGED = StoreColumnsChanged { site: StoreSite, sets: AffectedSets } => {
+        site.not_storing(sets).advice(format!(
+            "The metrics have changed, but the SOS container of storage policy {} keeps its first columns. Rows are \
+             dropped, or values are written to the wrong columns. Restarting the ldmsd does not help. Give the policy \
+             a new `container`, or a `decomposition` of type `as_is`.",
+            site.store
+        ))
+    }
+
+    /// A store that omits the producer name receives metric sets of several hosts with the same `component_id`.
+    ROWS_UNIDENTIFIED = RowsUnidentified { groups: NameSet, samplers: NameSet } => {
+        let places = list(groups);
+        let condition = Condition::advisory(format!("the SOS rows of {places} may not identify their node"))
+            .advice(format!(
+                "These rows have no producer name, and the configuration gives {} the same `component_id`. Give each \
+                 node its own, as `maestro_ctrl --check` explains.",
+                list(samplers)
+            ))
+            .resolution("each node has its own `component_id`")
+            .key(format!("found the rows of {places} name no node"));
+        in_groups(condition, groups)
     }
 
     /// Metric sets of one schema differ in their metrics, and their storage policy has no decomposition.
@@ -80,7 +171,7 @@ conditions! {
             let schemas = sets.schemas_in_key();
             let samplers = list(&sets.samplers);
             let what = format!(
-                "{aggregator} is storing only some {schemas} data, because {samplers} and the other samplers have \
+                "{aggregator} is storing only some {schemas} data, because some of its metric sets from {samplers} have \
                  different metrics"
             );
             Condition { what, ..condition }.key(format!(

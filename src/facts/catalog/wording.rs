@@ -12,3 +12,5 @@ pub(super) fn list(names: &NameSet) -> String {
 pub(super) fn plural<'a>(count: usize, one: &'a str, several: &'a str) -> &'a str {
     if count == 1 { one } else { several }
 }
+
+pub(super) const SEE_UNLOCK: &str = "See \"Unlock a SOS container\" in the manual (stores.md).";

@@ -97,6 +97,10 @@ pub enum Consequence {
     ComponentIdChanges,
     OtherSetsAffected,
     PathMustBeCreatable,
+    PathMustExist,
+    ColumnsKept,
+    StopBlocks,
+    ServiceDisabled,
 }
 
 /// An object in the configuration of a daemon, such as a plugin.
@@ -210,6 +214,14 @@ impl Consequence {
             Self::ProducerNameChanges => "ProducerName changes in the data.",
             Self::ComponentIdChanges => "component_id changes in the data.",
             Self::OtherSetsAffected => "With ldmsd 4.5.1, the daemon's other metric sets may also lose a sample.",
+            Self::PathMustExist => "The new path must exist on the aggregator. Otherwise no rows are stored.",
+            Self::ColumnsKept => {
+                "The SOS container keeps its columns, so rows are dropped or misaligned. Also change `container`."
+            }
+            Self::StopBlocks => {
+                "If the broker is unreachable, ldmsd stops responding until `message.timeout.ms` has passed."
+            }
+            Self::ServiceDisabled => "The daemon no longer accepts or forwards the data of this service.",
             Self::PathMustBeCreatable => {
                 "Make sure that the aggregator can create the new path. Otherwise ldmsd can crash and lose samples."
             }

@@ -31,6 +31,8 @@ pub enum Loss {
     SamplesAbove(usize),
     /// About so many samples of each metric set.
     Samples(usize),
+    /// The rows that a store has not yet delivered to its server.
+    QueuedRows,
     /// Data are no longer collected or stored.
     Data,
 }
@@ -43,6 +45,7 @@ impl fmt::Display for Loss {
             Loss::SamplesAbove(count) => (count, " on downstream aggregators"),
             Loss::Samples(0) => return f.write_str("At most 1 sample of each metric set is lost."),
             Loss::Samples(count) => (count, ""),
+            Loss::QueuedRows => return f.write_str("Rows that have not yet reached the Kafka broker are lost."),
             Loss::Data => return f.write_str("Data is lost."),
         };
         write!(f, "About {} of each metric set {} lost{place}.", many(count, "sample"), are(count))

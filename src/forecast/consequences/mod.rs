@@ -11,6 +11,7 @@ mod daemons;
 mod losses;
 mod objects;
 mod producers;
+mod stores;
 #[cfg(test)]
 mod tests;
 

@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Change, ChangeKind, Consequence, Load, Loss, Object, OptionChange, OptionValues, differing, losses};
+use super::{
+    Change, ChangeKind, Consequence, Load, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
+};
 use crate::desired::{self, Advertising, DaemonConfig, LastApplied, Roles, Site, Step, Subject, changes};
 use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
 use crate::notation::secrets::{hide, is_secret};
@@ -12,6 +14,9 @@ use crate::notation::{Name, excerpt};
 
 /// The options of an object as its commands have them. A repeated one has all its values.
 type Options = BTreeMap<String, String>;
+
+/// The option that marks a service as disabled.
+const DISABLED: &str = "disabled";
 pub(super) type Objects = BTreeMap<Subject, Options>;
 
 impl Load<'_> {
@@ -79,6 +84,17 @@ fn object_change(
 ) -> Option<Change> {
     let mut new_name = None;
     let mut options = Vec::new();
+    let is_disabled = |options: &Options| options.contains_key(DISABLED);
+    if matches!(object, Subject::Service(_)) && now.is_some_and(|(_, is)| is_disabled(is) && was != Some(is)) {
+        let loss = if was.is_some() { Loss::Data } else { Loss::Nothing };
+        let change = Change::new(ChangeKind::ObjectChanged, loss, &format!("{object} is disabled"));
+        return Some(Change { object: Object::of(object), ..change }.causing([Consequence::ServiceDisabled]));
+    }
+    // Leaving the disabled state is the same as being enabled for the first time.
+    let was = was.filter(|was| !is_disabled(was) || now.is_some_and(|(_, is)| is == *was));
+    if was.is_none() && now.is_none() {
+        return None;
+    }
     let (kind, predicate) = match (was, now) {
         (None, _) => (ChangeKind::ObjectAdded, "is added".to_owned()),
         (_, None) => (ChangeKind::ObjectRemoved, "is removed".to_owned()),
@@ -97,7 +113,8 @@ fn object_change(
             (ChangeKind::ObjectChanged, format!("changes ({})", describe_options(&options)))
         }
     };
-    let (loss, consequences) = judge(site, daemon, object, was, now)?;
+    let for_store = was.zip(now).and_then(|(was, (_, is))| stores::judge(site, daemon, object, was, is));
+    let (loss, consequences) = for_store.or_else(|| judge(site, daemon, object, was, now))?;
     let mut change = Change {
         object: Some(Object::of(object)?),
         new_names: new_name.into_iter().collect(),
@@ -105,7 +122,7 @@ fn object_change(
         ..Change::new(kind, loss, &format!("{object} {predicate}"))
     };
     let is_harmless_edit = kind != ChangeKind::ObjectAdded && consequences.is_empty();
-    if is_harmless_edit || matches!(loss, Loss::Samples(_)) {
+    if is_harmless_edit || matches!(loss, Loss::Samples(_) | Loss::QueuedRows) {
         change = change.stating_loss();
     }
     Some(change.causing(consequences))
@@ -240,6 +257,9 @@ fn options(steps: &[Step]) -> Options {
         values.push_str(value);
     };
     for command in steps.iter().map(|step| &step.command) {
+        if matches!(command.verb, Verb::StreamDisable | Verb::MsgDisable) {
+            add(DISABLED, "true");
+        }
         for (attribute, value) in &command.attributes {
             match (command.verb, attribute) {
                 // Every policy is for all producers.

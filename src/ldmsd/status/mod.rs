@@ -32,5 +32,5 @@ mod stored;
 pub use daemon::DaemonVersion;
 pub use json::{StatusError, parse};
 pub use producer::{CollectedSet, ProducerCounts, SetMemory, SetState};
-pub use set::{SetInfo, SetOrigin, UpdateHint};
-pub use stored::{Stored, StoredSet};
+pub use set::{SetAccess, SetInfo, SetOrigin, UpdateHint};
+pub use stored::{SenderStats, Stored, StoredSet};

@@ -25,8 +25,27 @@ pub struct SetInfo {
     pub heap_size_bytes: u64,
     /// When it was sampled, in microseconds since 1970.
     pub timestamp_us: u64,
+    /// How long its last finished sample took, in microseconds.
+    #[serde(skip)]
+    pub duration_us: u64,
     /// How often it is sampled, where the sampler says so.
     pub update_hint: Option<UpdateHint>,
+    #[serde(skip)]
+    pub access: SetAccess,
+}
+
+/// The owner and the permissions of a metric set.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SetAccess {
+    pub uid: u32,
+    pub gid: u32,
+    pub mode: u16,
+}
+
+impl SetAccess {
+    pub fn is_world_readable(self) -> bool {
+        self.mode & 0o004 != 0
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
@@ -97,6 +116,16 @@ struct Entry {
     heap_size: u64,
     #[serde(default)]
     timestamp: Timestamp,
+    #[serde(default)]
+    duration: Timestamp,
+    /// Some daemons write the ID of nobody as -1.
+    #[serde(default)]
+    uid: i64,
+    #[serde(default)]
+    gid: i64,
+    /// As `ls -l` shows it.
+    #[serde(default)]
+    perm: String,
     #[serde(default, deserialize_with = "list_or_nothing")]
     info: Vec<Info>,
 }
@@ -106,6 +135,12 @@ struct Entry {
 struct Timestamp {
     sec: u64,
     usec: u64,
+}
+
+impl Timestamp {
+    fn as_micros(&self) -> u64 {
+        self.sec.saturating_mul(1_000_000).saturating_add(self.usec)
+    }
 }
 
 #[derive(Deserialize)]
@@ -136,7 +171,13 @@ impl From<Entry> for SetInfo {
             meta_size_bytes: entry.meta_size,
             data_size_bytes: entry.data_size,
             heap_size_bytes: entry.heap_size,
-            timestamp_us: entry.timestamp.sec.saturating_mul(1_000_000).saturating_add(entry.timestamp.usec),
+            timestamp_us: entry.timestamp.as_micros(),
+            duration_us: entry.duration.as_micros(),
+            access: SetAccess {
+                uid: u32::try_from(entry.uid).unwrap_or(u32::MAX),
+                gid: u32::try_from(entry.gid).unwrap_or(u32::MAX),
+                mode: entry.perm.bytes().skip(1).fold(0, |mode, letter| mode << 1 | u16::from(letter != b'-')),
+            },
             update_hint: hint.and_then(UpdateHint::parse),
         }
     }

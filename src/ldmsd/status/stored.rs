@@ -28,6 +28,17 @@ pub struct StoredSet {
     pub is_dropped: bool,
 }
 
+/// The response to `strgp_pi_stats` for a Kafka store: the latest statistics of librdkafka. It lacks these fields
+/// during the first 10 s.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+pub struct SenderStats {
+    /// When the statistics were made, in seconds since 1970.
+    #[serde(rename = "time")]
+    pub time_s: u64,
+    #[serde(rename = "txmsgs")]
+    pub sent_rows: u64,
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Told {

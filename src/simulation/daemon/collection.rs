@@ -81,10 +81,11 @@ impl Daemon {
         if producer.state != ProducerState::Connected {
             return;
         }
-        let (answered, sets) = match listing {
+        let (answered, mut sets) = match listing {
             Listing::Whole { ticket, sets } => (ticket, sets),
             Listing::News(sets) => (0, sets),
         };
+        sets.retain(|set| !self.conditions.is_other_user || set.perm & 0o004 != 0);
         let is_known =
             |set: &MetricSet| producer.sets.get(&set.instance).is_some_and(|kept| kept.source_hint == set.hint);
         if !sets.iter().all(is_known) && self.updaters.values().any(Updater::goes_by_hints) {
@@ -135,7 +136,7 @@ impl Daemon {
                 }
                 if is_new {
                     let copy = set.copy.clone();
-                    self.store_sample(producer_name, &copy);
+                    self.store_sample(producer_name, &copy, now_us);
                     let MetricSet { instance, sampled_us, .. } = copy;
                     self.actions.push(Action::Collected { producer: producer_name.to_owned(), instance, sampled_us });
                 }

@@ -20,6 +20,17 @@ pub struct Conditions {
     pub hanging_plugins: BTreeMap<String, Hang>,
     /// Plugins that fail at each sample and leave their metric set inconsistent.
     pub plugins_failing_in_transaction: BTreeSet<String>,
+    /// Running plugins that fail now, and then at each sample until they are reloaded. A failed sample is consistent
+    /// and has a new timestamp.
+    pub plugins_failing_until_reload: BTreeSet<String>,
+    /// How long a sample takes, by library. Other plugins take no time.
+    pub sample_durations_us: BTreeMap<String, u64>,
+    /// The daemon runs as another user than its producers, which show it only their world-readable metric sets.
+    pub is_other_user: bool,
+    /// Files that a store plugin cannot open.
+    pub missing_files: BTreeSet<String>,
+    /// No Kafka broker is reachable.
+    pub lacks_broker: bool,
     /// It says that it starts producers, and starts none.
     pub forgets_starts: bool,
     /// Its host has lost its munged: existing connections work, but no producer can make a new one.

@@ -59,6 +59,7 @@ const LIBRARIES: &[Library] = &[
     sampler("tsampler", true, 10, 160, 700),
     receiver("hello_sampler"),
     receiver("blob_msg_writer"),
+    receiver("blob_stream_writer"),
     store("store_csv"),
     store("store_sos"),
     store("store_none"),
@@ -67,6 +68,7 @@ const LIBRARIES: &[Library] = &[
     store("store_kafka"),
     store("store_avro_kafka"),
     store("store_papi"),
+    store("store_influx"),
 ];
 
 /// The library of that name, `None` where a daemon would find no such file.

@@ -21,6 +21,8 @@ pub(super) struct Plugin {
     running: Option<Sampling>,
     /// The development branch has stopped the plugin after an error, and refuses `start` until it gets `stop`.
     needs_stop: bool,
+    /// Each sample fails, until the plugin is unloaded.
+    is_broken: bool,
     /// Its metric set, with the time of the last sample before it was stopped.
     pub(super) set: Option<MetricSet>,
 }
@@ -62,8 +64,9 @@ impl Plugin {
         if let Some(sampling) = self.running
             && let Some(latest_us) = sampling.latest_us(now_us)
         {
-            set.sampled_us = latest_us;
-            set.in_transaction = sampling.hang_at(now_us) == Some(Hang::InTransaction);
+            let ends_us = latest_us + set.duration_us;
+            set.in_transaction = now_us < ends_us || sampling.hang_at(now_us) == Some(Hang::InTransaction);
+            set.sampled_us = if set.in_transaction { latest_us } else { ends_us };
         }
         Some(set)
     }
@@ -110,7 +113,8 @@ impl Daemon {
             return Err(Reply::error(errno::EEXIST, text));
         }
         let order = self.plugins.values().map(|plugin| plugin.order + 1).max().unwrap_or(0);
-        let plugin = Plugin { library, order, configured: false, running: None, needs_stop: false, set: None };
+        let plugin =
+            Plugin { library, order, configured: false, running: None, needs_stop: false, is_broken: false, set: None };
         self.plugins.insert(name.to_owned(), plugin);
         Ok(Reply::ok())
     }
@@ -151,10 +155,14 @@ impl Daemon {
             return Err(refuse(busy));
         }
 
-        let set = if plugin.is_store() || plugin.library.metrics == 0 {
+        let set = if plugin.is_store() {
+            self.configure_store(plugin.library.name, options).map_err(refuse)?;
+            None
+        } else if plugin.library.metrics == 0 {
             None
         } else {
-            let set = sampler_set(plugin.library, options).ok_or_else(|| refuse(errno::EINVAL))?;
+            let mut set = sampler_set(plugin.library, options).ok_or_else(|| refuse(errno::EINVAL))?;
+            set.duration_us = self.conditions.sample_durations_us.get(plugin.library.name).copied().unwrap_or(0);
             if self.conditions.refusing_plugins.contains(plugin.library.name) {
                 return Err(refuse(errno::EINVAL));
             }
@@ -265,12 +273,15 @@ impl Daemon {
     pub(super) fn stop_failing_plugins(&mut self, now_us: u64) {
         for plugin in self.plugins.values_mut().filter(|plugin| plugin.running.is_some()) {
             let in_transaction = self.conditions.plugins_failing_in_transaction.contains(plugin.library.name);
-            if !in_transaction && !self.conditions.failing_plugins.contains(plugin.library.name) {
+            plugin.is_broken |= self.conditions.plugins_failing_until_reload.contains(plugin.library.name);
+            if !in_transaction && !plugin.is_broken && !self.conditions.failing_plugins.contains(plugin.library.name) {
                 continue;
             }
             plugin.set = plugin.current_set(now_us);
-            if in_transaction && let Some(set) = &mut plugin.set {
-                (set.sampled_us, set.in_transaction) = (now_us, true);
+            if (in_transaction || plugin.is_broken)
+                && let Some(set) = &mut plugin.set
+            {
+                (set.sampled_us, set.in_transaction) = (now_us, in_transaction);
             }
             plugin.running = None;
             plugin.needs_stop = self.imitation == Imitation::Main;
@@ -322,6 +333,9 @@ impl Daemon {
                 format!("Failed to terminate the plugin instance '{name}'.")
             };
             return Err(Reply::error(code, text));
+        }
+        if plugin.is_store() {
+            self.unload_store(name, plugin.library.name);
         }
         if let Some(set) = self.plugins.remove(name).and_then(|plugin| plugin.set) {
             self.actions.push(Action::Withdraw { instance: set.instance });
@@ -412,6 +426,7 @@ fn sampler_set(library: &Library, options: &str) -> Option<MetricSet> {
         hint: None,
         sampled_us: 0,
         in_transaction: false,
+        duration_us: 0,
     })
 }
 

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::plugins::Plugin;
+use super::Action;
 use super::quantity::interval_us;
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::MetricSet;
+use super::stores::takes_row;
 use super::{Daemon, Imitation, SECOND_US};
 use crate::ldmsd::Attribute;
 
@@ -28,6 +29,10 @@ pub(super) struct Policy {
     first_metrics: Option<u32>,
     /// How many samples have been stored of each metric set.
     rows: BTreeMap<String, u64>,
+    /// How many rows have left for a broker.
+    sent_rows: u64,
+    /// The second at which a row last renewed the sender's statistics, and the sent rows at that time.
+    sender_stats: Option<(u64, u64)>,
 }
 
 impl Policy {
@@ -51,6 +56,7 @@ fn invalid(text: impl Into<String>) -> Reply {
     Reply::error(errno::EINVAL, text)
 }
 
+const SENDER_STATS_INTERVAL_S: u64 = 10;
 const MISSING: &str = "The storage policy specified does not exist.";
 
 impl Daemon {
@@ -106,7 +112,10 @@ impl Daemon {
             metrics: Vec::new(),
             first_metrics: None,
             rows: BTreeMap::new(),
+            sent_rows: 0,
+            sender_stats: None,
         };
+        self.store_residue.record_use(plugin);
         self.policies.insert(name.to_owned(), policy);
         Ok(Reply::ok())
     }
@@ -161,6 +170,19 @@ impl Daemon {
             format!(r#""{name}":{{"sets":{{{}}}}}"#, sets.collect::<Vec<_>>().join(","))
         });
         Reply::text(format!("{{{}}}", told.collect::<Vec<_>>().join(",")))
+    }
+
+    /// The statistics of librdkafka, which only `store_avro_kafka` reports.
+    pub(super) fn strgp_pi_stats(&self, attributes: &Attributes) -> Outcome {
+        let name = attributes.get(Attribute::Name).unwrap_or_default();
+        let Some(policy) = self.policies.get(name) else {
+            return Err(Reply::error(errno::ENOENT, format!("strgp '{name}' doesn't exist.")));
+        };
+        if self.plugins.get(&policy.plugin_instance).is_none_or(|plugin| plugin.library_name() != "store_avro_kafka") {
+            return Err(Reply::error(errno::EOPNOTSUPP, "The plugin has no statistics."));
+        }
+        let fields = policy.sender_stats.map(|(time, sent)| format!(r#""time":{time},"txmsgs":{sent}"#));
+        Ok(Reply::text(format!("{{{}}}", fields.unwrap_or_default())))
     }
 
     pub(super) fn strgp_prdcr_add(&mut self, attributes: &Attributes) -> Outcome {
@@ -238,11 +260,20 @@ impl Daemon {
 
     /// A sample of a set has arrived. The first one fills the metric list of a policy that has none, and without a
     /// decomposition, only sets with the same metrics are stored from then on.
-    pub(super) fn store_sample(&mut self, producer: &str, set: &MetricSet) {
+    pub(super) fn store_sample(&mut self, producer: &str, set: &MetricSet, now_us: u64) {
         let (plugins, policies) = (&self.plugins, self.policies.values_mut());
         for policy in policies.filter(|policy| policy.stores(producer, &set.schema)) {
-            if !plugins.get(&policy.plugin_instance).is_some_and(Plugin::is_configured) {
-                continue;
+            let Some(plugin) = plugins.get(&policy.plugin_instance) else { continue };
+            let flushes = policy.flush_us != 0 && policy.decomposition.is_none();
+            match takes_row(&self.store_residue, plugin.library_name(), plugin.is_configured(), flushes) {
+                Ok(true) => {}
+                Ok(false) => continue,
+                Err(reason) => return self.actions.push(Action::Exit { reason }),
+            }
+            policy.sent_rows += u64::from(!self.conditions.lacks_broker);
+            let now_s = now_us / SECOND_US;
+            if policy.sender_stats.is_none_or(|(time_s, _)| now_s >= time_s + SENDER_STATS_INTERVAL_S) {
+                policy.sender_stats = Some((now_s, policy.sent_rows));
             }
             if policy.metrics.is_empty() {
                 policy.metrics = ["component_id", "job_id", "app_id"].map(str::to_owned).to_vec();

@@ -88,6 +88,7 @@ impl Daemon {
                     Err(Reply::error(errno::EOPNOTSUPP, "The message service is disabled."))
                 }
             }
+            Verb::SmplrpAdd | Verb::SmplrpStart if self.imitation == Imitation::Main => Ok(Reply::ok()),
             Verb::Logrotate => Err(Reply::error(errno::EINVAL, "There is no log file.")),
             // Accepted with any value, without an effect that a client could see.
             Verb::Option

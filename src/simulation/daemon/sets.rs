@@ -20,6 +20,8 @@ pub struct MetricSet {
     pub sampled_us: u64,
     /// A sample began at `sampled_us` and has not ended.
     pub in_transaction: bool,
+    /// How long its last finished sample took.
+    pub duration_us: u64,
 }
 
 impl MetricSet {
@@ -31,7 +33,7 @@ impl MetricSet {
             .as_deref()
             .map_or_else(String::new, |hint| format!(r#"{{"key":"updt_hint_us","value":"{hint}"}}"#));
         format!(
-            r#"{{"name":"{}","schema":"{}","digest":"{:016X}","flags":"{consistent}{from} ","meta_size":{},"data_size":{},"heap_size":0,"uid":0,"gid":0,"perm":"-{}","card":{},"array_card":1,"meta_gn":2,"data_gn":3,"timestamp":{{"sec":{},"usec":{}}},"duration":{{"sec":0,"usec":0}},"info":[{info}]}}"#,
+            r#"{{"name":"{}","schema":"{}","digest":"{:016X}","flags":"{consistent}{from} ","meta_size":{},"data_size":{},"heap_size":0,"uid":0,"gid":0,"perm":"-{}","card":{},"array_card":1,"meta_gn":2,"data_gn":3,"timestamp":{{"sec":{},"usec":{}}},"duration":{{"sec":{},"usec":{}}},"info":[{info}]}}"#,
             self.instance,
             self.schema,
             self.metrics,
@@ -41,6 +43,8 @@ impl MetricSet {
             self.metrics,
             self.sampled_us / 1_000_000,
             self.sampled_us % 1_000_000,
+            self.duration_us / 1_000_000,
+            self.duration_us % 1_000_000,
         )
     }
 }
@@ -106,6 +110,7 @@ pub fn read_directory(text: &[u8]) -> Option<Vec<MetricSet>> {
         hint: entry.info.into_iter().find(|info| info.key == "updt_hint_us").map(|info| info.value),
         sampled_us: entry.timestamp.sec * 1_000_000 + entry.timestamp.usec,
         in_transaction: entry.timestamp.sec > 0 && entry.flags.starts_with(' '),
+        duration_us: 0,
     };
     Some(listing.directory.into_iter().map(set).collect())
 }
@@ -121,6 +126,7 @@ mod tests {
             schema: "meminfo".into(),
             data_size_bytes: 544,
             meta_size_bytes: 2968,
+            duration_us: 0,
             metrics: 57,
             perm: 0o440,
             hint: hint.map(str::to_owned),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{Cluster, Endpoint, ProducerKind, Relations};
 use crate::notation::address::is_loopback;
+use crate::notation::words::many;
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
 use crate::spec::places::Part;
@@ -14,6 +15,59 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     warn_of_localhost(cluster, report);
     warn_of_narrow_advertisers(cluster, report);
     warn_of_unconfigured(cluster, relations, report);
+    warn_of_idle_aggregators(cluster, relations, report);
+    warn_of_missing_bridges(cluster, relations, report);
+}
+
+/// Warns of a group in which more than one aggregator has no producer. A single one is a useful spare.
+fn warn_of_idle_aggregators(cluster: &Cluster, relations: &Relations, report: &Report) {
+    for (name, group) in &cluster.groups {
+        let has_advertisers = !group.listeners.is_empty() || relations.advertising_to(name).next().is_some();
+        let producers = group.collected_producers().count();
+        let aggregators = group.aggregators.iter().filter(|aggregator| !cluster.is_drained(aggregator)).count();
+        if has_advertisers || producers == 0 || aggregators <= producers + 1 {
+            continue;
+        }
+        let message = format!(
+            "group `{name}` has {aggregators} aggregators for {}, so {} of them will be idle",
+            many(producers, "producer"),
+            aggregators - producers
+        );
+        let help = if relations.groups_below(name).next().is_some() {
+            "each upstream aggregator is collected by only one aggregator of this group. To spread the load, add \
+             upstream aggregators, or split this group and give each part its own `sets`"
+        } else {
+            "remove aggregators, or run maestro with `--rebalance sets`, which can split a sampler among several"
+        };
+        report.warn_of(&Part::Peers(name.clone()), message, help);
+    }
+}
+
+/// Warns of passive producers whose daemons have no bridge over which they could connect.
+fn warn_of_missing_bridges(cluster: &Cluster, relations: &Relations, report: &Report) {
+    for (name, group) in &cluster.groups {
+        let has_bridge = |daemon: &Name| {
+            let own = relations.group_of(daemon).and_then(|own| cluster.groups.get(own));
+            let mut bridges = own.into_iter().flat_map(|own| own.bridges());
+            bridges.any(|bridge| group.aggregators.contains(&bridge.daemon))
+        };
+        let passive = group.producers.values().filter(|producer| producer.kind == ProducerKind::Passive);
+        let daemons = passive.map(|producer| &producer.daemon);
+        let lacking: Vec<&Name> = daemons.filter(|daemon| cluster.is_managed(daemon) && !has_bridge(daemon)).collect();
+        if !lacking.is_empty() {
+            let daemons = hostlist::fold(&lacking);
+            report.warn_of(
+                &Part::Peers(name.clone()),
+                format!(
+                    "with `type: passive`, `{name}` waits for connections from `{daemons}`, but no bridge makes them"
+                ),
+                format!(
+                    "remove `type: passive`, or add an aggregators entry for `{daemons}` with \
+                     `peers: [ {{ daemons: \"{name}\", type: bridge }} ]`"
+                ),
+            );
+        }
+    }
 }
 
 fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report) {

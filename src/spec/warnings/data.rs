@@ -17,6 +17,8 @@ pub(super) struct Data {
     pub(super) with_lists: BTreeSet<String>,
     /// What samplers are told of the metrics of a schema.
     metrics: BTreeMap<String, BTreeSet<Vec<String>>>,
+    /// The libraries of the plugins that produce each schema.
+    libraries: BTreeMap<String, BTreeSet<String>>,
     /// Whether there are no others.
     pub(super) is_complete: bool,
 }
@@ -32,6 +34,7 @@ impl Data {
             schemas: BTreeSet::new(),
             with_lists: BTreeSet::new(),
             metrics: BTreeMap::new(),
+            libraries: BTreeMap::new(),
             is_complete: cluster.daemons.keys().all(|name| sampling.contains(name) || aggregating.contains(name)),
         };
         for plugin in keys.into_iter().filter_map(|key| cluster.plugins.get(key)) {
@@ -53,6 +56,9 @@ impl Data {
             plugin.config.iter().flat_map(PluginConfig::others).filter(|(key, _)| CHOOSING_METRICS.contains(key));
         let chosen: Vec<String> = chosen.map(|(key, value)| format!("`{key}: {value}`")).collect();
         self.metrics.entry(made[0].clone()).or_default().insert(chosen);
+        if plugin.makes_sets() {
+            self.libraries.entry(made[0].clone()).or_default().insert(plugin.plugin.clone());
+        }
         if given.is_empty() {
             self.schemas.insert(plugin.plugin.clone());
         }
@@ -63,6 +69,10 @@ impl Data {
     /// Whether metric sets of a schema have different metrics, because plugins have different options.
     pub(super) fn differs(&self, schema: &str) -> bool {
         self.metrics.get(schema).is_some_and(|metrics| metrics.len() > 1)
+    }
+
+    pub(super) fn libraries_of(&self, schema: &str) -> Vec<&str> {
+        self.libraries.get(schema).into_iter().flatten().map(String::as_str).collect()
     }
 
     /// Advice for whoever has named a schema that no sampler makes.

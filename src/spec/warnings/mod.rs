@@ -7,10 +7,13 @@ mod configuration;
 mod data;
 mod instances;
 mod offsets;
+mod set_names;
 pub(super) mod spelling;
 mod stores;
+mod streams;
 mod unstored;
 mod updaters;
+mod variables;
 
 use super::diagnostic::Report;
 use crate::cluster::{Cluster, Relations};
@@ -19,10 +22,15 @@ use data::Data;
 pub(super) fn raise(cluster: &Cluster, report: &Report) {
     let relations = Relations::of(cluster);
     let data = Data::of(cluster);
-    offsets::check(cluster, report);
+    let mut resolved = cluster.clone();
+    resolved.resolve_times();
+    offsets::check(&resolved, report);
+    variables::check(&resolved, report);
     instances::check(cluster, &relations, report);
     configuration::check(cluster, &relations, report);
     updaters::check(cluster, &relations, &data, report);
     stores::check(cluster, &relations, &data, report);
     unstored::check(cluster, &relations, &data, report);
+    streams::check(cluster, &relations, report);
+    set_names::check(cluster, &relations, report);
 }

@@ -12,7 +12,7 @@ use crate::facts::catalog::host::{DiskFull, DiskNearlyFull};
 use crate::facts::catalog::instances::{InstanceUnreachable, Unclassified};
 use crate::facts::catalog::metric_sets::AffectedSets;
 use crate::facts::catalog::plugins::PluginStopped;
-use crate::facts::catalog::storage::{StoreNotWriting, StoreSite};
+use crate::facts::catalog::storage::{NotWriting, StoreNotWriting, StoreSite};
 use crate::notation::{Name, NameSet, hostlist};
 
 const DELAY: Duration = Duration::from_secs(30);
@@ -256,7 +256,7 @@ fn nearly_full_disk_does_not_end_by_becoming_full() {
     let mut site = Site::new();
     site.conditions = vec![DiskNearlyFull { aggregators: names("top"), path: "/data".into() }.into()];
     site.expect(&[(Begins, "top", "")]);
-    site.conditions = vec![DiskFull { aggregators: names("top"), path: "/data".into() }.into()];
+    site.conditions = vec![DiskFull { aggregators: names("top"), path: "/data".into(), may_lock: false }.into()];
     site.expect(&[(Begins, "top", "")]);
     site.conditions.clear();
     site.expect(&[(Ends, "top", ""), (Ends, "top", "")]);
@@ -266,7 +266,10 @@ fn nearly_full_disk_does_not_end_by_becoming_full() {
 fn store_problem_does_not_end_while_its_aggregator_is_down() {
     let store = StoreSite { group: "top".into(), aggregator: "top".into(), store: "csv".into() };
     let sets = AffectedSets { samplers: names("n1"), ..AffectedSets::default() };
-    let mut site = Site { conditions: vec![StoreNotWriting { site: store, sets }.into()], ..Site::new() };
+    let mut site = Site {
+        conditions: vec![StoreNotWriting { site: store, sets, reason: NotWriting::Unknown }.into()],
+        ..Site::new()
+    };
     site.expect(&[(Begins, "n1", "")]);
     site.conditions.clear();
     site.not_up = names("top");

@@ -6,7 +6,6 @@ use super::table::table;
 use crate::notation::NameSet;
 use crate::notation::words::{age, fitted, lasting, many, rate};
 use crate::status::conditions::is_lost;
-use crate::status::group::UNSEEN;
 use crate::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
 
 /// The first line gives the names of what is not collected so much room.
@@ -71,8 +70,7 @@ fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> 
         let stores = match group.stores.is_empty() {
             true => String::new(),
             false => {
-                let seen = if group.stores_unseen { UNSEEN } else { "" };
-                format!("{alone}, storage policies: {}{seen}", fitted(&group.stores, None))
+                format!("{alone}, storage policies: {}{}", fitted(&group.stores, None), group.storage_caveat())
             }
         };
         rows.push(vec![format!("level {}: {}{stores}", group.level, group.name)]);

@@ -93,7 +93,9 @@ fn stores_that_cannot_store_all() {
         ],
     );
     for text in [with_lists, two_kinds] {
-        assert_eq!(said_of(&text.replace("container: c", "container: c, decomposition: /d.json")), []);
+        let mut remaining = said_of(&text.replace("container: c", "container: c, decomposition: /d.json"));
+        remaining.retain(|warning| !warning.message.contains("`component_id`"));
+        assert_eq!(remaining, []);
     }
 }
 

@@ -42,9 +42,11 @@ fn the_reference_configurations_are_warned_of_only_with_cause() {
     }
     let warned = warned("user-example/ldms.yaml");
     assert_wording("user-example", &warned);
-    assert_eq!(warned.iter().map(is_collision).collect::<Vec<_>>(), [true, true, false]);
+    assert_eq!(warned.iter().map(is_collision).collect::<Vec<_>>(), [true, true, false, false, false]);
     // Its plugin procstat calls its schema vmstat.
-    assert_diagnostic(&warned[2], "142:17: warning", &["`procstat`"]);
+    assert_diagnostic(&warned[2], "133:17: warning", &["`component_id`"]);
+    assert_diagnostic(&warned[3], "133:17: warning", &["`procstat`", "`vmstat`"]);
+    assert_diagnostic(&warned[4], "142:17: warning", &["`procstat`"]);
 }
 
 #[test]

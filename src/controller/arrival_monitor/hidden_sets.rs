@@ -1,0 +1,94 @@
+//! Finds metric sets that a sampler has, and that its aggregator is not permitted to see.
+//!
+//! A sampler simply omits such a set from its directory, so only a comparison of both daemons reveals it. That is
+//! possible for the samplers that this instance manages.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::arrival::{Cause, Missing};
+use crate::cluster::Ticks;
+use crate::controller::state::ClusterState;
+use crate::controller::view::{CollectionState, DaemonViews};
+use crate::desired::Coverage;
+use crate::notation::{MonoTime, Name, WallTime};
+
+/// Since when surveys have lacked each metric set, by group and set name.
+#[derive(Debug, Default)]
+pub(super) struct HiddenSets(BTreeMap<Name, BTreeMap<Arc<str>, MonoTime>>);
+
+impl HiddenSets {
+    /// Returns the sets that are hidden from a group. `advertisers` maps its advertised producers to their daemons.
+    ///
+    /// A plugin may have deleted a set since the sampler was last polled. A set therefore counts only if a poll after
+    /// the first survey without it still shows it.
+    pub(super) fn find(
+        &mut self,
+        state: &ClusterState,
+        group: &Name,
+        advertisers: &BTreeMap<&Name, &Name>,
+        now: MonoTime,
+    ) -> Vec<Missing> {
+        self.0.retain(|group, _| state.planners.contains_key(group));
+        let previous = self.0.remove(group).unwrap_or_default();
+        let mut unlisted = unlisted_sets(state, group, advertisers, now);
+        for missing in &mut unlisted {
+            missing.since = previous.get(&missing.set).copied().unwrap_or(now);
+        }
+        self.0
+            .insert(group.clone(), unlisted.iter().map(|missing| (Arc::clone(&missing.set), missing.since)).collect());
+        unlisted.retain(|missing| {
+            state.daemons.get(&missing.sampler).is_some_and(|sampler| sampler.sampling().last_poll() > missing.since)
+        });
+        unlisted
+    }
+}
+
+/// Returns the sets that are not world-readable, that an updater of the group matches, and that the owner of their
+/// producer does not list although it collects other sets of that producer.
+fn unlisted_sets(
+    state: &ClusterState,
+    name: &Name,
+    advertisers: &BTreeMap<&Name, &Name>,
+    now: MonoTime,
+) -> Vec<Missing> {
+    let (Some(group), Some(planner)) = (state.group(name), state.planners.get(name)) else { return Vec::new() };
+    let mut coverages: Option<Vec<Coverage>> = None;
+    let mut unlisted = BTreeMap::new();
+    for (producer, owner) in planner.owners() {
+        let Some(view) = state.daemons.running(owner, producer) else { continue };
+        let configured = group.producers.get(producer).map(|producer| &producer.daemon);
+        let Some(daemon) = configured.or_else(|| advertisers.get(producer).copied()) else { continue };
+        let (Some(sampler), Some(aggregator)) = (state.daemons.get(daemon), state.daemons.get(owner)) else { continue };
+        let published = &sampler.observed().published;
+        let lacks_none = view.offered >= published.len() && !state.is_aggregator(daemon);
+        if lacks_none || !sampler.is_up() || view.state() != CollectionState::Fresh || view.flow.age.is_none() {
+            continue;
+        }
+        // Behind NAT, a passive producer can have the connection of another sampler.
+        let mut offered = aggregator.observed().producers.get(producer).into_iter().flat_map(|found| &found.sets);
+        if !offered.any(|set| published.contains_key(&set.instance)) {
+            continue;
+        }
+        let coverages = coverages.get_or_insert_with(|| group.updaters.iter().filter_map(Coverage::of).collect());
+        for (set, details) in published.iter().filter(|(_, details)| !details.access.is_world_readable()) {
+            let is_wanted = coverages.iter().any(|each| each.has(producer) && each.may_fetch(set, &details.schema));
+            if !is_wanted || aggregator.copies().newest(set).is_some() {
+                continue;
+            }
+            let interval = state.sampling_interval(daemon, set, &details.schema).filter(|interval| !interval.is_zero());
+            let missing = Missing {
+                cause: Cause::NotPermitted { access: details.access },
+                set: set.as_str().into(),
+                schema: details.schema.as_str().into(),
+                sampler: daemon.clone(),
+                policy: None,
+                sampled: interval.map(|interval| Ticks::through(WallTime::ORIGIN, interval)),
+                since: now,
+            };
+            // The shares of a split sampler all lack the same sets.
+            unlisted.insert((daemon, set), missing);
+        }
+    }
+    unlisted.into_values().collect()
+}

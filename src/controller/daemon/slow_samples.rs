@@ -1,0 +1,63 @@
+//! Finds sampler plugins that are still sampling when their aggregator fetches. ldmsd discards such a fetch.
+
+use std::time::Duration;
+
+use super::Reconciler;
+use crate::cluster::Updater;
+use crate::controller::finding::Finding;
+use crate::desired::{Coverage, Site};
+use crate::facts::catalog::plugins::PluginTooSlow;
+use crate::notation::Name;
+
+impl Reconciler {
+    pub(super) fn slow_plugins(&self, site: &Site) -> impl Iterator<Item = Finding> {
+        self.observed.plugins.iter().filter_map(move |(plugin, observed)| {
+            let duration = self.sampling.sample_duration(plugin)?;
+            let delays = observed.sets.iter().filter_map(|set| self.missed_fetch_delay(site, plugin, &set.instance));
+            let delays: Vec<Duration> = delays.collect();
+            let fetch_delay = *delays.iter().max()?;
+            let delayed = self.sampling.sharing_thread_with(plugin).cloned().collect();
+            let plugin = plugin.clone();
+            let finding = Finding::new(move |all| PluginTooSlow {
+                plugin: plugin.clone(),
+                samplers: all.places,
+                lost_sets: all.unstored_sets,
+                duration,
+                fetch_delay,
+                delayed: all.objects,
+            });
+            Some(finding.with_objects(delayed).with_unstored_sets(delays.len()))
+        })
+    }
+
+    /// Returns whether the fetches of a metric set are discarded, because its plugin is too slow.
+    pub(in crate::controller) fn is_sampled_too_slowly(&self, site: &Site, set: &str) -> bool {
+        self.plugin_of_set(set).is_some_and(|(plugin, _)| self.missed_fetch_delay(site, plugin, set).is_some())
+    }
+
+    /// Returns how long after the start of a sample a group fetches a set, if the sample is not finished by then.
+    fn missed_fetch_delay(&self, site: &Site, plugin: &Name, set: &str) -> Option<Duration> {
+        let duration = self.sampling.sample_duration(plugin)?;
+        let samples = self.sampling.configured_ticks(plugin)?;
+        let schema = &self.observed.published.get(set)?.schema;
+        // An updater without any delay is reported as an offset conflict.
+        let is_too_soon = |delay: Option<Duration>| delay.is_some_and(|delay| !delay.is_zero() && delay < duration);
+        site.relations.groups_above(self.name()).find_map(|name| {
+            let group = site.cluster.groups.get(name)?;
+            // Compiling the expressions is expensive, and most plugins are in time for every updater.
+            if !group.updaters.iter().any(|updater| is_too_soon(updater.fetch_delay(samples))) {
+                return None;
+            }
+            let producers = site.relations.collected_by(self.name()).iter().filter(|(by, _)| by == name);
+            let producers: Vec<&Name> = producers.map(|(_, producer)| producer).collect();
+            let fetches = |updater: &&Updater| {
+                Coverage::of(updater).is_some_and(|coverage| {
+                    let has_producer = producers.is_empty() || producers.iter().any(|producer| coverage.has(producer));
+                    has_producer && coverage.may_fetch(set, schema)
+                })
+            };
+            let delays: Vec<_> = group.updaters.iter().filter(fetches).map(|each| each.fetch_delay(samples)).collect();
+            delays.iter().copied().all(is_too_soon).then(|| delays.into_iter().flatten().max())?
+        })
+    }
+}

@@ -1,0 +1,111 @@
+//! Tracks the stores of one aggregator, and explains why a store may have made it stop responding.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Reconciler;
+use crate::arrival::Columns;
+use crate::cluster::{StoreLibrary, StoreProperty};
+use crate::controller::finding::Finding;
+use crate::desired::{Change, DaemonConfig, Subject};
+use crate::facts::catalog::storage::{StoreChangeBlocked, StoreLocked};
+use crate::ldmsd::observation::ObservedPolicy;
+use crate::ldmsd::{Attribute, Verb};
+use crate::notation::{MonoTime, Name};
+
+/// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
+const FIRST_ROW_MARGIN: Duration = Duration::from_secs(120);
+
+#[derive(Debug, Default)]
+pub(super) struct StoreState {
+    /// Outlives the ldmsd process, as the containers do.
+    pub(super) columns: Columns,
+    /// The last order, if it stopped a storage policy and the daemon did not respond to it.
+    unanswered: Option<Arc<[Change]>>,
+    /// Until when an unresponsive daemon suggests that a container is locked.
+    lock_suspected_until: Option<MonoTime>,
+}
+
+impl Reconciler {
+    pub(in crate::controller) fn columns(&self) -> &Columns {
+        &self.stores.columns
+    }
+
+    pub(in crate::controller) fn set_columns(&mut self, columns: Columns) {
+        self.stores.columns = columns;
+    }
+
+    /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
+    pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
+        let policies = self.policies_with(StoreProperty::ReportsSentRows).filter(|_| self.observed.development_line);
+        let prefix = self.identity.name_prefix().unwrap_or_default();
+        policies.map(|policy| format!("{prefix}{}", policy.name).into()).collect()
+    }
+
+    /// Records whether an order opens a container that may be locked. The daemon can block before it responds.
+    pub(super) fn record_store_starts(&mut self, changes: &[Change], config: &DaemonConfig, now: MonoTime) {
+        let opens_lockable = |change: &Change| {
+            let Subject::StoragePolicy(policy) = &change.subject else { return false };
+            let library = config.policies.get(policy).map(|wanted| StoreLibrary::named(&wanted.library));
+            change.sends(Verb::StrgpStart) && library.is_some_and(|library| library.has(StoreProperty::LocksContainer))
+        };
+        if changes.iter().any(opens_lockable) {
+            let interval = config.updaters.iter().filter_map(|wanted| wanted.interval.duration()).max();
+            self.stores.lock_suspected_until = Some(now + 2 * interval.unwrap_or_default() + FIRST_ROW_MARGIN);
+        }
+    }
+
+    /// Remembers an interrupted order that stops a policy. Stopping can block ldmsd for minutes, after which it still
+    /// executes the rest of the order.
+    pub(super) fn record_unanswered(&mut self, changes: Arc<[Change]>) {
+        if changes.iter().any(|change| change.sends(Verb::StrgpStop)) {
+            self.stores.unanswered = Some(changes);
+        }
+    }
+
+    /// Counts the unanswered order as sent if the command counter shows that the daemon has executed all of it.
+    /// Repeating the order would block the daemon again.
+    pub(super) fn settle_unanswered(&mut self, has_restarted: bool, cfg_cntr: Option<u64>) {
+        let Some(changes) = self.stores.unanswered.take() else { return };
+        let sent = || changes.iter().filter(|change| !change.is_withheld());
+        let commands: usize = sent().map(|change| change.steps.len()).sum();
+        if !has_restarted && self.identity.count_has_grown_by(cfg_cntr, commands as u64) {
+            for entry in sent().filter_map(|change| change.remember.clone()) {
+                self.last_applied.enter(entry);
+            }
+            // The daemon may have rejected some of the commands.
+            self.last_applied.doubt();
+        }
+    }
+
+    /// Returns the findings that may explain why the daemon has stopped responding. If there are any, a restart that
+    /// follows does not count as a crash.
+    pub(super) fn explain_silence(&mut self, now: MonoTime) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if self.is_stopping_queue() {
+            findings.push(Finding::new(|all| StoreChangeBlocked { aggregators: all.places }));
+        } else if self.stores.lock_suspected_until.is_some_and(|until| now < until) {
+            findings.push(Finding::new(|all| StoreLocked { aggregators: all.places }));
+        }
+        if !findings.is_empty() {
+            self.quarantine.acquit_all();
+        }
+        findings
+    }
+
+    /// Returns whether the unanswered order stops a policy that first delivers its queued rows.
+    fn is_stopping_queue(&self) -> bool {
+        let steps = self.stores.unanswered.iter().flat_map(|changes| changes.iter()).flat_map(|change| &change.steps);
+        let stops = steps.filter(|step| step.command.verb == Verb::StrgpStop);
+        let stopped: Vec<&str> = stops.filter_map(|step| step.command.get(Attribute::Name)).collect();
+        self.policies_with(StoreProperty::StopWaitsForQueue).any(|policy| stopped.contains(&policy.name.as_str()))
+    }
+
+    fn policies_with(&self, property: StoreProperty) -> impl Iterator<Item = &ObservedPolicy> {
+        self.observed.policies.values().filter(move |policy| {
+            // LDMS 4.4 reports `store_sos` as `sos`.
+            let library = format!("store_{}", policy.plugin.trim_start_matches("store_"));
+            policy.running && StoreLibrary::named(&library).has(property)
+        })
+    }
+}

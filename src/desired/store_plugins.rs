@@ -1,0 +1,170 @@
+//! Decides when a store plugin may be unloaded or configured ([`crate::ldmsd::operations::stores`]).
+//!
+//! From LDMS 4.5 on, ldmsd never destroys a plugin instance that a storage policy has used, even after `term`. That has
+//! two effects:
+//!
+//! - If a later instance of the same name has no policy, its `term` crashes ldmsd.
+//! - A plugin that is [`StoreProperty::ConfiguredOnce`] keeps its configuration until ldmsd restarts.
+//!
+//! No daemon reports this history, so it is kept in [`LastApplied`].
+
+use super::change::{AppliedEntry, Change, Step, Subject};
+use super::config::{DaemonConfig, PluginWanted};
+use super::inventory::instance_name;
+use super::policies::stores_with;
+use super::sent::LastApplied;
+use crate::cluster::{StoreLibrary, StoreProperty};
+use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
+use crate::notation::Name;
+
+const EINVAL: i32 = 22;
+
+pub(super) const TERM_WOULD_CRASH: &str =
+    "term was not sent, because unloading this store plugin again would crash ldmsd. Restart this ldmsd";
+const CONFIG_IS_FINAL: &str = "config was not sent, because this plugin has rejected its configuration and accepts no \
+    second attempt. Correct the error that the ldmsd log shows, then restart this ldmsd";
+
+/// Records that a policy has used the current instance of this name.
+fn used(instance: &str) -> AppliedEntry {
+    AppliedEntry::new(format!("policy history of plugin {instance}"), "current instance")
+}
+
+/// Records that a policy has used only an earlier instance of this name.
+fn used_earlier(instance: &str) -> AppliedEntry {
+    AppliedEntry::new(format!("policy history of plugin {instance}"), "earlier instance")
+}
+
+/// Records the configuration that a library keeps until ldmsd restarts.
+fn permanent(library: &str, configs: &[String]) -> AppliedEntry {
+    AppliedEntry::new(format!("permanent configuration of {library}"), &configs.join("; "))
+}
+
+/// Records that no earlier instance of a plugin holds a configuration, so that reloading it gives a new plugin.
+fn reloadable(instance: &str) -> AppliedEntry {
+    AppliedEntry::new(format!("reload of plugin {instance}"), "")
+}
+
+fn is_configured_once(library: &str) -> bool {
+    StoreLibrary::named(library).has(StoreProperty::ConfiguredOnce)
+}
+
+fn has_permanent_config(library: &str, last_applied: &LastApplied) -> bool {
+    last_applied.has_key_of(&permanent(library, &[]))
+}
+
+/// Records which store plugins are in use. `applied` returns what is remembered of a plugin that is as configured.
+pub(super) fn review(
+    config: &DaemonConfig,
+    observed: &Observation,
+    last_applied: &mut LastApplied,
+    numbering: Numbering,
+    applied: impl Fn(&Name, &PluginWanted, &LastApplied) -> AppliedEntry,
+) {
+    if numbering == Numbering::V44 {
+        return;
+    }
+    for (policy, wanted) in &config.policies {
+        let Some(plugin) = config.plugins.get(&wanted.instance) else { continue };
+        let Some(found) = observed.policies.get(policy) else { continue };
+        let name = instance_name(&wanted.instance, &wanted.library, numbering);
+        if !stores_with(found, &wanted.library, numbering) {
+            continue;
+        }
+        last_applied.enter(used(&name));
+        if is_configured_once(&wanted.library) {
+            let entry = applied(&name, plugin, last_applied);
+            let is_current = !last_applied.contradicts(&entry) && !last_applied.was_refused(&entry);
+            // A wanted configuration is never empty, so the empty one stands for any other.
+            last_applied.assume(permanent(&wanted.library, if is_current { &plugin.configs } else { &[] }));
+        }
+    }
+}
+
+/// Records what sending a change has revealed. `refusal` is the rejected step with its result code.
+pub fn record_store_change(change: &Change, refusal: Option<(&Step, i32)>, last_applied: &mut LastApplied) {
+    let Subject::Plugin(name) = &change.subject else { return };
+    if change.is_withheld() {
+        return;
+    }
+    if change.sends(Verb::Term) && last_applied.remembers(&used(name)) {
+        last_applied.enter(used_earlier(name));
+    }
+    let loaded = change.steps.iter().find_map(|step| step.command.get(Attribute::Plugin));
+    // EINVAL is also the response if an earlier instance holds the configuration.
+    let has_read_config = refusal.is_some_and(|(step, code)| step.command.verb == Verb::Config && code != EINVAL);
+    if has_read_config && loaded.is_some_and(is_configured_once) {
+        last_applied.enter(reloadable(name));
+    }
+}
+
+pub(super) fn would_term_crash(instance: &Name, last_applied: &LastApplied) -> bool {
+    last_applied.remembers(&used_earlier(instance))
+}
+
+/// Returns whether a store plugin that has left the configuration must stay loaded.
+pub(super) fn must_stay_loaded(instance: &Name, library: &str, last_applied: &LastApplied) -> bool {
+    would_term_crash(instance, last_applied) || has_permanent_config(library, last_applied)
+}
+
+/// What can be done for a plugin that is [`StoreProperty::ConfiguredOnce`], if the usual steps do not apply.
+pub(super) enum Restriction {
+    /// The library has its configuration. An instance may be loaded, but not configured.
+    LoadOnly,
+    /// The plugin has rejected its configuration, and must be reloaded for another attempt.
+    Reload,
+    /// Nothing helps but a restart of ldmsd. The text says so.
+    Withhold(&'static str),
+}
+
+/// `entry` is what is remembered of the instance once it is configured.
+pub(super) fn restriction(
+    instance: &Name,
+    library: &str,
+    entry: &AppliedEntry,
+    observed: &Observation,
+    last_applied: &LastApplied,
+    numbering: Numbering,
+) -> Option<Restriction> {
+    if !is_configured_once(library) {
+        return None;
+    }
+    if has_permanent_config(library, last_applied) {
+        return Some(Restriction::LoadOnly);
+    }
+    if !last_applied.was_refused(entry) {
+        return None;
+    }
+    // Unloading one instance would delete the configuration of all.
+    let instances = observed.plugins.values().filter(|found| found.plugin.as_deref() == Some(library)).count();
+    let can_reload = instances <= 1 && (numbering == Numbering::V44 || last_applied.remembers(&reloadable(instance)));
+    Some(if can_reload { Restriction::Reload } else { Restriction::Withhold(CONFIG_IS_FINAL) })
+}
+
+/// Removes the changes that would add a policy before its plugin has accepted its only configuration. Such a policy
+/// would send rows with default settings, for example without TLS, until ldmsd restarts.
+pub fn withhold_premature_policies(
+    changes: &mut Vec<Change>,
+    config: &DaemonConfig,
+    last_applied: &LastApplied,
+    numbering: Numbering,
+) {
+    changes.retain(|change| {
+        let Subject::StoragePolicy(policy) = &change.subject else { return true };
+        let Some(wanted) = config.policies.get(policy).filter(|wanted| is_configured_once(&wanted.library)) else {
+            return true;
+        };
+        let plugin = Subject::Plugin(instance_name(&wanted.instance, &wanted.library, numbering));
+        has_permanent_config(&wanted.library, last_applied) || last_applied.is_in_force(&plugin)
+    });
+}
+
+/// Returns the store plugins that keep a configuration other than the wanted one until ldmsd restarts.
+pub fn stores_needing_restart<'c>(
+    config: &'c DaemonConfig,
+    last_applied: &LastApplied,
+) -> impl Iterator<Item = &'c Name> {
+    let plugins = config.plugins.iter().filter(|(_, wanted)| is_configured_once(&wanted.plugin));
+    plugins
+        .filter(|(_, wanted)| last_applied.contradicts(&permanent(&wanted.plugin, &wanted.configs)))
+        .map(|(name, _)| name)
+}

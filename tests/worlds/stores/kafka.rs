@@ -1,0 +1,141 @@
+//! `store_kafka` accepts one configuration per process, and `store_avro_kafka` reports what it sends.
+
+use maestro::facts::catalog::storage::{StoreChangeBlocked, StoreNeedsRestart, StoreNotSending, StoreNotWriting};
+use maestro::forecast::consequences::{Consequence, Loss, predict_changes};
+use maestro::ldmsd::Verb;
+use maestro::simulation::daemon::{Conditions, Imitation};
+use maestro::status::Verdict;
+
+use super::{running, sent_to_top, with_store};
+use crate::clusters::read;
+use crate::plugins::{problem, problems};
+use crate::scenarios::name;
+use crate::world::{SECOND_US, World};
+
+fn kafka(settings: &str) -> String {
+    with_store(&format!("name: store_kafka, config: {{ path: {settings} }}"), ", decomposition: /rows.json")
+}
+
+fn avro_kafka(settings: &str) -> String {
+    with_store(&format!("name: store_avro_kafka, config: {{ kafka_conf: {settings} }}"), ", decomposition: /rows.json")
+}
+
+#[test]
+fn policy_waits_until_store_kafka_has_read_its_settings() {
+    let mut world = World::new(1, Imitation::V45, read(&kafka("/kafka.json")));
+    let missing_files = ["/kafka.json".to_owned()].into();
+    world.set_conditions(&name("top"), Conditions { missing_files, ..Conditions::default() });
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    assert_eq!(sent_to_top(&world, Verb::StrgpAdd, 0), 0, "the policy would send rows without the settings");
+    assert_eq!(world.verdict().0, Verdict::Critical);
+    let refusals = world.status().refusals;
+    assert!(matches!(&refusals[..], [refusal] if refusal.answer.starts_with("2 ")), "{refusals:?}");
+
+    world.set_conditions(&name("top"), Conditions::default());
+    world.run_for(90 * SECOND_US);
+    assert_eq!((sent_to_top(&world, Verb::StrgpStart, 0), world.verdict().0), (1, Verdict::Ok));
+    world.assert_converges();
+}
+
+#[test]
+fn policy_without_a_decomposition_is_critical_although_ldmsd_does_not_report_it() {
+    let mut world = running(Imitation::V45, &with_store("name: store_kafka", ""));
+    assert_eq!(problems(&world), [problem(StoreNotWriting::CODE, "memory on top", "node-[1-6]")]);
+    assert_eq!(world.verdict().0, Verdict::Critical);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn new_settings_of_store_kafka_wait_for_a_restart_of_the_ldmsd() {
+    let mut world = running(Imitation::V45, &kafka("/old.json"));
+    let begin_us = world.now_us();
+    world.configure(read(&kafka("/new.json")));
+    world.run_for(20 * SECOND_US);
+    world.stop_maestro();
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.sent_since(begin_us), [""; 0]);
+    assert_eq!(problems(&world), [problem(StoreNeedsRestart::CODE, "store", "top")]);
+    assert_eq!(world.verdict().0, Verdict::Ok);
+
+    world.kill(&name("top"));
+    world.restart(&name("top"));
+    world.run_for(30 * SECOND_US);
+    assert!(world.sent_since(begin_us).iter().any(|command| command.contains("path=/new.json")));
+    assert_eq!(problems(&world), []);
+    world.history.excuse_findings(&StoreNeedsRestart::CODE);
+    world.assert_converges();
+}
+
+#[test]
+fn new_settings_of_store_kafka_are_applied_on_ldms_4_4() {
+    let mut world = running(Imitation::V44, &kafka("/old.json"));
+    let begin_us = world.now_us();
+    world.configure(read(&kafka("/new.json")));
+    world.run_for(20 * SECOND_US);
+    assert_eq!((sent_to_top(&world, Verb::StrgpStart, begin_us), world.verdict().0), (1, Verdict::Ok));
+    world.assert_converges();
+}
+
+#[test]
+fn store_kafka_that_is_removed_and_added_again_works_without_a_restart() {
+    let mut world = running(Imitation::V45, &kafka("/kafka.json"));
+    world.configure(read(kafka("/kafka.json").split("stores:").next().unwrap()));
+    world.run_for(20 * SECOND_US);
+    world.configure(read(&kafka("/kafka.json")));
+    world.run_for(30 * SECOND_US);
+    assert_eq!((sent_to_top(&world, Verb::StrgpStart, 0), world.verdict().0), (2, Verdict::Ok));
+    world.assert_converges();
+}
+
+#[test]
+fn sender_without_a_broker_is_critical_until_it_sends_again() {
+    let mut world = running(Imitation::Main, &avro_kafka("/kafka.conf"));
+    assert_eq!(world.verdict().0, Verdict::Ok);
+
+    world.set_conditions(&name("top"), Conditions { lacks_broker: true, ..Conditions::default() });
+    world.run_for(45 * SECOND_US);
+    assert_eq!(problems(&world), [problem(StoreNotSending::CODE, "memory on top", "node-[1-6]")]);
+    assert_eq!(world.verdict().0, Verdict::Critical);
+
+    world.set_conditions(&name("top"), Conditions::default());
+    world.run_for(25 * SECOND_US);
+    assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
+    world.history.excuse_findings(&StoreNotSending::CODE);
+    world.assert_converges();
+}
+
+#[test]
+fn change_that_blocks_the_ldmsd_names_the_broker_and_is_made_once() {
+    let original = avro_kafka("/kafka.conf");
+    for changed in [original.replace("/rows.json", "/other.json"), avro_kafka("/other.conf")] {
+        let mut world = running(Imitation::Main, &original);
+        // Between two probes, so that the change is the request that gets no response.
+        world.run_for(SECOND_US / 2);
+        let begin_us = world.now_us();
+        world.hang(&name("top"));
+        world.configure(read(&changed));
+        world.run_for(60 * SECOND_US);
+        assert_eq!(problems(&world), [problem(StoreChangeBlocked::CODE, "", "top")]);
+
+        world.resume(&name("top"));
+        world.run_for(60 * SECOND_US);
+        assert_eq!(sent_to_top(&world, Verb::StrgpStop, begin_us), 1);
+        assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
+        world.history.excuse_findings(&StoreChangeBlocked::CODE);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn diff_states_what_a_change_of_a_kafka_store_costs() {
+    let cost = |before: &str, after: &str| {
+        let changes = predict_changes(read(before), read(after), None);
+        changes.into_iter().map(|change| (change.loss, change.consequences)).collect::<Vec<_>>()
+    };
+    let (plain, avro) = (kafka("/a"), avro_kafka("/a"));
+    assert_eq!(cost(&plain, &kafka("/b")), [(Loss::Nothing, vec![Consequence::RestartRequired])]);
+    assert_eq!(cost(&plain, &plain.replace("/rows.json", "/other.json")), [(Loss::QueuedRows, vec![])]);
+    assert_eq!(cost(&avro, &avro_kafka("/b")), [(Loss::QueuedRows, vec![Consequence::StopBlocks])]);
+}

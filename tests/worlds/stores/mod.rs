@@ -1,0 +1,81 @@
+//! Stores other than `store_csv`: what the status claims about them, and how they are changed.
+//!
+//! A simulated daemon exits where a real one crashes, which fails the test.
+
+mod examples;
+mod kafka;
+mod sos;
+
+use maestro::ldmsd::Verb;
+use maestro::simulation::daemon::Imitation;
+use maestro::status::Verdict;
+
+use crate::clusters::{TREE, read};
+use crate::plugins::problems;
+use crate::scenarios::name;
+use crate::world::{SECOND_US, World};
+
+/// Returns [`TREE`] with another store plugin, and with more keys for its policy. Each node has a `component_id`.
+fn with_store(plugin: &str, policy_keys: &str) -> String {
+    TREE.replace("csv: { name: store_csv, config: [ { path: /data } ] }", &format!("store: {{ {plugin} }}"))
+        .replace("plugin: csv, container: all", &format!("plugin: store, container: all{policy_keys}"))
+        .replace("{ schema: meminfo }", "{ schema: meminfo, component_id: '[1-6]' }")
+}
+
+fn running(imitation: Imitation, yaml: &str) -> World {
+    let mut world = World::new(1, imitation, read(yaml));
+    world.start_maestro();
+    world.run_for(40 * SECOND_US);
+    world
+}
+
+/// Counts the commands of one kind that `top` has received.
+fn sent_to_top(world: &World, verb: Verb, since_us: u64) -> usize {
+    world.history.commands_since(since_us).filter(|sent| sent.daemon == "top" && sent.command.verb == verb).count()
+}
+
+#[test]
+fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
+    let cases = [
+        ("name: store_csv, config: { path: /data }", "", (false, false)),
+        ("name: store_sos, config: { path: /data }", "", (true, false)),
+        ("name: store_flatfile, config: { path: /data }", "", (true, false)),
+        ("name: store_kafka", ", decomposition: /rows.json", (true, true)),
+    ];
+    for (plugin, keys, expected) in cases {
+        let mut world = running(Imitation::Main, &with_store(plugin, keys));
+        let status = world.status();
+        let top = status.groups.iter().find(|group| group.name == "top").unwrap();
+        assert_eq!((top.stores_unseen, top.sends_rows), expected, "{plugin}");
+        assert_eq!((world.verdict().0, problems(&world)), (Verdict::Ok, vec![]), "{plugin}");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn flush_is_not_sent_for_a_store_that_it_would_crash() {
+    let mut world =
+        running(Imitation::V45, &with_store("name: store_influx, config: { host_port: db }", ", flush: 2s"));
+    let policies = world.ask(&name("top"), Verb::StrgpStatus).unwrap();
+    assert!(policies.contains("RUNNING") && policies.contains(r#""flush":"0.000000""#), "{policies}");
+    world.assert_converges();
+}
+
+#[test]
+fn store_that_never_got_a_policy_is_not_unloaded_after_a_used_one() {
+    let at = |path: &str| read(&with_store(&format!("name: store_csv, config: {{ path: {path} }}"), ""));
+    let mut world = running(Imitation::V45, &with_store("name: store_csv, config: { path: /first }", ""));
+    let begin_us = world.now_us();
+    world.refuse(&name("top"), Verb::StrgpAdd);
+    world.configure(at("/second"));
+    world.run_for(10 * SECOND_US);
+
+    world.configure(at("/third"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 1);
+
+    world.accept(&name("top"));
+    world.run_for(90 * SECOND_US);
+    assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 2, "a policy has used the plugin, so the change is safe");
+    world.assert_converges();
+}

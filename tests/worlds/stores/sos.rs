@@ -1,0 +1,137 @@
+//! A SOS container keeps its columns, can stay locked, and has no producer name in its rows.
+
+use maestro::facts::catalog::storage::{RowsUnidentified, SchemaMismatch, StoreColumnsChanged, StoreLocked};
+use maestro::forecast::consequences::{Consequence, Loss, predict_changes};
+use maestro::ldmsd::Verb;
+use maestro::simulation::daemon::Imitation;
+use maestro::status::Verdict;
+
+use super::{running, sent_to_top, with_store};
+use crate::clusters::read;
+use crate::plugins::{problem, problems};
+use crate::scenarios::name;
+use crate::world::SECOND_US;
+
+fn sos(policy_keys: &str) -> String {
+    with_store("name: store_sos, config: { path: /data }", policy_keys)
+}
+
+fn with_other_metrics(yaml: &str) -> String {
+    yaml.replace("{ schema: meminfo,", "{ schema: meminfo, metrics: MemFree,")
+}
+
+#[test]
+fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() {
+    let changed = with_other_metrics(&sos(""));
+    for imitation in [Imitation::V45, Imitation::Main] {
+        let mut world = running(imitation, &sos(""));
+        world.configure(read(&changed));
+        world.run_for(30 * SECOND_US);
+        let expected = [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")];
+        assert_eq!(problems(&world), expected);
+
+        world.stop_maestro();
+        world.kill(&name("top"));
+        world.restart(&name("top"));
+        world.start_maestro();
+        world.run_for(40 * SECOND_US);
+        assert_eq!(problems(&world), expected);
+        assert_eq!(world.verdict().0, Verdict::Critical);
+
+        world.configure(read(&changed.replace("container: all", "container: second")));
+        world.run_for(30 * SECOND_US);
+        assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
+
+        world.configure(read(&changed));
+        world.run_for(30 * SECOND_US);
+        assert_eq!(problems(&world), expected, "a rollback leads back to the old columns");
+        world.skip_convergence_check();
+    }
+}
+
+#[test]
+fn changed_metrics_are_no_problem_with_a_decomposition() {
+    let yaml = sos(", decomposition: /rows.json");
+    let mut world = running(Imitation::V45, &yaml);
+    world.configure(read(&with_other_metrics(&yaml)));
+    world.run_for(40 * SECOND_US);
+    assert_eq!(problems(&world), []);
+    world.assert_converges();
+}
+
+#[test]
+fn changed_selection_of_metrics_is_predicted_and_reported() {
+    let [before, after] = [", metrics: [ MemFree ]", ", metrics: [ MemFree, Cached ]"].map(sos);
+    let changes = predict_changes(read(&before), read(&after), None);
+    assert_eq!((changes[0].loss, &changes[0].consequences[..]), (Loss::Data, &[Consequence::ColumnsKept][..]));
+
+    let mut world = running(Imitation::V45, &before);
+    world.configure(read(&after));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(problems(&world), [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")]);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn aggregator_that_blocks_at_its_first_row_is_suspected_of_a_locked_container() {
+    let top = name("top");
+    let mut world = running(Imitation::V45, &sos(""));
+    for _ in 0..5 {
+        world.kill(&top);
+        world.restart(&top);
+        let begin_us = world.now_us();
+        while sent_to_top(&world, Verb::StrgpStart, begin_us) == 0 {
+            assert!(world.now_us() < begin_us + 8 * SECOND_US, "the policy is blamed, or the daemon is in backoff");
+            world.run_for(SECOND_US / 2);
+        }
+        world.run_for(SECOND_US);
+        world.hang(&top);
+        world.run_for(30 * SECOND_US);
+        assert_eq!(problems(&world), [problem(StoreLocked::CODE, "", "top")]);
+    }
+
+    world.kill(&top);
+    world.restart(&top);
+    world.run_for(30 * SECOND_US);
+    assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
+    world.assert_converges();
+}
+
+#[test]
+fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
+    let mut world = running(Imitation::V45, &sos(""));
+    world.run_for(150 * SECOND_US);
+    world.hang(&name("top"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(problems(&world), []);
+    world.assert_converges();
+}
+
+#[test]
+fn nodes_with_one_component_id_are_a_warning_that_leaves_the_result_ok() {
+    let mut world = running(Imitation::V45, &sos("").replace(", component_id: '[1-6]'", ""));
+    assert_eq!(problems(&world), [problem(RowsUnidentified::CODE, "", "")]);
+    assert_eq!(world.verdict().0, Verdict::Ok);
+    world.assert_converges();
+}
+
+#[test]
+fn two_plugins_under_one_schema_are_reported_for_advertisers() {
+    let yaml = "
+daemons:
+  - { names: 'node-[1-2]', hosts: 'h-[1-2]', endpoints: [ { ports: 411, maestro_comm: true } ],
+      environment: { LDMS_COMPONENT_ID: '[1-2]' } }
+  - { names: top, hosts: top, endpoints: [ { names: top-ep, ports: 411, maestro_comm: true } ] }
+aggregators: [ { daemons: top, prdcr_listen: [ { name: nodes, updaters: [ { interval: 1s } ] } ] } ]
+samplers: [ { daemons: 'node-[1-2]', advertise: [ { to: top-ep } ], plugins: [ vmstat, procstat ] } ]
+plugins:
+  vmstat: { interval: 1s }
+  procstat: { interval: 1s, config: { schema: vmstat } }
+  store_sos: { config: { path: /data } }
+stores: { all: { daemons: top, plugin: store_sos, container: c, schema: vmstat } }
+";
+    let mut world = running(Imitation::V45, yaml);
+    assert_eq!(problems(&world), [problem(SchemaMismatch::CODE, "all on top", "node-[1-2]")]);
+    assert_eq!(world.verdict().0, Verdict::Critical);
+    world.skip_convergence_check();
+}
