@@ -1,7 +1,7 @@
 //! `maestro`: keeps the daemons of an LDMS cluster configured and balanced.
 
-/// Reading the answers of thousands of daemons is mostly allocating memory. With this allocator it takes a quarter less
-/// processor time than with that of the C library.
+/// Parsing the responses of thousands of daemons consists mostly of allocations. mimalloc needs 25% less CPU time for
+/// that than the allocator of the C library.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -10,8 +10,8 @@ const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
 
 #[expect(unsafe_code, reason = "calls into a C library")]
 fn main() -> std::process::ExitCode {
-    // Memory that has been free for 2 ms goes back to the system: a start leaves much of it behind, in many small pieces.
-    // Without any delay, the same pages come and go thousands of times.
+    // Return memory to the system after it has been free for 2 ms, because startup frees many small allocations.
+    // Without any delay, the same pages are released and mapped again thousands of times.
     // SAFETY: the function takes any option and any value, and no other thread runs yet.
     unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY, 2) };
     maestro::programs::maestro()
@@ -21,7 +21,7 @@ fn main() -> std::process::ExitCode {
 mod tests {
     #[test]
     #[expect(unsafe_code, reason = "calls into a C library")]
-    fn the_option_has_this_number() {
+    fn purge_delay_option_has_the_documented_default() {
         // SAFETY: the function takes any option.
         let delay_ms = unsafe { libmimalloc_sys::mi_option_get(super::PURGE_DELAY) };
         assert_eq!(delay_ms, 10, "what mimalloc documents for this option");

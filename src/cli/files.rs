@@ -1,4 +1,4 @@
-//! Reads the two YAML files that an operator names on the command line, and etcd.yaml again while maestro runs.
+//! Reads the cluster YAML and etcd.yaml that the command line names, and reloads etcd.yaml on SIGHUP.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use nix::unistd::geteuid;
 use tokio::signal::unix::Signal;
 use tracing::Level;
 
-use super::log::say;
+use super::log::print_message;
 use crate::cluster::Cluster;
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::configuration::{
@@ -22,38 +22,38 @@ use crate::spec::etcd_file;
 use crate::spec::etcd_file::Member;
 use crate::store::{EtcdOptions, EtcdStore, LocalCopies, Login, TlsFiles};
 
-/// Where etcd is if the operator names no etcd.yaml.
+/// The address of etcd if no etcd.yaml is specified.
 const DEFAULT_ETCD: &str = "127.0.0.1:2379";
 
-/// Reads an LDMS cluster; its warnings go to standard error.
+/// Reads a cluster YAML file, and prints its warnings to standard error.
 ///
 /// # Errors
-/// The file cannot be read, or has errors. The text lists all of them, each with its place.
+/// The file cannot be read or is invalid. The message lists each error with its line and column.
 pub fn read_cluster(path: &Path) -> anyhow::Result<Cluster> {
     read_cluster_and_yaml(path).map(|(cluster, _)| cluster)
 }
 
-/// Like [`read_cluster`], together with the text of the file.
+/// Like [`read_cluster`], but also returns the text of the file.
 ///
 /// # Errors
-/// Those of [`read_cluster`].
+/// See [`read_cluster`].
 pub fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
     let yaml = read(path, SizeLimit::CONFIGURATION)?;
     let (cluster, diagnostics) = spec::read_cluster(&path.display().to_string(), &yaml);
     match cluster {
         Some(cluster) => {
             for warning in diagnostics {
-                say(Level::WARN, warning);
+                print_message(Level::WARN, warning);
             }
-            warn_of_exposed_secrets(path);
+            warn_if_secrets_exposed(path);
             Ok((cluster, yaml))
         }
         None => bail!("{}", spec::report(&diagnostics)),
     }
 }
 
-/// How etcd is reached, and which instances of maestro share the work, according to an etcd.yaml. Without one, it is etcd
-/// on this host, and a single instance.
+/// Returns the connection settings for etcd and the maestro instances that an etcd.yaml lists. Without a file, returns
+/// the etcd on this host and no members, which means a single instance.
 ///
 /// # Errors
 /// The file cannot be read, or has errors.
@@ -65,7 +65,7 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
     let (config, diagnostics) = etcd_file::read(&path.display().to_string(), &read(path, SizeLimit::SETTINGS)?);
     let Some(config) = config else { bail!("{}", spec::report(&diagnostics)) };
     for warning in diagnostics {
-        say(Level::WARN, warning);
+        print_message(Level::WARN, warning);
     }
     if config.password.is_some() {
         warn_if_exposed(path, "the etcd password");
@@ -82,43 +82,43 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
     Ok((options, config.maestro_members))
 }
 
-/// Warns of an LDMS YAML with passwords that other users can read.
-pub fn warn_of_exposed_secrets(path: &Path) {
+/// Warns if a cluster YAML file contains passwords and other users can read it.
+pub fn warn_if_secrets_exposed(path: &Path) {
     // A pipe cannot be read twice, and opening a named one again would block.
     if path.is_file()
-        && closing_command(path).is_some()
+        && restrict_access_command(path).is_some()
         && input::read_text(path, SizeLimit::CONFIGURATION).is_ok_and(|yaml| secrets::are_in(&yaml))
     {
         warn_if_exposed(path, "passwords");
     }
 }
 
-/// Warns of a file with a secret that other users can read.
+/// Warns if other users can read a file that contains `secret`.
 fn warn_if_exposed(path: &Path, secret: &str) {
-    if let Some(command) = closing_command(path) {
-        say(
+    if let Some(command) = restrict_access_command(path) {
+        print_message(
             Level::WARN,
             format_args!("warning: other users can read {}, which contains {secret}. Run `{command}`", path.display()),
         );
     }
 }
 
-/// The command that keeps others from reading a file; `None` if they cannot read it.
-fn closing_command(path: &Path) -> Option<String> {
+/// Returns the shell command that makes a file unreadable for other users, or `None` if it already is.
+fn restrict_access_command(path: &Path) -> Option<String> {
     let metadata = std::fs::metadata(path).ok()?;
-    let (us, path) = (geteuid(), shell_quoted(path.display()));
-    if metadata.uid() == us.as_raw() {
+    let (user_id, path) = (geteuid(), shell_quoted(path.display()));
+    if metadata.uid() == user_id.as_raw() {
         // The group of a service may read a file that belongs to root.
-        let others = if us.is_root() { 0o004 } else { 0o044 };
+        let others = if user_id.is_root() { 0o004 } else { 0o044 };
         return (metadata.mode() & others != 0)
-            .then(|| format!("chmod {} {path}", if us.is_root() { "o-r" } else { "600" }));
+            .then(|| format!("chmod {} {path}", if user_id.is_root() { "o-r" } else { "600" }));
     }
-    // We ourselves may be able to read it only as others do.
-    (metadata.mode() & 0o004 != 0).then(|| format!("chown {us} {path} && chmod 600 {path}"))
+    // This process may itself depend on the read permission for others, so the owner has to change too.
+    (metadata.mode() & 0o004 != 0).then(|| format!("chown {user_id} {path} && chmod 600 {path}"))
 }
 
-/// The directory for the files of local daemons, as an absolute path: the given one, or the user's home directory.
-/// Warns if any user can exchange files there.
+/// Returns the absolute path of the directory for the files of local daemons: `directory`, or by default the user's
+/// home directory. Warns if any user can replace files there.
 ///
 /// # Errors
 /// No directory is given, and the user has no home directory.
@@ -132,7 +132,7 @@ pub fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
     let is_open = |metadata: std::fs::Metadata| metadata.mode() & 0o1002 == 0o002;
     if std::fs::metadata(&directory).is_ok_and(is_open) {
         let directory = shell_quoted(directory.display());
-        say(
+        print_message(
             Level::WARN,
             format_args!(
                 "warning: any user can replace the daemons' files in {directory}. Run `chmod o-w {directory}`"
@@ -147,9 +147,9 @@ fn read(path: &Path, limit: SizeLimit) -> anyhow::Result<String> {
     spec::decode(&path.display().to_string(), bytes).map_err(|error| anyhow!("{error}"))
 }
 
-/// Reads etcd.yaml again at each hangup signal. What it says of etcd holds for every later connection of the `store`.
-/// If it has a mistake, nothing changes. The `members` that share the work are those from the start.
-pub async fn follow_etcd_file(
+/// Reloads etcd.yaml on each SIGHUP. The new settings apply to all later connections of `store`. An invalid file
+/// changes nothing. Changes to `members` are only logged, and take effect after a restart.
+pub async fn reload_etcd_file_on_hangup(
     path: Option<PathBuf>,
     members: Vec<Member>,
     store: EtcdStore,
@@ -167,9 +167,9 @@ pub async fn follow_etcd_file(
             Ok(members)
         });
         match read {
-            Ok(now) => {
+            Ok(new_members) => {
                 ClusterEvent::from(EtcdSettingsReloaded { path: path.clone() }).log();
-                if now != members {
+                if new_members != members {
                     ClusterEvent::from(MembersChanged { path: path.clone() }).log();
                 }
             }

@@ -1,22 +1,22 @@
-//! Finds out which of several instances of maestro this one is.
+//! Identifies this instance of maestro among the `maestro_members` of etcd.yaml.
 
 use crate::local::{ThisHost, hosts_here};
 use crate::notation::Name;
 use crate::peers::find_self;
 use crate::spec::etcd_file::Member;
 
-/// Which of the `maestro_members` of etcd.yaml this instance is; `None` if there are no members, so that it works
-/// alone.
+/// Returns the entry of `maestro_members` that identifies this instance, or `None` for a single instance without
+/// members. `named` is the value of `--member`.
 ///
 /// # Errors
-/// This instance is none of the members, or could be several of them, or `named` is not a member. The text says what to
-/// write.
+/// No member or several members match this host, or `named` is not a member. The message explains the fix.
 pub async fn own_member(members: &[Member], named: Option<&str>) -> anyhow::Result<Option<Name>> {
     if members.is_empty() && named.is_none() {
         return Ok(None);
     }
-    // An instance that is named needs no look-up of hosts.
-    let hosts = members.iter().filter(|_| named.is_none()).map(|member| member.host.as_str()).collect();
+    // With `--member`, no host names need to be resolved.
+    let candidates = if named.is_none() { members } else { &[] };
+    let hosts = candidates.iter().map(|member| member.host.as_str()).collect();
     let machine = ThisHost::ask()?;
     let here = hosts_here(hosts, &machine).await;
     Ok(Some(find_self(members, named, &machine.to_string(), |host| here.contains(host))?))

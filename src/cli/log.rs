@@ -1,4 +1,4 @@
-//! Logs to standard error. A daemon never waits for whoever reads it: a reader that stalls must not stop a failover.
+//! Logs to standard error. A daemon logs through a bounded queue, so that a stalled reader cannot block a failover.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -53,7 +53,7 @@ impl From<LogLevel> for LevelFilter {
     }
 }
 
-/// The lines that a daemon is to write to standard error.
+/// The lines that a daemon has logged but not yet written to standard error.
 static QUEUE: Queue = Queue::new();
 
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
@@ -64,16 +64,16 @@ pub struct Logging {
     pub format: LogFormat,
 }
 
-/// Logs to standard error from now on, and waits for its reader. For a program that does one thing and ends.
+/// Installs a blocking logger for standard error. Intended for short-lived commands.
 pub fn log_to_stderr(level: LogLevel) {
     install(Logging { level, format: LogFormat::Text }, io::stderr, None);
 }
 
-/// Logs to standard error from now on, and never waits for its reader. What an operator should know goes to the
-/// `facts` too, if there is one, whatever the level is.
+/// Installs a non-blocking logger for standard error. Messages of level INFO and above are also recorded in `facts`, if
+/// given, regardless of the log level.
 ///
 /// # Errors
-/// The system has no thread left for it.
+/// The writer thread cannot be started.
 pub(super) fn log_without_waiting(logging: Logging, facts: Option<Facts>) -> io::Result<()> {
     thread::Builder::new().name("log".into()).spawn(|| QUEUE.write_to(io::stderr()))?;
     QUEUE.open();
@@ -82,31 +82,31 @@ pub(super) fn log_without_waiting(logging: Logging, facts: Option<Facts>) -> io:
     Ok(())
 }
 
-/// Writes a message to standard error, in its turn with what is logged.
-pub(super) fn say(level: Level, message: impl Display) {
+/// Writes a message to standard error regardless of the log level, in order with the queued log lines.
+pub(super) fn print_message(level: Level, message: impl Display) {
     match FORMAT.get() {
         Some(format) => {
             let fields = Fields { message: message.to_string(), ..Fields::default() };
-            QUEUE.add(format.written(level, &fields).as_bytes());
+            QUEUE.add(format.render(level, &fields).as_bytes());
         }
         None => errln!("{message}"),
     }
 }
 
-/// Lets the reader take what it has not read yet, unless it has stalled. For the end of the program.
+/// Flushes the queue before the program exits. Gives up if the reader has stalled.
 pub(super) fn finish() {
     QUEUE.finish();
 }
 
 fn install(logging: Logging, writer: impl for<'w> MakeWriter<'w> + Send + Sync + 'static, facts: Option<Facts>) {
     // Only maestro's own lines are logged: the debug lines of libraries are of no use to an operator. Lost lines are
-    // told at every level.
+    // reported at every level.
     let level = LevelFilter::from(logging.level);
     let filter = Targets::new().with_target("maestro", level).with_target(TARGET, level.max(LevelFilter::WARN));
     let lines = lines(logging.format, writer, io::stderr().is_terminal());
-    let told = Targets::new().with_target("maestro", LevelFilter::INFO);
-    let noted = facts.map(|facts| Logged(facts).with_filter(told));
-    tracing_subscriber::registry().with(lines.with_filter(filter)).with(noted).init();
+    let recorded_targets = Targets::new().with_target("maestro", LevelFilter::INFO);
+    let recorder = facts.map(|facts| Logged(facts).with_filter(recorded_targets));
+    tracing_subscriber::registry().with(lines.with_filter(filter)).with(recorder).init();
 }
 
 /// Returns the layer that writes the log lines.
@@ -117,8 +117,8 @@ fn lines(
 ) -> Box<dyn Layer<Registry> + Send + Sync> {
     let layer = tracing_subscriber::fmt::layer().log_internal_errors(false).with_writer(writer).with_target(false);
     match format {
-        LogFormat::Text => layer.with_ansi(has_colors).fmt_fields(AsText).boxed(),
-        format => layer.with_ansi(false).event_format(InFormat(format)).boxed(),
+        LogFormat::Text => layer.with_ansi(has_colors).fmt_fields(TextFields).boxed(),
+        format => layer.with_ansi(false).event_format(EventFormatter(format)).boxed(),
     }
 }
 
@@ -135,13 +135,13 @@ pub enum LogFormat {
 }
 
 impl LogFormat {
-    /// The format for whoever reads standard error.
-    pub fn for_reader() -> LogFormat {
-        if journal_reads_stderr() { LogFormat::Journal } else { LogFormat::Text }
+    /// Returns `Journal` if standard error is connected to the systemd journal, and `Text` otherwise.
+    pub fn for_stderr() -> LogFormat {
+        if is_stderr_journal() { LogFormat::Journal } else { LogFormat::Text }
     }
 
-    /// A message of the program in this format, with its line break.
-    fn written(self, level: Level, fields: &Fields) -> String {
+    /// Formats a message, including its final line break.
+    fn render(self, level: Level, fields: &Fields) -> String {
         match self {
             LogFormat::Text => fields.text() + "\n",
             LogFormat::Json => {
@@ -150,7 +150,7 @@ impl LogFormat {
                 serde_json::to_string(&line).unwrap_or_default() + "\n"
             }
             LogFormat::Journal => {
-                // The numbers of syslog. Each line is an entry of its own there.
+                // These are syslog priorities. The journal stores each line as a separate entry.
                 let number = match level {
                     Level::ERROR => 3,
                     Level::WARN => 4,
@@ -163,8 +163,9 @@ impl LogFormat {
     }
 }
 
-/// systemd names the journal's socket in the environment, which a program may have inherited that writes elsewhere.
-fn journal_reads_stderr() -> bool {
+/// Returns whether standard error is the journal's socket. The presence of `JOURNAL_STREAM` is not enough, because a
+/// process with a redirected standard error may have inherited the variable.
+fn is_stderr_journal() -> bool {
     let Ok(stderr) = std::fs::metadata("/proc/self/fd/2") else { return false };
     std::env::var("JOURNAL_STREAM").is_ok_and(|journal| journal == format!("{}:{}", stderr.dev(), stderr.ino()))
 }
@@ -246,45 +247,45 @@ fn without_terminal_controls(text: &str) -> String {
 }
 
 /// Writes the part of a text line that follows the time and the level.
-struct AsText;
+struct TextFields;
 
-impl<'w> FormatFields<'w> for AsText {
+impl<'w> FormatFields<'w> for TextFields {
     fn format_fields<R: RecordFields>(&self, mut to: Writer<'w>, fields: R) -> fmt::Result {
         to.write_str(&Fields::of(fields).text())
     }
 }
 
-/// Writes what is logged as the rest of the program writes its messages.
-pub(super) struct InFormat(pub(super) LogFormat);
+/// Formats tracing events in the same way as the messages of [`print_message`].
+pub(super) struct EventFormatter(pub(super) LogFormat);
 
-impl<S, N> FormatEvent<S, N> for InFormat
+impl<S, N> FormatEvent<S, N> for EventFormatter
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'w> FormatFields<'w> + 'static,
 {
     fn format_event(&self, _: &FmtContext<'_, S, N>, mut to: Writer<'_>, event: &Event<'_>) -> fmt::Result {
-        to.write_str(&self.0.written(*event.metadata().level(), &Fields::of(event)))
+        to.write_str(&self.0.render(*event.metadata().level(), &Fields::of(event)))
     }
 }
 
-/// No more lines are taken while so much text waits: some thirty thousand lines.
-const WAITING_BYTES: usize = 4 << 20;
+/// The capacity of the queue, about 30,000 lines. Lines are dropped while the queue is full.
+const QUEUE_CAPACITY_BYTES: usize = 4 << 20;
 
-/// How long the end of the program waits for the reader.
-const LAST_WAIT: Duration = Duration::from_secs(2);
+/// How long an exiting program waits for the queue to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Marks the log lines of this module.
+/// The tracing target of this module's own messages.
 pub(super) const TARGET: &str = module_path!();
 
-/// Lines that wait for a reader. Adding a line never waits.
+/// A bounded queue of log lines. Adding a line never waits for the reader.
 pub(super) struct Queue {
-    waiting: Mutex<Waiting>,
+    state: Mutex<QueueState>,
     changed: Condvar,
 }
 
-struct Waiting {
+struct QueueState {
     text: Vec<u8>,
-    /// How many lines are missing after the text.
+    /// The number of lines that were dropped after `text`.
     lost_lines: usize,
     /// Whether lines that have left the queue are being written.
     is_writing: bool,
@@ -293,46 +294,47 @@ struct Waiting {
 
 impl Queue {
     pub(super) const fn new() -> Queue {
-        let waiting = Waiting { text: Vec::new(), lost_lines: 0, is_writing: false, is_open: false };
-        Queue { waiting: Mutex::new(waiting), changed: Condvar::new() }
+        let state = QueueState { text: Vec::new(), lost_lines: 0, is_writing: false, is_open: false };
+        Queue { state: Mutex::new(state), changed: Condvar::new() }
     }
 
-    /// Declares that somebody writes what is added.
+    /// Records that a writer thread is running, so that [`Queue::finish`] waits for it.
     pub(super) fn open(&self) {
         self.lock().is_open = true;
     }
 
-    /// Adds whole lines, or counts them as lost.
+    /// Appends complete lines, or counts them as lost if the queue is full.
     pub(super) fn add(&self, lines: &[u8]) {
-        let mut waiting = self.lock();
-        if waiting.text.len() < WAITING_BYTES {
-            waiting.text.extend_from_slice(lines);
+        let mut state = self.lock();
+        if state.text.len() < QUEUE_CAPACITY_BYTES {
+            state.text.extend_from_slice(lines);
         } else {
-            waiting.lost_lines += lines.iter().filter(|byte| **byte == b'\n').count();
+            state.lost_lines += lines.iter().filter(|byte| **byte == b'\n').count();
         }
         self.changed.notify_all();
     }
 
-    /// Writes what is added, for ever.
-    pub(super) fn write_to(&self, mut reader: impl Write) {
+    /// Writes queued lines to `output`. Never returns.
+    pub(super) fn write_to(&self, mut output: impl Write) {
         let mut failed_lines = 0;
         loop {
-            let mut waiting = self.lock();
-            waiting.is_writing = false;
+            let mut state = self.lock();
+            state.is_writing = false;
             self.changed.notify_all();
-            let is_idle = |waiting: &mut Waiting| waiting.text.is_empty();
-            waiting = self.changed.wait_while(waiting, is_idle).unwrap_or_else(PoisonError::into_inner);
-            waiting.is_writing = true;
-            let (text, lost_lines) = (std::mem::take(&mut waiting.text), std::mem::take(&mut waiting.lost_lines));
-            drop(waiting);
-            // This line is the first one after the text that is written now: just where the others are missing.
+            let is_idle = |state: &mut QueueState| state.text.is_empty();
+            state = self.changed.wait_while(state, is_idle).unwrap_or_else(PoisonError::into_inner);
+            state.is_writing = true;
+            let text = std::mem::take(&mut state.text);
+            let lost_lines = std::mem::take(&mut state.lost_lines);
+            drop(state);
+            // The warning is queued directly after `text`, which is exactly where the lines are missing.
             if lost_lines > 0 {
-                warn_of_lost_lines(LogOverflowed { lines: lost_lines });
+                report_lost_lines(LogOverflowed { lines: lost_lines });
             }
             for line in text.split_inclusive(|byte| *byte == b'\n') {
-                match reader.write_all(line) {
+                match output.write_all(line) {
                     Ok(()) if failed_lines > 0 => {
-                        warn_of_lost_lines(LogWriteFailed { lines: failed_lines });
+                        report_lost_lines(LogWriteFailed { lines: failed_lines });
                         failed_lines = 0;
                     }
                     Ok(()) => {}
@@ -342,21 +344,21 @@ impl Queue {
         }
     }
 
-    /// Waits until everything is written, but not long.
+    /// Waits until all lines are written, for at most [`FLUSH_TIMEOUT`].
     pub(super) fn finish(&self) {
-        let is_busy = |waiting: &mut Waiting| waiting.is_open && (waiting.is_writing || !waiting.text.is_empty());
-        // Whether the time was enough makes no difference.
-        let _ = self.changed.wait_timeout_while(self.lock(), LAST_WAIT, is_busy);
+        let is_busy = |state: &mut QueueState| state.is_open && (state.is_writing || !state.text.is_empty());
+        // The program exits whether or not the wait times out.
+        let _ = self.changed.wait_timeout_while(self.lock(), FLUSH_TIMEOUT, is_busy);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        // Nothing panics halfway through a change.
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, QueueState> {
+        // No code panics while it modifies the state, so a poisoned lock is safe to use.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Logs under [`TARGET`], which passes the filter at every log level.
-fn warn_of_lost_lines(event: impl Into<ClusterEvent>) {
+fn report_lost_lines(event: impl Into<ClusterEvent>) {
     let event = event.into();
     tracing::warn!(code = event.code.as_str(), "{}", event.line());
 }
@@ -443,9 +445,9 @@ mod tests {
     }
 
     #[test]
-    fn who_reads_again_is_told_how_many_lines_are_missing() {
+    fn queue_overflow_reports_the_number_of_lost_lines() {
         static QUEUE: Queue = Queue::new();
-        let line = [&[b'x'; WAITING_BYTES / 2][..], b"\n"].concat();
+        let line = [&[b'x'; QUEUE_CAPACITY_BYTES / 2][..], b"\n"].concat();
         (0..5).for_each(|_| QUEUE.add(&line));
         let (reader, writer) = io::pipe().unwrap();
         std::thread::spawn(|| {
@@ -453,7 +455,7 @@ mod tests {
             tracing::subscriber::with_default(logged, || QUEUE.write_to(writer));
         });
         let mut lines = io::BufRead::lines(io::BufReader::new(reader)).map(Result::unwrap);
-        assert_eq!(lines.by_ref().take(2).map(|line| line.len()).sum::<usize>(), WAITING_BYTES);
+        assert_eq!(lines.by_ref().take(2).map(|line| line.len()).sum::<usize>(), QUEUE_CAPACITY_BYTES);
         let warning = lines.next().unwrap();
         assert!(warning.contains(LogOverflowed::CODE.as_str()) && warning.contains(" 3 "), "{warning}");
     }

@@ -1,8 +1,8 @@
-//! What the two programs share on the command line: how options are spelt, how they log, and how a daemon runs.
+//! Code that `maestro` and `maestro_ctrl` share: argument parsing with clap, input files, logging and the manual.
 
+mod daemon_main;
 mod files;
 mod instance;
-mod lasting;
 mod log;
 mod manual;
 mod operator;
@@ -23,10 +23,11 @@ pub use operator::operator;
 use output::errln;
 pub use state_directory::state_directory;
 
+pub use daemon_main::run_daemon;
 pub use files::{
-    directory_or_home, etcd_file, follow_etcd_file, read_cluster, read_cluster_and_yaml, warn_of_exposed_secrets,
+    directory_or_home, etcd_file, read_cluster, read_cluster_and_yaml, reload_etcd_file_on_hangup,
+    warn_if_secrets_exposed,
 };
-pub use lasting::run_daemon;
 
 use crate::notation::excerpt;
 
@@ -38,18 +39,18 @@ pub const VERSION: &str = git_version!(
     fallback = env!("CARGO_PKG_VERSION")
 );
 
-/// The arguments of this program. Exits if they are wrong, or ask for help or for the manual.
+/// Parses the command line. Exits after a usage error, `--help`, `--version` or `--manual`.
 pub fn arguments<A: Parser>() -> A {
     try_arguments().map_or_else(|error| exit_with(&error), |(arguments, _)| arguments)
 }
 
-/// The arguments of this program, and where each value came from. Exits if they ask for the manual.
+/// Parses the command line, and also returns the matches, which give the source of each value. Exits after `--manual`.
 ///
 /// # Errors
-/// The arguments are wrong, or ask for help or for the version.
+/// The arguments are invalid, or request the help or the version.
 pub fn try_arguments<A: Parser>() -> Result<(A, ArgMatches), clap::Error> {
     let command = manual::with_option(A::command());
-    let arguments = spelt_as_known(&command, without_output_syntax(std::env::args_os()).into_iter());
+    let arguments = normalize_option_spelling(&command, without_output_syntax(std::env::args_os()).into_iter());
     // An empty variable counts as unset. `--manual` excludes all other options, and variables must not count as such.
     let wants_manual = arguments.iter().any(|word| word.to_string_lossy().split('=').next() == Some("--manual"));
     let is_ignored =
@@ -76,7 +77,7 @@ pub fn exit_with(error: &clap::Error) -> ! {
     process::exit(error.exit_code());
 }
 
-/// The text of a usage error, with the value that it quotes shortened and escaped.
+/// Returns the text of a usage error, with the value that it quotes shortened and escaped.
 pub fn usage_message(error: &clap::Error) -> String {
     let mut message = error.render().ansi().to_string();
     for (_, value) in error.context() {
@@ -89,52 +90,56 @@ pub fn usage_message(error: &clap::Error) -> String {
     anstream::adapter::strip_str(&message).to_string().trim_end().to_owned()
 }
 
-/// The subcommand on a command line that may not parse: the first word that names one and is not the value of an option.
-pub fn subcommand_given<A: Parser>() -> Option<String> {
+/// Returns the subcommand of a command line that may be invalid: the first word that names a subcommand and is not the
+/// value of an option.
+pub fn find_subcommand_name<A: Parser>() -> Option<String> {
     let command = A::command();
     let takes_value = |word: &str| {
         let is_word = |option: &&Arg| option.get_long().is_some_and(|long| word.strip_prefix("--") == Some(long));
         command.get_arguments().find(is_word).is_some_and(|option| option.get_action().takes_values())
     };
-    let words = spelt_as_known(&command, std::env::args_os());
+    let words = normalize_option_spelling(&command, std::env::args_os());
     let words: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
     let candidates = || words.windows(2).filter(|pair| command.find_subcommand(&*pair[1]).is_some());
-    // In `--address status`, the value is what is missing.
+    // In `--address status`, assume that the value was forgotten and that `status` is the subcommand.
     let found = candidates().find(|pair| !takes_value(&pair[0])).or_else(|| candidates().next());
     found.map(|pair| pair[1].to_string())
 }
 
-/// What a program of this kind was started with; `None` if it would not have started.
-pub fn understood<A: Parser>(words: Vec<OsString>) -> Option<A> {
+/// Parses the command line of another process. Returns `None` if the arguments are invalid.
+pub fn parse_arguments_of_process<A: Parser>(words: Vec<OsString>) -> Option<A> {
     let words = without_output_syntax(words.into_iter());
-    A::try_parse_from(spelt_as_known(&A::command(), words.into_iter())).ok()
+    A::try_parse_from(normalize_option_spelling(&A::command(), words.into_iter())).ok()
 }
 
-/// The arguments without `--version 4`: with it, scripts chose the syntax of what the Python program sends to ldmsd. Alone,
-/// `--version` prints that of this program.
+/// Removes `--version 4` and `--version 5`, with which existing scripts select the ldmsd syntax of the Python maestro.
+/// A bare `--version` is kept, and prints the version of this program.
 fn without_output_syntax(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let is_syntax = |text: &OsString| text == "4" || text == "5";
-    let mut left: Vec<OsString> = Vec::new();
+    let mut kept: Vec<OsString> = Vec::new();
     for argument in arguments {
-        if is_syntax(&argument) && left.last().is_some_and(|last| last == "--version") {
-            left.pop();
+        if is_syntax(&argument) && kept.last().is_some_and(|last| last == "--version") {
+            kept.pop();
         } else if argument != "--version=4" && argument != "--version=5" {
-            left.push(argument);
+            kept.push(argument);
         }
     }
-    left
+    kept
 }
 
-/// The arguments with every option spelt as `command` spells it: `--log_level` for `--log-level` and the other way
-/// round, since scripts have been written for either.
-fn spelt_as_known(command: &Command, arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
+/// Rewrites each long option to the spelling that `command` defines, such as `--log_level` to `--log-level` or the
+/// reverse. Existing scripts use both spellings.
+fn normalize_option_spelling(command: &Command, arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let commands = command.get_subcommands().chain([command]);
     let known: Vec<&str> = commands.flat_map(Command::get_arguments).filter_map(Arg::get_long).collect();
     let same = |a: &str, b: &str| a.len() == b.len() && a.replace('_', "-") == b.replace('_', "-");
     let mut options_ended = false;
     arguments
         .map(|argument| {
-            let Some(text) = argument.to_str().filter(|_| !options_ended) else { return argument };
+            if options_ended {
+                return argument;
+            }
+            let Some(text) = argument.to_str() else { return argument };
             options_ended = text == "--";
             let Some(option) = text.strip_prefix("--") else { return argument };
             let (name, value) = option.split_at(option.find('=').unwrap_or(option.len()));
@@ -151,22 +156,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scripts_may_choose_the_syntax_that_is_always_used() {
-        let left = |arguments: &[&str]| without_output_syntax(arguments.iter().map(OsString::from));
-        assert_eq!(left(&["m", "--version", "4", "--prefix", "4"]), ["m", "--prefix", "4"]);
-        assert_eq!(left(&["m", "--version=5", "--debug"]), ["m", "--debug"]);
-        assert_eq!(left(&["m", "--version"]), ["m", "--version"]);
+    fn legacy_version_option_is_ignored() {
+        let kept = |arguments: &[&str]| without_output_syntax(arguments.iter().map(OsString::from));
+        assert_eq!(kept(&["m", "--version", "4", "--prefix", "4"]), ["m", "--prefix", "4"]);
+        assert_eq!(kept(&["m", "--version=5", "--debug"]), ["m", "--debug"]);
+        assert_eq!(kept(&["m", "--version"]), ["m", "--version"]);
     }
 
     #[test]
-    fn options_are_known_in_either_spelling() {
+    fn options_accept_hyphens_and_underscores() {
         let command =
             Command::new("test").arg(Arg::new("a").long("ldms_config")).arg(Arg::new("b").long("generate-config-path"));
         let arguments =
             ["--ldms-config", "x_y-z", "--generate_config_path=out_dir", "--other_one", "--", "--ldms-config"];
-        let spelt = spelt_as_known(&command, arguments.iter().map(OsString::from));
+        let normalized = normalize_option_spelling(&command, arguments.iter().map(OsString::from));
         assert_eq!(
-            spelt,
+            normalized,
             ["--ldms_config", "x_y-z", "--generate-config-path=out_dir", "--other_one", "--", "--ldms-config"]
         );
     }

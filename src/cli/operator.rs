@@ -1,9 +1,11 @@
+//! Identifies the user who runs a command, for the history and for drains and pauses.
+
 use nix::unistd::{Uid, User, gethostname, getuid};
 
-/// The user at the terminal, `USER@HOST`: with `sudo`, the one who has called it.
+/// Returns the current user as `USER@HOST`. Under `sudo`, returns the user who invoked `sudo`.
 pub fn operator() -> String {
-    let called_by = std::env::var("SUDO_USER").ok().filter(|_| getuid().is_root());
+    let sudo_user = if getuid().is_root() { std::env::var("SUDO_USER").ok() } else { None };
     let name = |user: Uid| User::from_uid(user).ok().flatten().map_or_else(|| user.to_string(), |user| user.name);
     let host = gethostname().map(|host| host.to_string_lossy().into_owned()).unwrap_or_default();
-    format!("{}@{host}", called_by.unwrap_or_else(|| name(getuid())))
+    format!("{}@{host}", sudo_user.unwrap_or_else(|| name(getuid())))
 }

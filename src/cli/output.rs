@@ -38,7 +38,7 @@ pub(crate) fn line_to_stderr(message: fmt::Arguments<'_>) {
     let _ = write_line(io::stderr(), message);
 }
 
-/// Why a message did not reach standard output, such as a full disk. A closed pipe is not a failure.
+/// Returns the first error in writing to standard output, such as a full disk. A closed pipe is not an error.
 pub(crate) fn stdout_failure() -> Option<&'static io::Error> {
     STDOUT_FAILURE.get()
 }

@@ -4,22 +4,22 @@ use std::env;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-/// The directory for the state of maestro: the `named` one, else that of the systemd service, else that of the user.
-/// `None` if the user has no home directory either.
+/// Returns the state directory: `named` if given, otherwise that of the systemd service, otherwise that of the user.
+/// Returns `None` if none is set and the user has no home directory.
 pub fn state_directory(named: Option<PathBuf>) -> Option<PathBuf> {
-    let of_service = env::var_os("STATE_DIRECTORY");
-    let of_user = env::var_os("XDG_STATE_HOME");
-    named.or_else(|| choose(of_service.as_deref(), of_user.as_deref(), env::home_dir().as_deref()))
+    let service_paths = env::var_os("STATE_DIRECTORY");
+    let xdg_state_home = env::var_os("XDG_STATE_HOME");
+    named.or_else(|| choose(service_paths.as_deref(), xdg_state_home.as_deref(), env::home_dir().as_deref()))
 }
 
-fn choose(of_service: Option<&OsStr>, of_user: Option<&OsStr>, home: Option<&Path>) -> Option<PathBuf> {
+fn choose(service_paths: Option<&OsStr>, xdg_state_home: Option<&OsStr>, home: Option<&Path>) -> Option<PathBuf> {
     // A service may have several directories, separated by colons.
-    let first = of_service.and_then(|paths| env::split_paths(paths).next());
-    // Relative paths in these variables do not count.
+    let first = service_paths.and_then(|paths| env::split_paths(paths).next());
+    // Relative paths in these variables are ignored.
     let usable = |path: &PathBuf| path.is_absolute();
     first.filter(usable).or_else(|| {
-        let of_user = of_user.map(PathBuf::from).filter(usable);
-        Some(of_user.or_else(|| Some(home?.join(".local/state")))?.join("maestro"))
+        let xdg_state_home = xdg_state_home.map(PathBuf::from).filter(usable);
+        Some(xdg_state_home.or_else(|| Some(home?.join(".local/state")))?.join("maestro"))
     })
 }
 
@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_directory_of_the_service_comes_before_that_of_the_user() {
+    fn service_directory_takes_precedence_over_user_directory() {
         let chosen = |service: Option<&str>, user: Option<&str>, home: Option<&str>| {
             choose(service.map(OsStr::new), user.map(OsStr::new), home.map(Path::new))
                 .map(|path| path.display().to_string())

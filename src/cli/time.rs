@@ -35,7 +35,7 @@ static POINT_IN_TIME: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
-/// Why a time on the command line is refused.
+/// The reason why a time on the command line is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TimeError {
     #[error("expected a duration with a unit, such as `30m`, `2h` or `7d`, or in Slurm's format, such as `7-00:00:00`")]
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_past_time_is_a_duration_or_a_point_in_time_with_its_zone() {
+    fn past_time_accepts_durations_and_timestamps_with_zones() {
         for (text, expected) in [
             ("90m", 1.5),
             ("2H", 2.0),
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_past_time_with_an_unknown_zone_or_two_meanings_is_refused() {
+    fn past_time_rejects_unknown_zones_and_ambiguous_input() {
         for (text, expected) in [
             ("soon", TimeError::NotATime),
             ("8", TimeError::NotATime),
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_left_is_a_duration_with_units_or_in_slurms_form_or_an_end() {
+    fn time_left_accepts_units_slurm_format_and_end_times() {
         for (text, expected) in [
             ("30m", 0.5),
             ("30Min", 0.5),
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_left_that_is_ambiguous_or_out_of_range_is_refused() {
+    fn time_left_rejects_ambiguous_and_out_of_range_input() {
         for (text, expected) in [
             ("30M", TimeError::AmbiguousUnit),
             ("1h30M", TimeError::AmbiguousUnit),

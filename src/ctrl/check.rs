@@ -8,10 +8,10 @@ use crate::desired::startup::wrong_options;
 use crate::notation::hostlist;
 use crate::notation::words::many;
 
-/// Reads the YAML of a cluster and says what it holds; warnings go to standard error.
+/// Validates a cluster YAML file and prints a summary. Warnings go to standard error.
 ///
 /// # Errors
-/// The file cannot be read, or has errors. The text lists all of them, each with its place.
+/// The file cannot be read or is invalid. The message lists each error with its line and column.
 pub fn check(selection: &Selection) -> anyhow::Result<()> {
     let ldms_config = selection.yaml()?;
     let cluster = cli::read_cluster(ldms_config)?;
@@ -22,12 +22,12 @@ pub fn check(selection: &Selection) -> anyhow::Result<()> {
             hostlist::fold(&daemons)
         );
     }
-    outln!("{} is valid: {}", ldms_config.display(), size(&cluster));
+    outln!("{} is valid: {}", ldms_config.display(), describe_size(&cluster));
     Ok(())
 }
 
-/// `12 daemons, including 4 aggregators in 2 groups`
-pub(super) fn size(cluster: &Cluster) -> String {
+/// Returns a summary such as `12 daemons, including 4 aggregators in 2 groups`.
+pub(super) fn describe_size(cluster: &Cluster) -> String {
     let aggregators: usize = cluster.groups.values().map(|group| group.aggregators.len()).sum();
     let daemons = many(cluster.daemons.len(), "daemon");
     if aggregators == 0 {

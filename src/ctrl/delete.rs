@@ -8,8 +8,8 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Selection;
-use super::check::size;
-use super::history::told;
+use super::check::describe_size;
+use super::history::describe_origin;
 use super::printing::print;
 use super::target::{self, EtcdTarget};
 use crate::cli::output::outln;
@@ -32,11 +32,11 @@ pub struct DeleteArguments {
     force: bool,
 }
 
-/// Deletes a cluster from etcd, with its history and all that maestro has noted of it, after showing what it is. Its
-/// daemons are left as they are.
+/// Shows a summary of a cluster, and then deletes its configuration, history and runtime state from etcd. The daemons
+/// are not changed.
 ///
 /// # Errors
-/// There is no such cluster, a maestro runs it, or nobody is there to be asked.
+/// The cluster does not exist, maestro is running it, or confirmation is required and there is no terminal.
 pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyhow::Result<ExitCode> {
     let mut selection = selection.clone();
     match (&arguments.name, &selection.prefix) {
@@ -50,26 +50,26 @@ pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyho
         }
         (None, _) => {}
     }
-    let EtcdTarget { store, prefix, .. } = target::for_discarding(&selection).await?;
-    outln!("{prefix}: {}", what_is_there(&store, &prefix).await?);
+    let EtcdTarget { store, prefix, .. } = target::for_rollback_or_delete(&selection).await?;
+    outln!("{prefix}: {}", describe_stored(&store, &prefix).await?);
     if let Some(newest) = store.editions(&prefix).await?.first() {
-        outln!("loaded {}", told(&newest.origin));
+        outln!("loaded {}", describe_origin(&newest.origin));
     }
     let hosts: NameSet = store.instances(&prefix).await?.into_iter().map(|instance| instance.host).collect();
-    match hosts.is_empty() {
-        true => outln!("no maestro instance is running this cluster"),
-        false if arguments.force => {
-            outln!(
-                "maestro is running this cluster on {}, and will continue from its local copy, even after a restart",
-                hosts.folded()
-            );
-        }
-        false => bail!(
+    if hosts.is_empty() {
+        outln!("no maestro instance is running this cluster");
+    } else if arguments.force {
+        outln!(
+            "maestro is running this cluster on {}, and will continue from its local copy, even after a restart",
+            hosts.folded()
+        );
+    } else {
+        bail!(
             "maestro is running this cluster on {}, so nothing was deleted. Stop maestro first, or add --force",
             hosts.folded()
-        ),
+        );
     }
-    if !arguments.yes && !is_meant(&prefix)? {
+    if !arguments.yes && !confirm_deletion(&prefix)? {
         outln!("nothing was deleted");
         return Ok(ExitCode::FAILURE);
     }
@@ -78,11 +78,11 @@ pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyho
     Ok(ExitCode::SUCCESS)
 }
 
-/// A description of what etcd has of a cluster, even if that is of no use.
-async fn what_is_there(store: &EtcdStore, prefix: &str) -> anyhow::Result<String> {
+/// Describes the configuration that etcd stores under `prefix`, even if it is unreadable or incomplete.
+async fn describe_stored(store: &EtcdStore, prefix: &str) -> anyhow::Result<String> {
     match store.load(prefix).await {
         Ok(Some(snapshot)) => Ok(match layout::read(&snapshot.tree) {
-            Ok(cluster) => size(&cluster),
+            Ok(cluster) => describe_size(&cluster),
             Err(error) => format!("unreadable configuration ({error})"),
         }),
         Ok(None) => match store.clusters().await.unwrap_or_default().as_slice() {
@@ -94,8 +94,8 @@ async fn what_is_there(store: &EtcdStore, prefix: &str) -> anyhow::Result<String
     }
 }
 
-/// Asks the operator at the terminal.
-fn is_meant(prefix: &str) -> anyhow::Result<bool> {
+/// Prompts for confirmation at the terminal, and returns whether the user has agreed.
+fn confirm_deletion(prefix: &str) -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
         bail!("cannot ask for confirmation without a terminal, so nothing was deleted. Add --yes to confirm");
     }

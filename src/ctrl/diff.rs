@@ -7,7 +7,7 @@ use anstyle::{AnsiColor, Style};
 use serde::Serialize;
 
 use super::Selection;
-use super::load::{LOAD_ALL, objection};
+use super::load::{LARGE_REMOVAL_ADVICE, large_removal_message};
 use super::printing::{Bar, json, print};
 use super::target::{self, EtcdTarget, FileTarget, Target};
 use crate::cli;
@@ -33,14 +33,14 @@ pub struct DiffOptions {
 }
 
 /// The configuration that a load would replace.
-struct InForce {
+struct ActiveConfiguration {
     /// The name of the cluster in etcd, or the path of its file.
     cluster: String,
     tree: Tree,
-    /// Who collects what now, as far as the running maestro tells; `None` if none runs.
+    /// The current placement by group. Empty if maestro does not respond, and `None` if no maestro is running.
     running: Option<BTreeMap<Name, Situation>>,
-    /// The way out if much is to be removed; `None` where nobody objects to that.
-    cure: Option<&'static str>,
+    /// The advice on how to confirm a large removal. `None` if the safeguard against large removals does not apply.
+    advice: Option<&'static str>,
 }
 
 /// The result of a comparison, which `--json` prints.
@@ -81,66 +81,67 @@ enum KeyEdit {
     Removed { old: String },
 }
 
-/// Prints on standard output what loading the YAML would do to the daemons of the cluster that it is for, and on
-/// standard error how many keys it would change. Writes nothing.
+/// Prints the effect of loading the YAML file on the daemons to standard output, and the number of changed keys to
+/// standard error. Changes nothing.
 ///
 /// # Errors
-/// The YAML cannot be read or has errors; it is not clear which cluster in etcd it is for; etcd cannot be read, or
-/// holds half a configuration; a maestro without etcd runs, and the configuration that it keeps cannot be read.
+/// - The YAML file cannot be read or is invalid, or its cluster in etcd is ambiguous.
+/// - etcd cannot be read, or holds an incomplete configuration.
+/// - maestro runs without etcd, and its copy of the configuration cannot be read.
 pub async fn diff(selection: &Selection, options: DiffOptions) -> anyhow::Result<ExitCode> {
     let cluster = cli::read_cluster(selection.yaml()?)?;
-    let in_force = match Bar::new().shown_if_it_lasts(target::for_comparing(selection, &cluster)).await? {
-        Target::Etcd(target) => in_etcd(&target).await?,
+    let active = match Bar::new().show_if_slow(target::for_comparing(selection, &cluster)).await? {
+        Target::Etcd(target) => read_active(&target).await?,
         Target::File(FileTarget { name, tree, maestro, .. }) => {
-            let running = Some(maestro.ask("/placement").await.unwrap_or_default());
-            let cure = Some("wait until maestro reports the change as held back, and then send maestro SIGHUP");
-            InForce { cluster: name, tree, running, cure }
+            let running = Some(maestro.query("/placement").await.unwrap_or_default());
+            let advice = Some("wait until maestro reports the change as held back, and then send maestro SIGHUP");
+            ActiveConfiguration { cluster: name, tree, running, advice }
         }
     };
-    tell(&in_force, &cluster, options)
+    print_report(&active, &cluster, options)
 }
 
-/// Prints the same of a former configuration that takes the place of what etcd holds as `prefix`.
+/// Like [`diff`], but for a rollback of `target` to the earlier configuration `cluster`.
 ///
 /// # Errors
-/// etcd cannot be read, or holds half a configuration.
+/// etcd cannot be read, or holds an incomplete configuration.
 pub(super) async fn diff_in_etcd(
     target: &EtcdTarget,
     cluster: &Cluster,
     options: DiffOptions,
 ) -> anyhow::Result<ExitCode> {
-    let in_force = InForce { cure: None, ..in_etcd(target).await? };
-    tell(&in_force, cluster, options)
+    let active = ActiveConfiguration { advice: None, ..read_active(target).await? };
+    print_report(&active, cluster, options)
 }
 
-fn tell(in_force: &InForce, cluster: &Cluster, options: DiffOptions) -> anyhow::Result<ExitCode> {
-    let report = compare(in_force, cluster, options.verbose);
+fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOptions) -> anyhow::Result<ExitCode> {
+    let report = compare(active, cluster, options.verbose);
     print(&if options.json { json(&report)? } else { styled(report.lines()) })?;
     let name = &report.cluster;
     let KeyCounts { changed, added, removed } = report.keys;
     errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", many(changed, "key"));
-    if let (Some(removal), Some(cure)) = (&report.large_removal, in_force.cure) {
-        errln!("{name}: {}", objection(removal, DEFAULT_MAX_REMOVED, cure));
+    if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
+        errln!("{name}: {}", large_removal_message(removal, DEFAULT_MAX_REMOVED, advice));
     }
     Ok(if report.has_changes && options.exit_code { ExitCode::from(WOULD_CHANGE) } else { ExitCode::SUCCESS })
 }
 
-async fn in_etcd(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<InForce> {
-    let snapshot = Bar::new().shown_if_it_lasts(store.load(prefix)).await?;
+async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<ActiveConfiguration> {
+    let snapshot = Bar::new().show_if_slow(store.load(prefix)).await?;
     if snapshot.is_none() {
         errln!("cluster `{prefix}` is not in etcd yet, so a load would add everything");
     }
     let tree = snapshot.map(|snapshot| Tree::clone(&snapshot.tree)).unwrap_or_default();
     let is_running = store.instances(prefix).await.is_ok_and(|instances| !instances.is_empty());
-    let running = if is_running { Some(maestro.ask("/placement").await.unwrap_or_default()) } else { None };
-    Ok(InForce { cluster: prefix.clone(), tree, running, cure: Some(LOAD_ALL) })
+    let running = if is_running { Some(maestro.query("/placement").await.unwrap_or_default()) } else { None };
+    Ok(ActiveConfiguration { cluster: prefix.clone(), tree, running, advice: Some(LARGE_REMOVAL_ADVICE) })
 }
 
-fn compare(in_force: &InForce, cluster: &Cluster, lists_keys: bool) -> Report {
+fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) -> Report {
     let new = layout::write(cluster);
-    let difference = Difference::between(&in_force.tree, &new);
+    let difference = Difference::between(&active.tree, &new);
     let mut report = Report {
-        cluster: in_force.cluster.clone(),
+        cluster: active.cluster.clone(),
         has_changes: !difference.is_empty(),
         changes: Some(Vec::new()),
         large_removal: None,
@@ -154,12 +155,12 @@ fn compare(in_force: &InForce, cluster: &Cluster, lists_keys: bool) -> Report {
     if !report.has_changes {
         return report;
     }
-    // Both are read from their keys, so that they differ in nothing that the keys do not tell.
-    match (layout::read(&in_force.tree), layout::read(&new)) {
+    // Parse both configurations from their keys, so that only differences that etcd would store are reported.
+    match (layout::read(&active.tree), layout::read(&new)) {
         (Ok(before), Ok(after)) => {
             let removal = Removal::between(&before, cluster);
-            report.large_removal = (in_force.cure.is_some() && removal.exceeds(DEFAULT_MAX_REMOVED)).then_some(removal);
-            report.changes = Some(predict_changes(before, after, in_force.running.as_ref()));
+            report.large_removal = (active.advice.is_some() && removal.exceeds(DEFAULT_MAX_REMOVED)).then_some(removal);
+            report.changes = Some(predict_changes(before, after, active.running.as_ref()));
         }
         (Err(error), _) | (_, Err(error)) => {
             errln!("the effect on the daemons is unknown, because the active configuration cannot be read: {error}");
@@ -170,7 +171,7 @@ fn compare(in_force: &InForce, cluster: &Cluster, lists_keys: bool) -> Report {
 }
 
 impl Report {
-    /// The text form: a line for each change on the daemons, and then for each listed key.
+    /// Returns the text output: a line for each change on the daemons, and then for each listed key.
     fn lines(&self) -> Vec<(Style, String)> {
         let changes = self.changes.iter().flatten();
         let mut lines: Vec<_> = changes.map(|change| (style(change.loss), change.to_string())).collect();
@@ -190,18 +191,21 @@ fn style(loss: Loss) -> Style {
     }
 }
 
-/// The lines, each in its style.
+/// Joins the lines, each with the escape codes of its style.
 fn styled(lines: Vec<(Style, String)>) -> String {
     lines.into_iter().map(|(style, line)| format!("{style}{}{style:#}\n", printable(&line))).collect()
 }
 
-/// The keys that differ, in counting order.
+/// Returns the keys that differ, in natural sort order.
 fn key_changes(difference: &Difference<'_>) -> Vec<KeyChange> {
-    let removed = difference.removed.iter().map(|&(key, old)| (key, KeyEdit::Removed { old: shown(key, old) }));
+    let removed = difference.removed.iter().map(|&(key, old)| (key, KeyEdit::Removed { old: display_value(key, old) }));
     let changed = difference.changed.iter().map(|change| {
-        (change.key, KeyEdit::Changed { old: shown(change.key, change.old), new: shown(change.key, change.new) })
+        (
+            change.key,
+            KeyEdit::Changed { old: display_value(change.key, change.old), new: display_value(change.key, change.new) },
+        )
     });
-    let added = difference.added.iter().map(|&(key, new)| (key, KeyEdit::Added { new: shown(key, new) }));
+    let added = difference.added.iter().map(|&(key, new)| (key, KeyEdit::Added { new: display_value(key, new) }));
     let mut keys: Vec<_> = removed.chain(changed).chain(added).collect();
     keys.sort_by_cached_key(|(key, _)| Name::from(*key));
     keys.into_iter().map(|(key, edit)| KeyChange { key: key.to_owned(), edit }).collect()
@@ -219,8 +223,8 @@ impl KeyChange {
     }
 }
 
-/// The text of a key as it may be shown: on one line, without secrets.
-fn shown(key: &str, text: &str) -> String {
+/// Returns the value of a key for display: on one line, and with secrets hidden.
+fn display_value(key: &str, text: &str) -> String {
     if holds_secret(key) && !text.is_empty() {
         HIDDEN.to_owned()
     } else {
@@ -230,8 +234,8 @@ fn shown(key: &str, text: &str) -> String {
 
 fn holds_secret(key: &str) -> bool {
     let steps: Vec<&str> = key.split('/').collect();
-    // A section and an object come before the step `auth`: `daemons/auth/addr` is the address of a daemon with an odd
-    // name.
+    // `auth` must follow a section and an object name. `daemons/auth/addr` is only the address of a daemon that is
+    // named `auth`.
     let is_secret_option = match steps[..] {
         [_, _, .., "auth", option] | [_, _, .., "auth", "conf", option] => is_secret_of_auth(option),
         _ => false,
@@ -253,11 +257,16 @@ mod tests {
         spec::sound(&yaml.replace("NETWORK", "127.1.1"))
     }
 
-    fn active() -> InForce {
-        InForce { cluster: "orion".into(), tree: layout::write(&read(YAML)), running: None, cure: Some(LOAD_ALL) }
+    fn active() -> ActiveConfiguration {
+        ActiveConfiguration {
+            cluster: "orion".into(),
+            tree: layout::write(&read(YAML)),
+            running: None,
+            advice: Some(LARGE_REMOVAL_ADVICE),
+        }
     }
 
-    fn report(active: &InForce, yaml: &str, lists_keys: bool) -> Value {
+    fn report(active: &ActiveConfiguration, yaml: &str, lists_keys: bool) -> Value {
         serde_json::to_value(compare(active, &read(yaml), lists_keys)).unwrap()
     }
 
@@ -308,12 +317,12 @@ mod tests {
             "storage_policies": { "removed": 0, "total": 2 },
         });
         assert_eq!(report(&active(), &mistyped, false)["large_removal"], removal);
-        let rollback = InForce { cure: None, ..active() };
+        let rollback = ActiveConfiguration { advice: None, ..active() };
         assert_eq!(report(&rollback, &mistyped, false)["large_removal"], Value::Null);
     }
 
     #[test]
-    fn each_key_is_a_line_in_counting_order_without_secrets() {
+    fn key_changes_are_sorted_naturally_and_hide_secrets() {
         let tree = |entries: &[(&str, &str)]| -> Tree {
             entries.iter().map(|(key, text)| ((*key).to_owned(), (*text).to_owned())).collect()
         };
@@ -334,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_hidden_and_a_text_stays_on_its_line() {
+    fn values_hide_secrets_and_stay_on_one_line() {
         for (key, text, expected) in [
             ("daemons/a/endpoints/e/auth/name", "munge", "munge"),
             ("daemons/a/endpoints/e/auth/plugin", "ovis", "ovis"),
@@ -351,7 +360,7 @@ mod tests {
             ("plugins/p/config/000000", "a\nb\u{1b}[31m", "a\\nb\\u{1b}[31m"),
             ("plugins/mém/name", "mém  info", "mém  info"),
         ] {
-            assert_eq!(shown(key, text), expected, "{key}");
+            assert_eq!(display_value(key, text), expected, "{key}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Shows what has happened in a cluster, and why.
+//! `events`: shows the event log of a cluster, from the running maestro or, as a fallback, from etcd.
 
 use std::collections::HashSet;
 use std::process::ExitCode;
@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::Selection;
 use super::finder::Finder;
-use super::name_query::ask_about;
+use super::name_query::query_by_names;
 use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
 use crate::cli::time::parse_time_ago;
@@ -19,9 +19,10 @@ use crate::notation::printable::printable_lines;
 use crate::notation::words::many;
 use crate::runtime::{read_event_log, read_from_etcd};
 
-/// With `--follow`, how often maestro is asked, and for how long a time.
-const LOOKED_EVERY: Duration = Duration::from_secs(1);
-const LOOKED_BACK: Duration = Duration::from_mins(1);
+/// How often `--follow` polls maestro.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How far back each poll of `--follow` reaches.
+const POLL_WINDOW: Duration = Duration::from_mins(1);
 
 /// The arguments of `maestro_ctrl events`.
 #[derive(Debug, Clone, Args)]
@@ -57,21 +58,21 @@ pub struct EventsArguments {
     json: bool,
 }
 
-/// Shows what has happened in a cluster, the newest last.
+/// Prints the events of a cluster, oldest first.
 ///
 /// # Errors
-/// Neither a maestro nor etcd tells, or the cluster has nothing of a name.
+/// Neither maestro nor etcd provides the events, or a name is not in the cluster.
 pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyhow::Result<ExitCode> {
     let maestro = &selection.finder();
-    // Of what has happened already, only what was asked for is shown.
+    // `--follow` must not print past events that `--since` excludes, so mark them as seen.
     let mut seen = if arguments.follow {
-        ask(maestro, LOOKED_BACK, &arguments.names).await.unwrap_or_default()
+        query(maestro, POLL_WINDOW, &arguments.names).await.unwrap_or_default()
     } else {
         Vec::new()
     };
-    let mut events = match ask(maestro, arguments.since, &arguments.names).await {
+    let mut events = match query(maestro, arguments.since, &arguments.names).await {
         Err(error) if !matches!(error.downcast_ref(), Some(AskError::Refused(_))) => {
-            let events = match read(maestro, arguments).await {
+            let events = match read_saved_events(maestro, arguments).await {
                 Ok(events) => events,
                 Err(unknown) if unknown.is::<UnknownNames>() => return Err(unknown),
                 Err(other) => return Err(other.context(format!("{error:#}\ncannot read the events from etcd either"))),
@@ -96,29 +97,31 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
         print(&json(&events)?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let lines = |events: &[LoggedEvent]| events.iter().map(|event| shown(event, &utc(event.at_ms))).collect::<String>();
+    let lines =
+        |events: &[LoggedEvent]| events.iter().map(|event| format_event(event, &utc(event.at_ms))).collect::<String>();
     if events.is_empty() && !arguments.follow {
         outln!(
             "no matching events in the last {}",
             humantime::format_duration(Duration::from_secs(arguments.since.as_secs()))
         );
     }
-    let mut is_read = print(&lines(&events))?;
+    let mut is_pipe_open = print(&lines(&events))?;
     seen.append(&mut events);
-    let mut silence = String::new();
-    while arguments.follow && is_read {
-        tokio::time::sleep(LOOKED_EVERY).await;
-        match ask(maestro, LOOKED_BACK, &arguments.names).await {
+    let mut last_error = String::new();
+    while arguments.follow && is_pipe_open {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        match query(maestro, POLL_WINDOW, &arguments.names).await {
             Ok(recent) => {
                 let is_new = |event: &&LoggedEvent| is_shown(event) && !seen.contains(event);
                 let new: Vec<LoggedEvent> = recent.iter().filter(is_new).cloned().collect();
-                is_read = new.is_empty() || print(&lines(&new))?;
-                (seen, silence) = (recent, String::new());
+                is_pipe_open = new.is_empty() || print(&lines(&new))?;
+                seen = recent;
+                last_error.clear();
             }
-            // It may be back soon.
-            Err(error) if error.to_string() != silence => {
-                silence = error.to_string();
-                errln!("{silence}");
+            // Keep polling, because maestro may be back soon. Print the error only when it changes.
+            Err(error) if error.to_string() != last_error => {
+                last_error = error.to_string();
+                errln!("{last_error}");
             }
             Err(_) => {}
         }
@@ -126,30 +129,30 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     Ok(ExitCode::SUCCESS)
 }
 
-/// Asks the running maestro what has happened within `since`; with `names`, only what concerns these.
-pub(super) async fn ask(maestro: &Finder, since: Duration, names: &[String]) -> anyhow::Result<Vec<LoggedEvent>> {
+/// Queries maestro for the events of the last `since`, oldest first. Non-empty `names` filter the events.
+pub(super) async fn query(maestro: &Finder, since: Duration, names: &[String]) -> anyhow::Result<Vec<LoggedEvent>> {
     let mut events: Vec<LoggedEvent> =
-        ask_about(maestro, &format!("/events?since_s={}", since.as_secs()), names).await?;
+        query_by_names(maestro, &format!("/events?since_s={}", since.as_secs()), names).await?;
     events.sort_by_key(|event| event.at_ms);
     let mut seen = HashSet::new();
     events.retain(|event| seen.insert((event.at_ms, event.text.clone())));
     Ok(events)
 }
 
-/// Reads what the instances of maestro have noted in etcd.
-async fn read(maestro: &Finder, arguments: &EventsArguments) -> anyhow::Result<Vec<LoggedEvent>> {
+/// Reads the events that the maestro instances have saved in etcd.
+async fn read_saved_events(maestro: &Finder, arguments: &EventsArguments) -> anyhow::Result<Vec<LoggedEvent>> {
     let store = maestro.store()?;
     let prefix = maestro.prefix.clone();
-    let asked = match arguments.names.as_slice() {
+    let filter = match arguments.names.as_slice() {
         [] => None,
         names => Some(Asked::of(&read_from_etcd(&store, prefix.clone()).await?.1, names)?),
     };
     let events = read_event_log(&store, prefix).await?;
-    Ok(select(events, arguments.since, asked.as_ref()))
+    Ok(select(events, arguments.since, filter.as_ref()))
 }
 
-/// An event as an operator reads it: its line, and below it who is concerned.
-pub(super) fn shown(event: &LoggedEvent, time: &str) -> String {
+/// Formats an event: its message and code, followed by the affected daemons and any lost samples.
+pub(super) fn format_event(event: &LoggedEvent, time: &str) -> String {
     let mark = if event.is_warning { '!' } else { ' ' };
     let margin = format!("\n{:width$}", "", width = time.chars().count() + 3);
     let mut lines = vec![format!("{time} {mark} {}{}", event.text.replace('\n', &margin), code_suffix(event))];
@@ -188,16 +191,16 @@ mod tests {
     use crate::notation::{Name, NameSet};
 
     #[test]
-    fn the_first_line_ends_with_the_code() {
+    fn first_line_ends_with_the_code() {
         let code = Code::lookup("SAMPLER_DOWN").unwrap();
         let down = LoggedEvent { code, ..LoggedEvent::told(true, "text".into()) };
-        assert_eq!(shown(&down, "10:00"), "10:00 ! text [SAMPLER_DOWN]\n");
+        assert_eq!(format_event(&down, "10:00"), "10:00 ! text [SAMPLER_DOWN]\n");
         let up = LoggedEvent { is_warning: false, is_resolved: true, ..down };
-        assert_eq!(shown(&up, "10:00"), "10:00   text [SAMPLER_DOWN resolved]\n");
+        assert_eq!(format_event(&up, "10:00"), "10:00   text [SAMPLER_DOWN resolved]\n");
     }
 
     #[test]
-    fn an_event_tells_who_is_concerned() {
+    fn event_lists_the_affected_daemons() {
         let names = |prefix: &str, numbers: std::ops::RangeInclusive<u32>| {
             numbers.map(|number| Name::from(format!("{prefix}-{number}"))).collect::<NameSet>()
         };
@@ -206,14 +209,14 @@ mod tests {
             ..LoggedEvent::told(true, "aggregator agg-2 connection lost".into())
         };
         let text = "10:00:00 ! aggregator agg-2 connection lost\n             agg-2 -> agg-1: node-[4-6]\n";
-        assert_eq!(shown(&lost, "10:00:00"), text);
+        assert_eq!(format_event(&lost, "10:00:00"), text);
         let many =
             LoggedEvent { daemons: names("node", 1..=5_000), ..LoggedEvent::told(false, "node-1 answers now".into()) };
-        assert_eq!(shown(&many, "10:00:00"), "10:00:00   node-1 answers now\n             node-[1-5000]\n");
+        assert_eq!(format_event(&many, "10:00:00"), "10:00:00   node-1 answers now\n             node-[1-5000]\n");
         let gap = Gap { samples: 9, from_ms: 5_000, until_ms: 9_000, samplers: names("node", 1..=3) };
         let over = LoggedEvent { gap: Some(Box::new(gap)), ..LoggedEvent::told(false, "collected again".into()) };
         let text = "10:00:00   collected again\n             lost: about 9 samples from node-[1-3], between \
                     1970-01-01T00:00:05Z and 1970-01-01T00:00:09Z\n";
-        assert_eq!(shown(&over, "10:00:00"), text);
+        assert_eq!(format_event(&over, "10:00:00"), text);
     }
 }

@@ -1,5 +1,5 @@
-//! What `drain`, `undrain`, `pause` and `resume` share: they change the stored entries of some daemons, and then wait
-//! until the running maestro shows the change.
+//! Shared code of `drain`, `undrain`, `pause` and `resume`. Drains and pauses are both called exemptions. Each command
+//! updates the stored exemptions, and then waits until the running maestro shows the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -27,15 +27,15 @@ use crate::store::{ExemptionChanges, StateKind, UnreadableFile};
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// The most characters of names in one entry of the history.
+/// The maximum length of the names in one history entry, in characters.
 const HISTORY_NAMES_WIDTH: usize = 10_000;
 
-/// Hostlists that take more memory than this are not expanded to look for departed daemons.
+/// Hostlists that need more memory than this are not expanded to search for daemons that have left the configuration.
 const MAX_EXPANDED_BYTES: usize = 16 << 20;
 
 /// The entries of one kind that were in effect before a command, and what the command has changed.
 #[derive(Debug, Default)]
-pub(super) struct Changed {
+pub(super) struct ExemptionUpdate {
     pub(super) before: ExemptionMap,
     pub(super) changes: ExemptionChanges,
 }
@@ -48,13 +48,13 @@ impl ExemptionTarget {
         Ok(target)
     }
 
-    /// The drains or the pauses that are in effect.
+    /// Returns the drains or the pauses that have not expired.
     pub(super) async fn entries(&self, kind: StateKind) -> anyhow::Result<ExemptionMap> {
         let stored = self.store.read(kind).await.map_err(with_advice)?;
         Ok(in_effect(&stored))
     }
 
-    /// The daemons that these hostlists of daemons, producers or hosts stand for.
+    /// Resolves hostlists of daemon, producer or host names to daemons.
     pub(super) async fn daemons(&self, hostlists: &[String]) -> anyhow::Result<BTreeSet<Name>> {
         let mut words = hostlists.to_vec();
         // One hostlist costs one pass over the cluster. Only an IPv6 address cannot be part of a hostlist.
@@ -90,19 +90,20 @@ impl ExemptionTarget {
         }
     }
 
-    /// Atomically applies the changes that `decide` derives from the entries in effect, and waits until maestro shows them.
+    /// Atomically applies the changes that `decide` derives from the active entries, and waits until maestro shows
+    /// them.
     ///
     /// # Errors
-    /// The error of `decide`; the store cannot be changed; or maestro is running and does not apply the change.
+    /// `decide` fails, the store cannot be written, or maestro is running and does not apply the change.
     pub(super) async fn change(
         &self,
         kind: StateKind,
         mut decide: impl FnMut(&ExemptionMap) -> anyhow::Result<ExemptionChanges>,
-    ) -> anyhow::Result<Changed> {
-        let mut changed = Changed::default();
+    ) -> anyhow::Result<ExemptionUpdate> {
+        let mut changed = ExemptionUpdate::default();
         let update = self.store.update(kind, |stored| {
             let mut before = in_effect(stored);
-            // An earlier attempt may have been written in part, or whole with its reply lost.
+            // An earlier attempt may have been written partly, or completely with its reply lost.
             for (name, attempted) in &changed.changes {
                 if before.get(name) == attempted.as_ref() {
                     before.remove(name);
@@ -112,7 +113,7 @@ impl ExemptionTarget {
             let mut changes = decide(&before)?;
             changes.retain(|name, entry| before.get(name) != entry.as_ref());
             let command = (!changes.is_empty()).then(|| history_entry(kind, &changes));
-            changed = Changed { before, changes: changes.clone() };
+            changed = ExemptionUpdate { before, changes: changes.clone() };
             // Whether an aggregator may be drained depends on the drains of its group.
             let mut aggregators = self.cluster.groups.values().flat_map(|group| &group.aggregators);
             let depends_on_others = aggregators.any(|name| changes.contains_key(name));
@@ -131,9 +132,9 @@ impl ExemptionTarget {
         loop {
             let is_last_attempt = Instant::now() >= deadline;
             let status: Status = match maestro.find("/status").await {
-                Ok(answer) => {
-                    maestro = maestro.at(answer.address);
-                    answer.said
+                Ok(response) => {
+                    maestro = maestro.at(response.address);
+                    response.body
                 }
                 // A spare instance without etcd may have a state directory of its own.
                 Err(error) if self.is_in_files() && matches!(error.downcast_ref(), Some(AskError::Waiting { .. })) => {
@@ -144,7 +145,7 @@ impl ExemptionTarget {
                     return Ok(());
                 }
             };
-            let mut missing = self.not_shown(&status, kind, changes);
+            let mut missing = self.unconfirmed(&status, kind, changes);
             if is_last_attempt {
                 // Another command, or the return of a sampler, may have undone the change since.
                 let stored = self.entries(kind).await?;
@@ -171,8 +172,8 @@ impl ExemptionTarget {
         matches!(self.store, ExemptionStore::Files { .. })
     }
 
-    /// The daemons whose change the status should show, and does not.
-    fn not_shown(&self, status: &Status, kind: StateKind, changes: &ExemptionChanges) -> NameSet {
+    /// Returns the daemons whose change is not yet visible in `status`.
+    fn unconfirmed(&self, status: &Status, kind: StateKind, changes: &ExemptionChanges) -> NameSet {
         let listed = if kind == StateKind::Paused { &status.paused } else { &status.out_of_service };
         let mut shown: BTreeSet<&Name> = listed.iter().flat_map(|entry| &entry.daemons).collect();
         // An aggregator that is drained for another reason does not show whether a command has drained it as well.
@@ -196,9 +197,9 @@ impl ExemptionTarget {
     }
 }
 
-impl Changed {
-    /// A line for each existing entry of `names` that the command has left unchanged and that ends automatically.
-    pub(super) fn remaining_ends(&self, names: &NameSet) -> Vec<String> {
+impl ExemptionUpdate {
+    /// Returns a line for each existing entry of `names` that the command has left unchanged and that expires.
+    pub(super) fn describe_unchanged_expiries(&self, names: &NameSet) -> Vec<String> {
         let unchanged = names.iter().filter(|name| !self.changes.contains_key(*name));
         let entries = unchanged.filter_map(|name| Some((self.before.get(name)?, name)));
         let ending = entries.filter(|(entry, _)| entry.until_ms.is_some() || entry.until_up);
@@ -207,16 +208,16 @@ impl Changed {
         grouped(ending).into_iter().map(line).collect()
     }
 
-    /// The daemons among `names` that had an entry without an end, and still have one.
-    pub(super) fn still_endless(&self, names: &NameSet) -> NameSet {
-        let is_endless = |name: &&Name| {
+    /// Returns the daemons among `names` that had an entry without an end, and still have one.
+    pub(super) fn still_indefinite(&self, names: &NameSet) -> NameSet {
+        let is_indefinite = |name: &&Name| {
             let entry = self.changes.get(*name).map_or(self.before.get(*name), Option::as_ref);
             entry.is_some_and(|entry| entry.until_ms.is_none())
         };
-        names.iter().filter(is_endless).cloned().collect()
+        names.iter().filter(is_indefinite).cloned().collect()
     }
 
-    /// A line for each existing entry that the command has replaced, with the terms before and after.
+    /// Returns a line for each entry that the command has replaced, with the old and the new terms.
     pub(super) fn replacements(&self) -> Vec<String> {
         let replaced =
             self.changes.iter().filter_map(|(name, entry)| Some(((self.before.get(name)?, entry.as_ref()?), name)));
@@ -228,7 +229,7 @@ impl Changed {
     }
 }
 
-/// The names by their keys.
+/// Groups names by key.
 pub(super) fn grouped<'n, K: Ord>(pairs: impl Iterator<Item = (K, &'n Name)>) -> BTreeMap<K, NameSet> {
     let mut groups: BTreeMap<K, NameSet> = BTreeMap::new();
     for (key, name) in pairs {
@@ -237,8 +238,8 @@ pub(super) fn grouped<'n, K: Ord>(pairs: impl Iterator<Item = (K, &'n Name)>) ->
     groups
 }
 
-/// Names as the last argument of a command that can be pasted into a shell.
-pub(super) fn pasted<'n>(names: impl IntoIterator<Item = &'n Name>) -> String {
+/// Formats names as the last argument of a command that can be pasted into a shell.
+pub(super) fn shell_argument<'n>(names: impl IntoIterator<Item = &'n Name>) -> String {
     let names = hostlist::fold(names);
     let end_of_options = if names.starts_with('-') { "-- " } else { "" };
     format!("{end_of_options}{}", shell_quoted(names))

@@ -1,4 +1,4 @@
-//! Finds a running maestro of a cluster and queries it. While etcd is down, it tries the addresses that etcd gave last.
+//! Finds a running maestro of a cluster and queries its HTTP API. While etcd is down, cached addresses are used.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -16,33 +16,34 @@ use crate::runtime::cluster_name;
 use crate::store::{EtcdStore, Instance, StoreError};
 use crate::{cli, http};
 
-/// How long a maestro may take for its whole answer.
+/// The timeout for a complete response from maestro.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long a maestro may take that has most likely exited.
+/// The timeout for an instance that has most likely exited.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long one instance is awaited before the next one is asked as well. A hung instance must leave the others enough
-/// time to answer within the deadline of `status`.
+/// How long to wait for one instance before also querying the next. A hung instance must leave the others enough time
+/// to respond within the deadline of `status`.
 const INSTANCE_HEAD_START: Duration = Duration::from_secs(1);
 
-/// How long etcd is awaited before the addresses that are known without it are tried as well.
+/// How long to wait for etcd before also trying the addresses that are known without it.
 const ETCD_HEAD_START: Duration = Duration::from_secs(2);
 
-/// Where to look for the maestro of a cluster.
+/// The settings with which to locate the maestro of a cluster.
 #[derive(Debug, Clone)]
 pub(super) struct Finder {
     pub(super) route: Route,
     /// The file that lists the etcd members; `None` for the default etcd.
     pub(super) etcd_file: Option<PathBuf>,
-    /// If set, only a maestro of this cluster may answer.
+    /// If set, only a maestro of this cluster is accepted.
     pub(super) prefix: Option<String>,
 }
 
+/// Which addresses a [`Finder`] tries.
 #[derive(Debug, Clone)]
 pub(super) enum Route {
     /// Only this address.
-    Given(String),
+    Address(String),
     /// Only the local instances that read a YAML file instead of etcd.
     LocalFile(Vec<String>),
     /// These local instances, and then the others that are registered in their etcd.
@@ -51,14 +52,14 @@ pub(super) enum Route {
     Search,
 }
 
-/// The answer of a maestro.
+/// A response from maestro.
 #[derive(Debug)]
-pub(super) struct Answer<T> {
-    pub(super) said: T,
-    /// Where it listens.
+pub(super) struct Response<T> {
+    pub(super) body: T,
+    /// The address of the instance that has responded.
     pub(super) address: String,
-    /// Why etcd did not give that address, if it was asked.
-    pub(super) etcd_away: Option<String>,
+    /// The etcd error, if the instance had to be found without etcd.
+    pub(super) etcd_error: Option<String>,
 }
 
 /// The etcd file cannot be read or has errors, so nothing is known about the cluster.
@@ -70,45 +71,45 @@ impl Finder {
     /// Requests the JSON at a path.
     ///
     /// # Errors
-    /// No maestro answers; the text says what to do.
-    pub(super) async fn ask<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
-        self.find(path).await.map(|answer| answer.said)
+    /// No maestro responds. The message includes advice.
+    pub(super) async fn query<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+        self.find(path).await.map(|response| response.body)
     }
 
-    /// The same cluster, whose maestro listens at this address.
+    /// Returns a finder for the same cluster that tries only `address`.
     pub(super) fn at(&self, address: String) -> Finder {
-        Finder { route: Route::Given(address), ..self.clone() }
+        Finder { route: Route::Address(address), ..self.clone() }
     }
 
     pub(super) fn store(&self) -> anyhow::Result<EtcdStore> {
         Ok(EtcdStore::for_command(&cli::etcd_file(self.etcd_file.as_deref())?.0)?)
     }
 
-    /// The addresses that can be tried without etcd.
+    /// Returns the addresses that can be tried without etcd.
     pub(super) fn direct_addresses(&self) -> Vec<String> {
         match &self.route {
-            Route::Given(address) => vec![address.clone()],
+            Route::Address(address) => vec![address.clone()],
             Route::LocalFile(addresses) | Route::LocalEtcd(addresses) => addresses.clone(),
             Route::Search if self.etcd_file.is_none() => vec![http::DEFAULT_ADDRESS.to_owned()],
             Route::Search => Vec::new(),
         }
     }
 
-    /// Like [`Finder::ask`], with the address that has answered.
-    pub(super) async fn find<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Answer<T>> {
+    /// Like [`Finder::query`], but also returns the address that has responded.
+    pub(super) async fn find<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Response<T>> {
         let addresses = self.direct_addresses();
-        let direct = ask_any(&addresses, path, self.prefix.as_deref());
+        let direct = query_any(&addresses, path, self.prefix.as_deref());
         tokio::pin!(direct);
         let outcome = match &self.route {
             // The instances in etcd are known to run the same cluster, so they can stand in for a slow local instance.
             Route::LocalEtcd(_) => tokio::select! {
                 outcome = &mut direct => outcome,
-                Ok(answer) = after(INSTANCE_HEAD_START, self.find_through_etcd(path, Vec::new())) => return Ok(answer),
+                Ok(other) = after(INSTANCE_HEAD_START, self.find_through_etcd(path, Vec::new())) => return Ok(other),
             },
             _ => direct.await,
         };
         let mut errors = match outcome {
-            Ok(answer) => return Ok(answer),
+            Ok(response) => return Ok(response),
             Err(errors) => errors,
         };
         let is_refused = matches!(errors.last(), Some(AskError::Refused(_)));
@@ -118,33 +119,33 @@ impl Finder {
         Err(errors.pop().map_or_else(|| anyhow!(NOT_LISTENING), anyhow::Error::from))
     }
 
-    /// Asks the instances that are registered in etcd. `reasons` say why earlier attempts have failed.
+    /// Queries the instances that are registered in etcd. `reasons` holds the errors of earlier attempts.
     async fn find_through_etcd<T: DeserializeOwned>(
         &self,
         path: &str,
         mut reasons: Vec<String>,
-    ) -> anyhow::Result<Answer<T>> {
+    ) -> anyhow::Result<Response<T>> {
         let (options, members) = cli::etcd_file(self.etcd_file.as_deref()).map_err(BadEtcdFile)?;
         let store = EtcdStore::for_command(&options).map_err(|error| BadEtcdFile(error.into()))?;
-        let known = KnownInstances::by(&options);
+        let known = KnownInstances::for_etcd(&options);
         let without_etcd = async || {
             let (cluster, addresses) = self.addresses_without_etcd(members.iter().map(ToString::to_string), &known);
-            ask_any(&addresses, path, cluster.as_deref()).await
+            query_any(&addresses, path, cluster.as_deref()).await
         };
         let registered = tokio::select! {
             registered = self.instances(&store) => registered,
-            Ok(answer) = after(ETCD_HEAD_START, without_etcd()) => {
-                let etcd_away = format!("etcd at {} is not responding", options.endpoints.join(", "));
-                return Ok(Answer { etcd_away: Some(etcd_away), ..answer });
+            Ok(response) = after(ETCD_HEAD_START, without_etcd()) => {
+                let etcd_error = format!("etcd at {} is not responding", options.endpoints.join(", "));
+                return Ok(Response { etcd_error: Some(etcd_error), ..response });
             }
         };
-        let mut etcd_away = None;
+        let mut etcd_error = None;
         let outcome = match registered {
             Ok((cluster, instances)) if instances.is_empty() => {
                 // After a long outage, etcd lists no instance until the instances have reconnected.
-                let addresses = known.of(Some(&cluster)).map(|(_, addresses)| addresses).unwrap_or_default();
-                if let Ok(Ok(answer)) = timeout(SHORT_TIMEOUT, ask_any(&addresses, path, Some(&cluster))).await {
-                    return Ok(answer);
+                let addresses = known.get(Some(&cluster)).map(|(_, addresses)| addresses).unwrap_or_default();
+                if let Ok(Ok(response)) = timeout(SHORT_TIMEOUT, query_any(&addresses, path, Some(&cluster))).await {
+                    return Ok(response);
                 }
                 reasons.push(format!(
                     "no maestro runs for `{cluster}`: every ldmsd goes on as it was, but no lost aggregator is replaced"
@@ -152,14 +153,14 @@ impl Finder {
                 Err(Vec::new())
             }
             Ok((cluster, instances)) => {
-                let ways: Vec<_> = instances.iter().map(way_to).collect();
-                let addresses: Vec<String> = ways.iter().flatten().cloned().collect();
-                known.note(&cluster, addresses.iter());
-                reasons.extend(ways.into_iter().filter_map(Result::err));
-                ask_any(&addresses, path, Some(&cluster)).await
+                let reachable: Vec<_> = instances.iter().map(reachable_address).collect();
+                let addresses: Vec<String> = reachable.iter().flatten().cloned().collect();
+                known.record(&cluster, addresses.iter());
+                reasons.extend(reachable.into_iter().filter_map(Result::err));
+                query_any(&addresses, path, Some(&cluster)).await
             }
             Err(error) if error.is::<StoreError>() => {
-                etcd_away = Some(format!("{error:#}"));
+                etcd_error = Some(format!("{error:#}"));
                 without_etcd().await
             }
             Err(error) => {
@@ -168,24 +169,24 @@ impl Finder {
             }
         };
         match outcome {
-            Ok(answer) => Ok(Answer { etcd_away, ..answer }),
+            Ok(response) => Ok(Response { etcd_error, ..response }),
             Err(mut errors) => {
                 if let Some(refusal) = errors.pop_if(|error| matches!(error, AskError::Refused(_))) {
                     return Err(refusal.into());
                 }
                 reasons.extend(errors.iter().map(ToString::to_string));
-                bail!("{}", self.nobody(without_duplicates(reasons), etcd_away))
+                bail!("{}", self.not_found_message(without_duplicates(reasons), etcd_error))
             }
         }
     }
 
-    /// The name of the cluster, if it is known, and the addresses where its instances may listen.
+    /// Returns the name of the cluster, if it is known, and the addresses where its instances may listen.
     fn addresses_without_etcd(
         &self,
         members: impl Iterator<Item = String>,
         known: &KnownInstances,
     ) -> (Option<String>, Vec<String>) {
-        let (cluster, known) = known.of(self.prefix.as_deref()).unzip();
+        let (cluster, known) = known.get(self.prefix.as_deref()).unzip();
         let mut addresses: Vec<String> = members.chain(known.into_iter().flatten()).collect();
         // Without an etcd file, the default address has been tried already.
         if self.etcd_file.is_some() && matches!(self.route, Route::Search) {
@@ -194,26 +195,26 @@ impl Finder {
         (cluster.or_else(|| self.prefix.clone()), without_duplicates(addresses))
     }
 
-    /// Why no maestro has answered, and what to do.
-    fn nobody(&self, mut reasons: Vec<String>, etcd_away: Option<String>) -> String {
-        const SAY_WHERE: &str = "Specify the address of maestro with --address HOST:PORT";
-        let is_away = etcd_away.is_some();
-        reasons.extend(etcd_away);
-        if is_away {
+    /// Builds the error message for the case that no maestro has responded, with advice.
+    fn not_found_message(&self, mut reasons: Vec<String>, etcd_error: Option<String>) -> String {
+        const ADDRESS_ADVICE: &str = "Specify the address of maestro with --address HOST:PORT";
+        let is_etcd_down = etcd_error.is_some();
+        reasons.extend(etcd_error);
+        if is_etcd_down {
             reasons.push(
                 "The state of the cluster is unknown. Running ldmsd daemons keep their current configuration."
                     .to_owned(),
             );
         }
         match &self.etcd_file {
-            None => reasons.push(format!("{SAY_WHERE}, or its etcd cluster with --cluster FILE")),
-            Some(_) if is_away => reasons.push(SAY_WHERE.to_owned()),
+            None => reasons.push(format!("{ADDRESS_ADVICE}, or its etcd cluster with --cluster FILE")),
+            Some(_) if is_etcd_down => reasons.push(ADDRESS_ADVICE.to_owned()),
             Some(_) => {}
         }
         reasons.join("\n")
     }
 
-    /// The name of the cluster in etcd, and the instances that are alive, the one on this host first.
+    /// Returns the name of the cluster in etcd and its live instances, those on this host first.
     async fn instances(&self, store: &EtcdStore) -> anyhow::Result<(String, Vec<Instance>)> {
         let cluster = cluster_name(store, self.prefix.clone()).await?;
         let mut instances = store.instances(&cluster).await?;
@@ -224,24 +225,25 @@ impl Finder {
 
 pub(super) const NOT_LISTENING: &str = "maestro runs on this host with --listen off, so maestro_ctrl cannot reach it";
 
-/// Returns the first answer from any of the addresses. The next address is tried as soon as the previous one has failed
-/// or used its head start. A refusal would be the same everywhere, so it ends the search, as the last of the errors.
-pub(super) async fn ask_any<T: DeserializeOwned>(
+/// Returns the first response from any of the addresses. The next address is tried as soon as the previous one has
+/// failed or used its head start. Every instance would refuse the same request, so a refusal ends the search and is the
+/// last of the returned errors.
+pub(super) async fn query_any<T: DeserializeOwned>(
     addresses: &[String],
     path: &str,
     cluster: Option<&str>,
-) -> Result<Answer<T>, Vec<AskError>> {
-    let ask = async |address: &String| {
-        let said = http::ask(address, path, cluster, TIMEOUT).await?;
-        Ok(Answer { said, address: address.clone(), etcd_away: None })
+) -> Result<Response<T>, Vec<AskError>> {
+    let query_one = async |address: &String| {
+        let body = http::ask(address, path, cluster, TIMEOUT).await?;
+        Ok(Response { body, address: address.clone(), etcd_error: None })
     };
     let mut untried = addresses.iter();
     let mut pending = FuturesUnordered::new();
     let mut errors = Vec::new();
     loop {
-        pending.extend(untried.next().map(&ask));
+        pending.extend(untried.next().map(&query_one));
         match timeout(INSTANCE_HEAD_START, pending.next()).await {
-            Ok(Some(Ok(answer))) => return Ok(answer),
+            Ok(Some(Ok(response))) => return Ok(response),
             Ok(Some(Err(error @ AskError::Refused(_)))) => {
                 errors.push(error);
                 return Err(errors);
@@ -264,8 +266,8 @@ fn without_duplicates(mut texts: Vec<String>) -> Vec<String> {
     texts
 }
 
-/// Where an instance can be asked from here, or what to do if it cannot.
-fn way_to(Instance { host, is_here, address, .. }: &Instance) -> Result<String, String> {
+/// Returns the address at which this host can reach an instance, or a message that explains why it cannot.
+fn reachable_address(Instance { host, is_here, address, .. }: &Instance) -> Result<String, String> {
     let Some(address) = address.as_deref() else {
         return Err(format!("maestro runs on {host} and does not listen: start it without --listen off"));
     };
@@ -285,28 +287,31 @@ mod tests {
     use crate::golden;
 
     #[test]
-    fn an_instance_that_cannot_be_asked_from_here_is_told_with_a_cure() {
-        let way = |is_here, address: Option<&str>| {
+    fn unreachable_instance_is_reported_with_advice() {
+        let reach = |is_here, address: Option<&str>| {
             let instance = Instance {
                 host: "node-1".into(),
                 is_here,
                 address: address.map(str::to_owned),
                 process_id: String::new(),
             };
-            way_to(&instance)
+            reachable_address(&instance)
         };
-        assert_eq!(way(true, Some("127.0.0.1:4411")), Ok("127.0.0.1:4411".to_owned()));
-        assert_eq!(way(false, Some("node-1:4411")), Ok("node-1:4411".to_owned()));
-        let only_there = way(false, Some("127.0.0.1:4412")).unwrap_err();
+        assert_eq!(reach(true, Some("127.0.0.1:4411")), Ok("127.0.0.1:4411".to_owned()));
+        assert_eq!(reach(false, Some("node-1:4411")), Ok("node-1:4411".to_owned()));
+        let only_there = reach(false, Some("127.0.0.1:4412")).unwrap_err();
         assert!(only_there.contains("127.0.0.1:4412") && only_there.contains("--listen node-1:4412"), "{only_there}");
-        assert!(way(true, None).unwrap_err().contains("--listen off"));
+        assert!(reach(true, None).unwrap_err().contains("--listen off"));
     }
 
     #[test]
-    fn whoever_finds_no_maestro_while_etcd_is_away_is_told_what_that_means_and_what_to_do() {
+    fn missing_maestro_during_etcd_outage_is_reported_with_advice() {
         let running = Finder { route: Route::Search, etcd_file: Some("etcd.yaml".into()), prefix: None };
         let reasons = || vec!["first reason".to_owned()];
-        golden::compare("ctrl/no-maestro.txt", &(running.nobody(reasons(), Some("etcd error".to_owned())) + "\n"));
-        assert_eq!(running.nobody(reasons(), None), "first reason");
+        golden::compare(
+            "ctrl/no-maestro.txt",
+            &(running.not_found_message(reasons(), Some("etcd error".to_owned())) + "\n"),
+        );
+        assert_eq!(running.not_found_message(reasons(), None), "first reason");
     }
 }

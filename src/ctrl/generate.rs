@@ -1,4 +1,4 @@
-//! `--generate-config-path` and `--daemon_name`: writes v4 configuration files, with which ldmsds start without
+//! `--generate-config-path` and `--daemon_name`: generate v4 configuration files, with which ldmsd runs without
 //! maestro.
 
 use std::collections::BTreeSet;
@@ -22,12 +22,12 @@ use crate::notation::words::many;
 use crate::spec::diagnostic::nearest;
 
 /// How many file names the warning about stale files lists.
-const NAMED_IN_WARNING: usize = 5;
+const MAX_NAMES_IN_WARNING: usize = 5;
 
 /// Prints the configuration file of one daemon.
 ///
 /// # Errors
-/// The cluster cannot be read or has no such daemon, or a configuration file cannot hold what the daemon should be.
+/// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
 pub async fn print(selection: &Selection, daemon: &str) -> anyhow::Result<()> {
     let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
     let name = find(&cluster, daemon)?;
@@ -35,14 +35,14 @@ pub async fn print(selection: &Selection, daemon: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes the configuration file of each daemon, or of `daemon` alone, into a directory, which is made if need be.
+/// Writes the configuration file of each daemon, or only of `daemon`, to `directory`, which is created if necessary.
 ///
-/// At any moment a file has its former text or its new text, never a part of it. A file whose text stays the same is
-/// not touched. Only its owner can read it, since it may hold passwords.
+/// Files are replaced atomically, and unchanged files are not touched. Only the owner can read the files, because they
+/// may contain passwords.
 ///
 /// # Errors
-/// The cluster cannot be read, or a configuration file cannot hold what a daemon should be; then nothing is written. Or
-/// a file cannot be written; the text names it.
+/// The cluster cannot be read, or a v4 file cannot express a daemon's configuration; nothing is written in these cases.
+/// Also fails, with the path in the message, if a file cannot be written.
 pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&str>) -> anyhow::Result<()> {
     let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
     let names: Vec<&Name> = match daemon {
@@ -66,12 +66,12 @@ pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&s
     let written = written.into_inner();
     errln!("{}: {} written, {} unchanged", directory.display(), many(written, "file"), names.len() - written);
     if daemon.is_none() {
-        warn_of_stale_files(directory, &names);
+        warn_about_stale_files(directory, &names);
     }
     Ok(())
 }
 
-/// Whoever starts an ldmsd with its file may not know how much memory it needs, so the file says it.
+/// Adds the required memory size to each daemon's environment, because whoever starts ldmsd may not know it.
 fn with_enough_memory(mut cluster: Cluster) -> Cluster {
     for daemon in cluster.daemons.values_mut() {
         if let Some((variable, size)) = enough_memory(daemon) {
@@ -93,8 +93,7 @@ fn find<'c>(cluster: &'c Cluster, daemon: &str) -> anyhow::Result<&'c Name> {
     }
 }
 
-/// Runs `work` for each item, a part of them on each processor. Of several errors, the one of the earliest item is
-/// returned.
+/// Runs `work` for each item, with one thread per CPU. If several items fail, returns the error of the earliest.
 fn in_parallel<T: Sync, E: Send>(items: &[T], work: impl Fn(&T) -> Result<(), E> + Sync) -> Result<(), E> {
     let threads = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {
@@ -108,9 +107,10 @@ fn file_name(daemon: &Name) -> String {
     format!("{}.conf", daemon.file_stem())
 }
 
-/// Warns of files whose daemons have left the cluster. The files stay, since they may belong to another cluster, or
-/// somebody may want them. But an ldmsd that is started with one collects what other daemons collect already.
-fn warn_of_stale_files(directory: &Path, names: &[&Name]) {
+/// Warns about generated files of daemons that have left the cluster: an ldmsd that is started with such a file
+/// duplicates the collection of other daemons. The files are not deleted, because they may belong to another cluster or
+/// still be needed.
+fn warn_about_stale_files(directory: &Path, names: &[&Name]) {
     let current: BTreeSet<String> = names.iter().map(|name| file_name(name)).collect();
     let Ok(entries) = fs::read_dir(directory) else { return };
     let found = entries.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned());
@@ -119,7 +119,7 @@ fn warn_of_stale_files(directory: &Path, names: &[&Name]) {
         .map(Name::from)
         .collect();
     stale.sort();
-    let named: Vec<&str> = stale.iter().take(NAMED_IN_WARNING).map(Name::as_str).collect();
+    let named: Vec<&str> = stale.iter().take(MAX_NAMES_IN_WARNING).map(Name::as_str).collect();
     match stale.len() {
         0 => {}
         1 => errln!(

@@ -1,4 +1,4 @@
-//! `history` and `rollback`: shows the last configurations of a cluster, and loads a former one again.
+//! `history` and `rollback`: list the recent configurations of a cluster in etcd, and restore an earlier one.
 
 use std::process::ExitCode;
 
@@ -28,32 +28,32 @@ pub struct HistoryArguments {
     json: bool,
 }
 
-/// An edition as `--json` prints it.
+/// A stored configuration, as `--json` prints it.
 #[derive(Serialize)]
-struct Shown<'e> {
+struct EditionReport<'e> {
     number: u32,
     is_present: bool,
     #[serde(flatten)]
     edition: &'e Edition,
-    /// What was typed about its daemons until the next one.
+    /// The drain and pause commands that were run while this configuration was active, newest first.
     commands: Vec<&'e Typed>,
 }
 
-/// Shows the last configurations of a cluster, and who has drained or paused its daemons, the newest first.
+/// Prints the recent configurations of a cluster and its drain and pause commands, newest first.
 ///
 /// # Errors
-/// etcd does not answer, or holds no such cluster.
+/// etcd does not respond, or has no such cluster.
 pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
     let target = target::for_reading(selection).await?;
     let editions = editions(&target).await?;
-    let typed = typed(&target.store, &target.prefix).await?;
+    let command_log = typed(&target.store, &target.prefix).await?;
     let mut next_ms = u64::MAX;
     let all = editions.iter().map(|edition| {
         let while_present = edition.origin.at_ms..std::mem::replace(&mut next_ms, edition.origin.at_ms);
-        let commands = typed.iter().rev().filter(|typed| while_present.contains(&typed.at_ms)).collect();
-        Shown { number: edition.number, is_present: edition.is_present, edition, commands }
+        let commands = command_log.iter().rev().filter(|entry| while_present.contains(&entry.at_ms)).collect();
+        EditionReport { number: edition.number, is_present: edition.is_present, edition, commands }
     });
-    let all: Vec<Shown<'_>> = all.collect();
+    let all: Vec<EditionReport<'_>> = all.collect();
     if arguments.json {
         print(&json(&all)?)?;
         return Ok(ExitCode::SUCCESS);
@@ -62,16 +62,18 @@ pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> any
     let command = |Typed { at_ms, by, what }: &&Typed| {
         printable(&format!("{:width$}  {} by {by}: {what}", "", utc(*at_ms))).into_owned() + "\n"
     };
-    let told = |one: &Shown<'_>| one.commands.iter().map(command).collect::<String>() + &shown(one.edition, width);
-    print(&all.iter().map(told).collect::<String>())?;
+    let format_entry = |entry: &EditionReport<'_>| {
+        entry.commands.iter().map(command).collect::<String>() + &format_edition(entry.edition, width)
+    };
+    print(&all.iter().map(format_entry).collect::<String>())?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// An edition as an operator reads it: where it comes from, and below it what it changed, if that is known.
-fn shown(edition: &Edition, width: usize) -> String {
+/// Formats a stored configuration: its number and origin, followed by a summary of its changes if one is known.
+fn format_edition(edition: &Edition, width: usize) -> String {
     let Edition { number, is_present, origin, summary, changed, added, removed, .. } = edition;
     let mark = if *is_present { "  <- active" } else { "" };
-    let mut text = format!("{number:width$}  {}{mark}\n", told(origin));
+    let mut text = format!("{number:width$}  {}{mark}\n", describe_origin(origin));
     if !summary.is_empty() {
         let keys = format!("{} changed, {added} added, {removed} removed", many(*changed, "key"));
         text += &format!("{:width$}  {}; {keys}\n", "", printable(summary));
@@ -79,7 +81,7 @@ fn shown(edition: &Edition, width: usize) -> String {
     text
 }
 
-/// The stored configurations of a cluster, the newest first.
+/// Returns the stored configurations of a cluster, newest first.
 async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>> {
     let editions = target.store.editions(&target.prefix).await?;
     if editions.is_empty() {
@@ -89,8 +91,8 @@ async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>> {
     Ok(editions)
 }
 
-/// `2026-12-21T02:40:12Z by ops@mgmt-1 from /etc/ldms/orion.yaml`
-pub(super) fn told(Origin { at_ms, by, file, back_to }: &Origin) -> String {
+/// Returns a text such as `2026-12-21T02:40:12Z by ops@mgmt-1 from /etc/ldms/orion.yaml`.
+pub(super) fn describe_origin(Origin { at_ms, by, file, back_to }: &Origin) -> String {
     let from = match (back_to, file) {
         (Some(number), _) => format!(", rollback to {number}"),
         (None, Some(file)) => format!(" from {file}"),
@@ -120,15 +122,15 @@ pub struct RollbackArguments {
     exit_code: bool,
 }
 
-/// Loads a former configuration of a cluster again, whatever it removes: the operator has seen it at work.
+/// Restores an earlier configuration. The limit on removals does not apply, because that configuration has been in use.
 ///
 /// # Errors
-/// There is no such configuration, or its YAML is not known or of no use any more; and those of a load.
+/// The configuration is not in the history, its YAML is missing or no longer valid, or it cannot be saved.
 pub async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
-    let target = target::for_discarding(selection).await?;
+    let target = target::for_rollback_or_delete(selection).await?;
     let EtcdTarget { store, prefix, .. } = &target;
     let all = editions(&target).await?;
-    let edition = wanted(&all, arguments.number)?;
+    let edition = select_edition(&all, arguments.number)?;
     let yaml = store.yaml(prefix, edition.number).await?.with_context(|| {
         format!(
             "cannot roll back to configuration {}, because etcd does not have its YAML. Load the original file instead",
@@ -140,20 +142,20 @@ pub async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> a
         let options = DiffOptions { verbose: false, json: arguments.json, exit_code: arguments.exit_code };
         return diff_in_etcd(&target, &cluster, options).await;
     }
-    outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, told(&edition.origin));
+    outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));
     if let Some(Ok(present)) = store.load(prefix).await?.map(|present| layout::read(&present.tree)) {
         outln!("{}", changes(&present, &cluster));
     }
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
     let draft = Draft { origin, yaml: &yaml, cluster: &cluster };
-    // A running maestro does not object either.
+    // A limit of 100% also keeps the running maestro from holding back the rollback.
     let terms = SaveTerms { objection: None, max_removed: Some(100), draft: Some(&draft) };
     save(store, prefix, &layout::write(&cluster), terms).await?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// The edition with a number; without one, the edition before the present one.
-fn wanted(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&Edition> {
+/// Returns the configuration with this `number`, or by default the newest one that is not active.
+fn select_edition(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&Edition> {
     let Some(number) = number else {
         return editions
             .iter()
@@ -167,11 +169,11 @@ fn wanted(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&Edition>
     Ok(edition)
 }
 
-/// Reads the YAML of an edition. A later version of maestro may find mistakes in it. They are told without the lines
-/// that they are in, which may hold secrets.
+/// Parses the YAML of a stored configuration, which a later release of maestro may reject. Errors are reported without
+/// their source lines, which may contain secrets.
 fn read(edition: &Edition, yaml: &str) -> anyhow::Result<Cluster> {
-    let (cluster, mut mistakes) = spec::read_cluster(&format!("configuration {}", edition.number), yaml);
-    mistakes.retain(|mistake| mistake.severity == spec::Severity::Error);
-    mistakes.iter_mut().for_each(|mistake| mistake.excerpt.clear());
-    cluster.with_context(|| spec::report(&mistakes))
+    let (cluster, mut diagnostics) = spec::read_cluster(&format!("configuration {}", edition.number), yaml);
+    diagnostics.retain(|diagnostic| diagnostic.severity == spec::Severity::Error);
+    diagnostics.iter_mut().for_each(|diagnostic| diagnostic.excerpt.clear());
+    cluster.with_context(|| spec::report(&diagnostics))
 }

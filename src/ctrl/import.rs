@@ -1,4 +1,4 @@
-//! `import`: makes a YAML of configuration files of ldmsds, or of what running ones show.
+//! `import`: generates a cluster YAML file from ldmsd configuration files, or from the state of running daemons.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 
-use super::printing::{print, warn_of_secrets};
+use super::printing::{print, warn_if_has_secrets};
 use crate::agent::Sections;
 use crate::agent::query::{StatusQuery, full_scope};
 use crate::cli::output::errln;
@@ -54,18 +54,19 @@ pub struct ImportArguments {
     force: bool,
 }
 
-/// How to learn what scripts and units do not tell.
-const ASK_HOSTS: &str = "To import the command lines of the running daemons instead, copy their configuration files \
+/// Advice for the case that scripts and systemd units do not reveal how ldmsd is started.
+const PDSH_ADVICE: &str = "To import the command lines of the running daemons instead, copy their configuration files \
                          to this directory and run: pdsh -w HOSTS 'ps -ww -C ldmsd -o args=' | maestro_ctrl import -";
 
-/// Prints or writes the cluster of the files as YAML. Standard error lists what of them has no place there.
+/// Converts the input to a cluster YAML file, and prints or writes it. Lists omitted settings on standard error.
 ///
 /// # Errors
-/// A file cannot be read; something that starts or configures an ldmsd is not in the YAML; that has errors, which the
-/// text lists, and has to be corrected by hand; or it cannot be written.
+/// - An input file cannot be read, or the output cannot be written.
+/// - The YAML omits something that starts or configures an ldmsd.
+/// - The YAML is invalid and has to be corrected manually. The message lists the errors.
 pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     let files: Vec<ConfigurationFile> = arguments.files.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
-    let (running, unanswered) = ask(arguments).await?;
+    let (running, failed_queries) = query_live(arguments).await?;
     let copies = RefCell::default();
     // A script can continue without a file that is missing, but a file that is too large ends the import.
     let too_large = RefCell::new(None);
@@ -85,7 +86,7 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     }
     if cluster.daemons.is_empty() {
         remarks.iter().for_each(|remark| errln!("{remark}"));
-        bail!("found no ldmsd to import. {ASK_HOSTS}");
+        bail!("found no ldmsd to import. {PDSH_ADVICE}");
     }
     let yaml = spec::write(&cluster);
     match &arguments.output {
@@ -102,7 +103,7 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
              Add these settings, such as the paths of stores, to the YAML file manually"
         );
     }
-    warn_of_secrets(&yaml);
+    warn_if_has_secrets(&yaml);
     let name = arguments.output.as_deref().unwrap_or(Path::new("the YAML"));
     let (read, diagnostics) = spec::read_cluster(&name.display().to_string(), &yaml);
     if read.is_none() {
@@ -111,19 +112,19 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     diagnostics.iter().for_each(|warning| errln!("{warning}"));
     let inputs = words::many(files.len() + running.len(), if running.is_empty() { "file" } else { "source" });
     errln!("imported {} from {inputs}", words::many(cluster.daemons.len(), "daemon"));
-    if unanswered == 0 && !remarks.iter().any(Remark::is_missing) {
+    if failed_queries == 0 && !remarks.iter().any(Remark::is_missing) {
         return Ok(());
     }
     let is_unclear = remarks.iter().any(|remark| remark.kind == RemarkKind::NotFollowed);
     bail!(
         "the import is incomplete; the messages above list what is missing{}",
-        if is_unclear { format!(". {ASK_HOSTS}") } else { String::new() }
+        if is_unclear { format!(". {PDSH_ADVICE}") } else { String::new() }
     )
 }
 
-/// The daemons of `--live`, as they show themselves, and the number of those that cannot be asked. Standard error names
-/// these.
-async fn ask(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFile>, usize)> {
+/// Queries the daemons of `--live`. Returns their configurations and the number of failed queries. Each failure is
+/// printed to standard error.
+async fn query_live(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFile>, usize)> {
     if arguments.live.is_empty() {
         return Ok((Vec::new(), 0));
     }
@@ -135,34 +136,35 @@ async fn ask(arguments: &ImportArguments) -> anyhow::Result<(Vec<ConfigurationFi
         arguments.conf.iter().map(|conf| ("conf".to_owned(), conf.clone())).collect();
     let auth = AuthDomain { name: arguments.auth.as_str().into(), plugin: arguments.auth.clone(), options };
     let method = AuthMethod::from_options(&auth.plugin, &auth.options)?;
-    let mut asked = Vec::new();
+    let mut queries = Vec::new();
     let expanded = |address: &String| hostlist::expand(address).unwrap_or_else(|_| vec![address.clone()]);
     for address in arguments.live.iter().flat_map(expanded) {
         let (host, port) = host_and_port(&address)
             .with_context(|| format!("--live expects HOST:PORT, not `{address}`. Put any file names before --live"))?;
         let options = ConnectOptions::new(host, port, Auth { domain: auth.name.to_string(), method: method.clone() });
         let (host, auth) = (host.to_owned(), auth.clone());
-        asked.push(tokio::spawn(async move {
+        queries.push(tokio::spawn(async move {
             let observation = observe(options).await;
             let observation =
                 observation.map_err(|error| anyhow!("{host}:{port}: {}{error}", RemarkKind::Omitted.prefix()))?;
             anyhow::Ok(shown_daemon((&host, port), &auth, &observation))
         }));
     }
-    let (mut running, mut unanswered) = (Vec::new(), 0);
-    for each in asked {
+    let mut running = Vec::new();
+    let mut failed_queries = 0;
+    for each in queries {
         match each.await.map_err(|error| anyhow!(error)).flatten() {
             Ok(daemon) => running.push(daemon),
             Err(error) => {
                 errln!("{}", printable(&format!("{error:#}")));
-                unanswered += 1;
+                failed_queries += 1;
             }
         }
     }
     if running.is_empty() && arguments.files.is_empty() {
         bail!("none of the daemons given with --live could be queried");
     }
-    Ok((running, unanswered))
+    Ok((running, failed_queries))
 }
 
 /// Reads a file or standard input. A systemd unit is followed by its drop-in files.
@@ -205,7 +207,7 @@ fn read_all(paths: &[PathBuf]) -> anyhow::Result<Vec<ConfigurationFile>> {
     Ok(files)
 }
 
-/// Whether a file is in ELF format. Scripts name many such programs, and none of them is worth reading as a script.
+/// Returns whether a file is in ELF format. Scripts name many compiled programs, which must not be parsed as scripts.
 fn is_executable_binary(path: &Path) -> bool {
     let mut magic = [0; 4];
     path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && magic == *b"\x7fELF"
@@ -215,9 +217,11 @@ fn cannot_read(name: &str) -> String {
     format!("cannot read {}", printable(name))
 }
 
-/// The files that an `include` or a script names: from the directory of the naming file, or from this one. They may
-/// have been copied from another machine, so a `given` file of that name is taken, too, or one beside the naming file.
-/// `copies` tells what each of these has been taken for. `*` and `?` may stand in the last part of the path.
+/// Resolves a path that an `include` or a script in the file `from` names. The last component may contain `*` and `?`.
+///
+/// The path is tried relative to the directory of `from`, and then to the working directory. The files may have been
+/// copied from another host, so the fallback is a file of the same name among the `given` files or next to `from`.
+/// `copies` records the original path that each such copy stands for.
 fn resolve(
     pattern: &str,
     from: &str,
@@ -230,7 +234,7 @@ fn resolve(
         .map(|path| matching(path))
         .find(|paths| !paths.is_empty());
     let copied = || {
-        // The folders of a copy may tell it from others of this name.
+        // Try the longest path suffix first, because its directories distinguish copies that have the same name.
         let parts: Vec<_> = Path::new(pattern).iter().collect();
         let mut ends = (0..parts.len()).map(|first| parts[first..].iter().collect::<PathBuf>());
         let named =
@@ -253,7 +257,7 @@ fn resolve(
             })?;
             for path in &paths {
                 let mut copies = copies.borrow_mut();
-                // The last part of the pattern may be for several files.
+                // The last component of the pattern may match several files.
                 let original = Path::new(pattern).with_file_name(path.file_name().unwrap_or_default());
                 let original = original.display().to_string();
                 let other = copies.entry(path.clone()).or_insert_with(|| original.clone());
@@ -268,7 +272,7 @@ fn resolve(
             paths
         }
     };
-    // As the operator gave them, so that a file counts once.
+    // Use the spelling from the command line, so that each file is counted once.
     let paths = paths.into_iter().map(|path| given.iter().find(|given| is_same(given, &path)).cloned().unwrap_or(path));
     Ok(paths.collect())
 }
@@ -292,17 +296,18 @@ fn matching(pattern: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// How long a daemon may take for all of its answers.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The timeout for the status queries to a daemon, and for its set directory.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Everything that a daemon shows.
-const ALL: Sections = Sections { aggregates: true, samples: true, advertises: true, listens: true, starts_with: false };
+/// The status sections that an import queries.
+const IMPORTED_SECTIONS: Sections =
+    Sections { aggregates: true, samples: true, advertises: true, listens: true, starts_with: false };
 
 async fn observe(options: ConnectOptions) -> anyhow::Result<Observation> {
     let mut client = Client::connect(options).await?;
-    let query = StatusQuery::new(full_scope(ALL), ALL, client.numbering(), true);
-    let answers = client.request_all(query.commands(), PATIENCE).await?;
-    let directory = client.directory(PATIENCE).await?;
+    let query = StatusQuery::new(full_scope(IMPORTED_SECTIONS), IMPORTED_SECTIONS, client.numbering(), true);
+    let answers = client.request_all(query.commands(), QUERY_TIMEOUT).await?;
+    let directory = client.directory(QUERY_TIMEOUT).await?;
     let mut observation = Observation::default();
     query.parse(&answers, directory).0.update(&mut observation);
     Ok(observation)

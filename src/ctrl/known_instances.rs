@@ -1,4 +1,5 @@
-//! Remembers where the instances of a cluster listen, so that `maestro_ctrl` finds them while etcd is down.
+//! Caches the addresses of a cluster's maestro instances in a file, so that `maestro_ctrl` finds them while etcd is
+//! down.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,33 +9,35 @@ use crate::store::{EtcdOptions, LocalCopies};
 
 const FILE: &str = "instances";
 
-/// The addresses by the members of etcd, and by the name of the cluster there.
-type Known = BTreeMap<String, BTreeMap<String, Vec<String>>>;
+/// The content of the cache file: instance addresses, keyed by the etcd endpoints and then by the cluster name.
+type CachedAddresses = BTreeMap<String, BTreeMap<String, Vec<String>>>;
 
 pub(super) struct KnownInstances {
-    /// `None` if this user has no directory for them.
+    /// `None` if this user has no state directory.
     directory: Option<LocalCopies>,
     etcd: String,
 }
 
 impl KnownInstances {
-    /// Those of which this etcd has told.
-    pub(super) fn by(etcd: &EtcdOptions) -> KnownInstances {
+    /// Returns the cache for the clusters in this etcd.
+    pub(super) fn for_etcd(etcd: &EtcdOptions) -> KnownInstances {
         let directory = cli::state_directory(None).map(LocalCopies::in_directory);
         KnownInstances { directory, etcd: etcd.endpoints.join(",") }
     }
 
-    /// The name of a cluster, and the addresses of its instances. Where none is named, there has to be only one.
-    pub(super) fn of(&self, cluster: Option<&str>) -> Option<(String, Vec<String>)> {
+    /// Returns the name of a cluster and the addresses of its instances. If `cluster` is `None`, the cache must contain
+    /// exactly one cluster.
+    pub(super) fn get(&self, cluster: Option<&str>) -> Option<(String, Vec<String>)> {
         let mut clusters = self.read().remove(&self.etcd)?;
         match cluster {
             Some(cluster) => clusters.remove_entry(cluster),
-            None => clusters.pop_first().filter(|_| clusters.is_empty()),
+            None if clusters.len() == 1 => clusters.pop_first(),
+            None => None,
         }
     }
 
-    /// A user who may not write there has to do without.
-    pub(super) fn note<'a>(&self, cluster: &str, addresses: impl Iterator<Item = &'a String>) {
+    /// Stores the addresses of a cluster's instances. Write errors are ignored, because the cache is optional.
+    pub(super) fn record<'a>(&self, cluster: &str, addresses: impl Iterator<Item = &'a String>) {
         let Some(directory) = &self.directory else { return };
         let before = self.read();
         let mut known = before.clone();
@@ -45,7 +48,7 @@ impl KnownInstances {
         }
     }
 
-    fn read(&self) -> Known {
+    fn read(&self) -> CachedAddresses {
         let text = self.directory.as_ref().and_then(|copies| fs::read(copies.directory().join(FILE)).ok());
         text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
     }
@@ -56,22 +59,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_instances_of_another_etcd_or_cluster_are_not_taken_for_those_that_are_meant() {
+    fn addresses_are_cached_per_etcd_and_cluster() {
         let directory = tempfile::tempdir().unwrap();
-        let by = |etcd: &str| KnownInstances {
+        let for_etcd = |etcd: &str| KnownInstances {
             directory: Some(LocalCopies::in_directory(directory.path().join("state"))),
             etcd: etcd.to_owned(),
         };
-        let note = |etcd: &str, cluster: &str, address: &str| by(etcd).note(cluster, [address.to_owned()].iter());
-        note("etcd-1:2379", "orion", "node-1:4411");
-        note("etcd-1:2379", "orion", "node-2:4411");
-        note("etcd-2:2379", "orion", "node-3:4411");
+        let record =
+            |etcd: &str, cluster: &str, address: &str| for_etcd(etcd).record(cluster, [address.to_owned()].iter());
+        record("etcd-1:2379", "orion", "node-1:4411");
+        record("etcd-1:2379", "orion", "node-2:4411");
+        record("etcd-2:2379", "orion", "node-3:4411");
         let found = |cluster: &str, address: &str| Some((cluster.to_owned(), vec![address.to_owned()]));
-        assert_eq!(by("etcd-1:2379").of(None), found("orion", "node-2:4411"));
-        assert_eq!(by("etcd-2:2379").of(Some("orion")), found("orion", "node-3:4411"));
-        assert_eq!(by("etcd-1:2379").of(Some("vega")), None);
-        note("etcd-1:2379", "vega", "node-4:4411");
-        assert_eq!(by("etcd-1:2379").of(None), None, "there are two");
-        assert_eq!(by("etcd-1:2379").of(Some("vega")), found("vega", "node-4:4411"));
+        assert_eq!(for_etcd("etcd-1:2379").get(None), found("orion", "node-2:4411"));
+        assert_eq!(for_etcd("etcd-2:2379").get(Some("orion")), found("orion", "node-3:4411"));
+        assert_eq!(for_etcd("etcd-1:2379").get(Some("vega")), None);
+        record("etcd-1:2379", "vega", "node-4:4411");
+        assert_eq!(for_etcd("etcd-1:2379").get(None), None, "there are two");
+        assert_eq!(for_etcd("etcd-1:2379").get(Some("vega")), found("vega", "node-4:4411"));
     }
 }

@@ -12,16 +12,15 @@ use crate::facts::now_ms;
 use crate::notation::words::many;
 use crate::store::{Draft, EtcdStore, Origin, SaveTerms, Tree, layout};
 
-/// Reads the YAML of a cluster, and writes to etcd the keys that differ from those under `prefix`; without a prefix,
-/// under the name of the file.
+/// Reads a cluster YAML file, and writes the keys that have changed to etcd. The prefix defaults to the name of the
+/// file.
 ///
-/// A configuration that removes more than `max_removed` percent of what etcd holds is refused. If the operator has
-/// given this number, it also holds for every running maestro.
+/// A configuration that removes more than `max_removed` percent of the stored configuration is refused. An explicit
+/// `max_removed` also overrides the limit of every running maestro for this load.
 ///
 /// # Errors
-/// The YAML cannot be read or has errors, it removes too much, it would make a copy of a cluster that etcd has under
-/// another name, etcd does not take it, or a signal interrupts. Readers of etcd then still see the former
-/// configuration.
+/// The YAML file is unreadable or invalid, it removes too much, it duplicates a cluster that etcd has under another
+/// name, the write fails, or a signal interrupts it. Readers of etcd then still see the previous configuration.
 pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Result<()> {
     let ldms_config = selection.yaml()?;
     let (cluster, yaml) = cli::read_cluster_and_yaml(ldms_config)?;
@@ -29,7 +28,7 @@ pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Res
     let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED);
     let objection = |before: &Cluster| {
         let removal = Removal::between(before, &cluster);
-        removal.exceeds(limit).then(|| objection(&removal, limit, LOAD_ALL))
+        removal.exceeds(limit).then(|| large_removal_message(&removal, limit, LARGE_REMOVAL_ADVICE))
     };
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
     let origin = Origin { file: Some(path.display().to_string()), ..origin() };
@@ -38,27 +37,28 @@ pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Res
     save(&store, &prefix, &tree, SaveTerms { objection: Some(&objection), max_removed, draft: Some(&draft) }).await
 }
 
-/// Who loads a configuration, and when.
+/// Returns the origin of a configuration that the current user loads now.
 pub(super) fn origin() -> Origin {
     Origin { at_ms: now_ms(), by: Some(cli::operator()), ..Origin::default() }
 }
 
-/// How a load may remove more than usual.
-pub(super) const LOAD_ALL: &str = "load the file with --max-removed 100";
+/// The advice on how to confirm a load that exceeds the limit on removals.
+pub(super) const LARGE_REMOVAL_ADVICE: &str = "load the file with --max-removed 100";
 
-/// The message for a removal that exceeds the limit, with the `cure` if the removal is intended.
-pub(super) fn objection(removal: &Removal, max_removed: u8, cure: &str) -> String {
+/// Returns the message for a removal that exceeds the limit. `advice` explains how to confirm the removal.
+pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: &str) -> String {
     format!(
-        "this change would remove {removal}, which exceeds the limit of {max_removed}%. If that is intended, {cure}"
+        "this change would remove {removal}, which exceeds the limit of {max_removed}%. If that is intended, {advice}"
     )
 }
 
-/// Makes `tree` the configuration under `prefix`, and tells how much that has changed.
+/// Saves `tree` as the configuration under `prefix`, and prints the number of changed keys.
 ///
 /// # Errors
-/// The terms forbid it, etcd does not take it, or a signal interrupts.
+/// `terms` reject the change, the write fails, or SIGINT or SIGTERM interrupts it.
 pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: SaveTerms<'_>) -> anyhow::Result<()> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let stop = async {
         tokio::select! {
             _ = interrupt.recv() => {}
@@ -67,7 +67,7 @@ pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: Sa
     };
     let bar = Bar::new();
     let saving = store.save_on_terms(prefix, tree, terms, |progress| bar.show(&progress), stop);
-    let report = bar.shown_if_it_lasts(saving).await?;
+    let report = bar.show_if_slow(saving).await?;
     errln!("{prefix}: {} changed, {} added, {} removed", many(report.changed, "key"), report.added, report.removed);
     outln!("LDMS cluster configuration saved to etcd cluster.");
     Ok(())

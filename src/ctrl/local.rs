@@ -1,4 +1,4 @@
-//! `--local`: keeps the daemons of this machine running.
+//! `--local`: starts and supervises the daemons that are configured for this host.
 
 use std::env;
 use std::fs;
@@ -21,25 +21,24 @@ use crate::local::{self, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
 use crate::notation::Name;
 use crate::notation::words::many;
 
-/// How many names of hosts are shown as examples.
-const HOSTS_SHOWN: usize = 5;
+/// The maximum number of host names in an error message.
+const MAX_HOSTS_SHOWN: usize = 5;
 
-/// Starts the daemons whose host is this machine, each with its v4 configuration file, and restarts those that end,
-/// until SIGTERM, SIGINT or SIGHUP (which is ignored under nohup). All of these daemons are stopped when this returns.
+/// Starts the daemons of this host, each with its v4 configuration file, and restarts any that exit. Runs until
+/// SIGTERM, SIGINT or SIGHUP (which is ignored under nohup), and stops the daemons before it returns.
 ///
-/// The files are in `directory`, by default the home directory of the user; `ldmsd` is the program, by default the
-/// first in `PATH`.
+/// `directory` holds the files, and defaults to the user's home directory. `ldmsd` defaults to the first in `PATH`.
 ///
 /// # Errors
-/// There is no ldmsd, the cluster cannot be read, no daemon lives on this machine, a configuration file cannot hold
-/// what a daemon should be, or the files cannot be written. Nothing has been started then.
+/// ldmsd is not found, the cluster cannot be read, no daemon is configured for this host, a v4 file cannot express a
+/// daemon's configuration, or the files cannot be written. No daemon has been started in these cases.
 pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
     let program = &find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?;
     let cluster = &read_cluster(selection).await?;
     let machine = ThisHost::ask()?;
     let residents = local::residents(cluster.daemons.values().collect(), &machine).await;
     if residents.is_empty() {
-        bail!("no daemon is configured for this host, {machine}; {}", hosts_of(cluster));
+        bail!("no daemon is configured for this host, {machine}; {}", describe_hosts(cluster));
     }
     let directory = cli::directory_or_home(directory)?;
     // Shells set HOSTNAME, but seldom export it.
@@ -54,40 +53,40 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     if let Some(withheld) = withheld_variables(residents.iter().copied()) {
         withheld.log();
     }
-    let kept = format!("supervising {} of {}", daemons.len(), many(cluster.daemons.len(), "daemon"));
+    let status = format!("supervising {} of {}", daemons.len(), many(cluster.daemons.len(), "daemon"));
     ClusterEvent::from(SupervisionStarted { local: daemons.len(), all: cluster.daemons.len(), directory }).log();
-    let tell_systemd = || {
-        // Without systemd there is nobody to tell.
-        let _ = sd_notify::notify(&[NotifyState::Ready, NotifyState::Status(&kept)]);
+    let notify_systemd = || {
+        // The notification is optional, because the process may not run under systemd.
+        let _ = sd_notify::notify(&[NotifyState::Ready, NotifyState::Status(&status)]);
     };
     let facts = Facts::default();
-    // Without the other daemons, no further host is looked up.
+    // Pass only the local daemons, so that no other host names are resolved.
     let here = residents.iter().map(|daemon| (daemon.name.clone(), (*daemon).clone()));
     let (_configured, clusters) = watch::channel(Arc::new(Cluster { daemons: here.collect(), ..cluster.clone() }));
     tokio::spawn(local::watch_disks(clusters, facts.clone()));
-    local::keep(daemons, stops()?, &facts, tell_systemd).await?;
+    local::keep(daemons, stop_signals()?, &facts, notify_systemd).await?;
     ClusterEvent::from(SupervisionStopped {}).log();
     Ok(())
 }
 
 /// Names the hosts of a cluster for an error message, or the first few of them.
-fn hosts_of(cluster: &Cluster) -> String {
+fn describe_hosts(cluster: &Cluster) -> String {
     let mut hosts: Vec<Name> = cluster.daemons.values().map(|daemon| Name::from(daemon.host.as_str())).collect();
     hosts.sort();
     hosts.dedup();
-    let shown: Vec<&str> = hosts.iter().take(HOSTS_SHOWN).map(Name::as_str).collect();
+    let shown: Vec<&str> = hosts.iter().take(MAX_HOSTS_SHOWN).map(Name::as_str).collect();
     match hosts.len() {
         0 => "the configuration has no hosts".to_owned(),
-        1..=HOSTS_SHOWN => format!("the configuration lists only {}", shown.join(", ")),
+        1..=MAX_HOSTS_SHOWN => format!("the configuration lists only {}", shown.join(", ")),
         count => format!("the configuration lists {count} other hosts ({}, …)", shown.join(", ")),
     }
 }
 
-/// Counts the signals that ask us to stop.
-fn stops() -> anyhow::Result<watch::Receiver<u32>> {
+/// Returns a channel that counts the termination signals received.
+fn stop_signals() -> anyhow::Result<watch::Receiver<u32>> {
     let (sender, receiver) = watch::channel(0);
     let mut kinds = vec![SignalKind::terminate(), SignalKind::interrupt()];
-    // Under nohup we keep running when the terminal is closed.
+    // Under nohup, keep running when the terminal is closed.
     if !ignores_hangup() {
         kinds.push(SignalKind::hangup());
     }
@@ -98,16 +97,16 @@ fn stops() -> anyhow::Result<watch::Receiver<u32>> {
     Ok(receiver)
 }
 
-async fn forward(mut signals: Signal, stops: watch::Sender<u32>) {
+async fn forward(mut signals: Signal, stop_signals: watch::Sender<u32>) {
     while signals.recv().await.is_some() {
-        stops.send_modify(|asked| *asked += 1);
+        stop_signals.send_modify(|count| *count += 1);
     }
 }
 
-/// Whether we were started with SIGHUP ignored, as nohup does.
+/// Returns whether this process was started with SIGHUP ignored, as under nohup.
 fn ignores_hangup() -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // A bit for each signal, the lowest for signal 1, which is SIGHUP.
+    // The mask has one bit per signal. The lowest bit is signal 1, SIGHUP.
     ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)
 }

@@ -1,5 +1,5 @@
-//! The commands of `maestro_ctrl`, one file for each, and what they share: `selection` and `target` resolve the cluster,
-//! `finder` reaches its maestro, and `exempting` changes drains and pauses.
+//! The commands of `maestro_ctrl`, one module each, and their shared code: `selection` and `target` resolve the
+//! cluster, `finder` reaches its maestro, and `exempting` changes drains and pauses.
 
 mod check;
 mod delete;
@@ -40,7 +40,7 @@ pub use local::local;
 pub use nodes::{NodesArguments, names, nodes};
 pub use pause::{PauseArguments, ResumeArguments, pause, resume};
 pub use plan::{PlanArguments, plan};
-pub use status::{EXIT_UNKNOWN, StatusArguments, for_monitoring, status, stories_told};
+pub use status::{EXIT_UNKNOWN, StatusArguments, escape_for_nagios, status, stories_told};
 
 pub use history::{HistoryArguments, RollbackArguments, history, rollback};
 pub use selection::{LocalCluster, LocalSource, Selection};

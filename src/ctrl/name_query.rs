@@ -11,32 +11,32 @@ use crate::http::AskError;
 use crate::notation::hostlist::{self, Hostlist};
 use crate::notation::{Name, excerpt};
 
-/// The most bytes of names in one request. Percent-encoding can triple them.
+/// The maximum size of the names in one request. Percent-encoding can triple it.
 const MAX_LIST_BYTES: usize = 20_000;
 
-/// The most memory that the names of one command may take when they are expanded.
+/// The maximum memory for the expanded names of one command.
 const MAX_EXPANDED_BYTES: usize = 64 << 20;
 
-/// Requests the list at `path`, which ends in `?` or in other parameters, for these names; without names, for all
-/// daemons. An item may appear twice if the names need several requests.
-pub(super) async fn ask_about<T: DeserializeOwned>(
+/// Requests the list at `path` for `names`, or for all daemons if `names` is empty. `path` must end in `?` or in a
+/// query parameter. An item may appear twice if the names need several requests.
+pub(super) async fn query_by_names<T: DeserializeOwned>(
     maestro: &Finder,
     path: &str,
     names: &[String],
 ) -> anyhow::Result<Vec<T>> {
     if names.is_empty() {
-        return maestro.ask(path).await;
+        return maestro.query(path).await;
     }
     let query_start = path.find('?').map_or(path.len(), |mark| mark + 1);
     let mut items = Vec::new();
     for list in short_lists(names)? {
         let request = Serializer::for_suffix(path.to_owned(), query_start).append_pair("name", &list).finish();
-        items.extend(maestro.ask::<Vec<T>>(&request).await?);
+        items.extend(maestro.query::<Vec<T>>(&request).await?);
     }
     Ok(items)
 }
 
-/// Hostlists of at most [`MAX_LIST_BYTES`] each, which together stand for the same names as `words`.
+/// Returns hostlists of at most [`MAX_LIST_BYTES`] each, which together expand to the same names as `words`.
 fn short_lists(words: &[String]) -> anyhow::Result<Vec<String>> {
     let joined = words.join(",");
     if joined.len() <= MAX_LIST_BYTES {
@@ -44,7 +44,7 @@ fn short_lists(words: &[String]) -> anyhow::Result<Vec<String>> {
     }
     // maestro would refuse these names, too.
     let refusal = |reason: String| AskError::Refused(excerpt(&reason));
-    let all = Hostlist::parse(&joined).map_err(|mistake| refusal(mistake.message))?;
+    let all = Hostlist::parse(&joined).map_err(|error| refusal(error.message))?;
     if all.bytes() > MAX_EXPANDED_BYTES {
         bail!(refusal(format!("{} names are more than any cluster has", all.count())));
     }

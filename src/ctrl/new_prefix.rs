@@ -15,22 +15,24 @@ pub(super) const NOTHING_WRITTEN: &str = "nothing was written";
 
 /// Refuses to create the cluster `name` if etcd has mostly the same daemons under another name: a copy of a file would
 /// become a second cluster. If the name comes from `--prefix`, this is only a warning.
-pub(super) async fn check_for_twin(
+pub(super) async fn check_for_duplicate(
     store: &EtcdStore,
     name: &str,
     cluster: &Cluster,
     yaml: &Path,
     is_name_given: bool,
 ) -> anyhow::Result<()> {
-    let twin = twin(store, name, cluster).await.map_err(|error| anyhow!("{NOTHING_WRITTEN}: {error}. {WITHOUT_ETCD}"));
-    let Some(twin) = twin? else { return Ok(()) };
-    let found = format!("cluster `{name}` is not in etcd yet, but cluster `{twin}` has mostly the same daemons");
+    let duplicate = find_duplicate(store, name, cluster)
+        .await
+        .map_err(|error| anyhow!("{NOTHING_WRITTEN}: {error}. {WITHOUT_ETCD}"));
+    let Some(duplicate) = duplicate? else { return Ok(()) };
+    let found = format!("cluster `{name}` is not in etcd yet, but cluster `{duplicate}` has mostly the same daemons");
     if !is_name_given {
         bail!(
             "{found}, so nothing was written. To load {} into the existing cluster, add --prefix {}. To create a \
              second cluster, add --prefix {}",
             yaml.display(),
-            shell_quoted(&twin),
+            shell_quoted(&duplicate),
             shell_quoted(name)
         );
     }
@@ -59,11 +61,11 @@ pub(super) async fn check_yaml_is_not_for_another(
     Ok(())
 }
 
-/// The cluster in etcd that has mostly the same daemons, if there is none of this name.
+/// Returns another cluster in etcd that has mostly the same daemons, or `None` if a cluster `name` already exists.
 ///
 /// # Errors
-/// [`StoreError::Unreachable`]
-async fn twin(store: &EtcdStore, name: &str, cluster: &Cluster) -> Result<Option<String>, StoreError> {
+/// Returns [`StoreError::Unreachable`] if etcd does not respond. Other etcd errors are ignored.
+async fn find_duplicate(store: &EtcdStore, name: &str, cluster: &Cluster) -> Result<Option<String>, StoreError> {
     let others = match store.clusters().await {
         Ok(clusters) if clusters.iter().any(|known| known == name) => return Ok(None),
         Ok(clusters) => clusters,
@@ -79,7 +81,7 @@ async fn twin(store: &EtcdStore, name: &str, cluster: &Cluster) -> Result<Option
     Ok(None)
 }
 
-/// `None` if etcd has no readable cluster under the prefix.
+/// Returns whether the cluster under `prefix` has mostly the same daemons, or `None` if it cannot be read.
 async fn has_same_daemons(store: &EtcdStore, prefix: &str, cluster: &Cluster) -> Option<bool> {
     let snapshot = store.load(prefix).await.ok()??;
     Some(layout::read(&snapshot.tree).ok()?.is_mostly_the_same_as(cluster))

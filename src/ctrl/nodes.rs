@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 
 use super::Selection;
 use super::finder::Finder;
-use super::name_query::ask_about;
+use super::name_query::query_by_names;
 use super::printing::{json, print};
 use crate::cli::output::errln;
 use crate::cluster::Exemption;
@@ -55,14 +55,14 @@ enum Output {
     Wide,
 }
 
-/// Lists the samplers in counting order.
+/// Lists the samplers in natural sort order.
 ///
 /// # Errors
-/// No maestro answers, or the cluster has nothing of a name.
+/// No maestro responds, or a name is not in the cluster.
 pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow::Result<ExitCode> {
     let only = Only { down: arguments.down, late: arguments.late, drained: arguments.drained };
     let output = if arguments.json { Some(Output::Json) } else { arguments.output };
-    let nodes = ask(&selection.finder(), &arguments.names, only).await?;
+    let nodes = query_nodes(&selection.finder(), &arguments.names, only).await?;
     if nodes.is_empty() && output.is_none() {
         errln!("no matching samplers");
     }
@@ -77,8 +77,8 @@ pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
-async fn ask(maestro: &Finder, names: &[String], only: Only) -> anyhow::Result<Vec<Node>> {
-    Ok(select(ask_about(maestro, &request_path(only), names).await?, only))
+async fn query_nodes(maestro: &Finder, names: &[String], only: Only) -> anyhow::Result<Vec<Node>> {
+    Ok(select(query_by_names(maestro, &request_path(only), names).await?, only))
 }
 
 /// Earlier releases ignore `drained`, and omit drained samplers if `down` or `late` is set. So a request for drained
@@ -102,11 +102,11 @@ fn select(mut nodes: Vec<Node>, only: Only) -> Vec<Node> {
 /// Prints the names of all daemons.
 ///
 /// # Errors
-/// No maestro answers.
+/// No maestro responds.
 pub async fn names(selection: &Selection) -> anyhow::Result<()> {
     let maestro = selection.finder();
-    let status: Status = maestro.ask("/status").await?;
-    let samplers = ask(&maestro, &[], Only::default()).await?.into_iter().map(|node| node.name);
+    let status: Status = maestro.query("/status").await?;
+    let samplers = query_nodes(&maestro, &[], Only::default()).await?.into_iter().map(|node| node.name);
     let all = status.aggregators().map(|one| one.name.clone()).chain(samplers);
     print(&all.map(|name| format!("{}\n", printable(&name))).collect::<String>())?;
     Ok(())
@@ -131,7 +131,7 @@ fn node_table(nodes: &[Node], is_wide: bool, now_ms: u64) -> String {
     render(&title, nodes.iter().map(row), &[2])
 }
 
-/// The reason comes last, so that one long reason does not widen every row.
+/// Formats the table of `--drained`. The reason comes last, so that one long reason does not widen every row.
 fn drain_table(nodes: &[Node], now_ms: u64) -> String {
     let row = |node: &Node| {
         let drain = node.out_of_service.as_ref()?;
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn the_drained_filter_works_with_a_maestro_that_ignores_it() {
+    fn drained_filter_works_with_a_maestro_that_ignores_it() {
         let tones = |only| select(earlier_response(), only).iter().map(|node| node.tone).collect::<Vec<_>>();
         let drained = Only { drained: true, ..Only::default() };
         let down_or_drained = Only { down: true, ..drained };
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn the_drain_table_has_the_age_author_end_and_reason() {
+    fn drain_table_has_the_age_author_end_and_reason() {
         let table = drain_table(&earlier_response(), 42_000);
         let row = table.lines().nth(1).unwrap();
         let cells: Vec<&str> = row.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).collect();

@@ -1,4 +1,4 @@
-//! `pause` and `resume`: keeps maestro from sending anything to daemons while somebody works on them by hand.
+//! `pause` and `resume`: stop maestro from configuring daemons while an operator changes them manually.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Selection;
-use super::exempting::{Changed, grouped, pasted};
+use super::exempting::{ExemptionUpdate, grouped, shell_argument};
 use super::target::ExemptionTarget;
 use super::terms::{Terms, combine};
 use crate::cli::output::outln;
@@ -39,10 +39,10 @@ pub struct ResumeArguments {
     daemons: Vec<String>,
 }
 
-/// Pauses daemons: nothing is sent to them, and others take over from an aggregator that fails.
+/// Pauses daemons, so that maestro sends them nothing. If a paused aggregator fails, its group still takes over.
 ///
 /// # Errors
-/// A name is of no daemon, or the change cannot be stored.
+/// A name matches no daemon, or the change cannot be stored.
 pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow::Result<ExitCode> {
     let target = ExemptionTarget::open(selection).await?;
     let all = Name::from(EVERY_DAEMON);
@@ -74,7 +74,7 @@ pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow:
             outln!(
                 "paused: {} ({terms}). To end the pause, run `maestro_ctrl resume {}`",
                 daemons.folded(),
-                pasted(&daemons)
+                shell_argument(&daemons)
             );
         }
     }
@@ -82,21 +82,21 @@ pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
-/// Ends pauses. What somebody has changed meanwhile is put right.
+/// Ends pauses. maestro then reverts any manual changes.
 ///
 /// # Errors
-/// A name is of no daemon, or the change cannot be stored.
+/// A name matches no daemon, or the change cannot be stored.
 pub async fn resume(selection: &Selection, arguments: &ResumeArguments) -> anyhow::Result<ExitCode> {
     let target = ExemptionTarget::open(selection).await?;
-    let asked = target.daemons_or_departed(&arguments.daemons, StateKind::Paused).await?;
-    let is_asked = |name: &&Name| arguments.daemons.is_empty() || asked.contains(*name);
+    let named = target.daemons_or_departed(&arguments.daemons, StateKind::Paused).await?;
+    let is_selected = |name: &&Name| arguments.daemons.is_empty() || named.contains(*name);
     let changed = target.change(StateKind::Paused, |paused| {
-        Ok(paused.keys().filter(is_asked).map(|name| (name.clone(), None)).collect())
+        Ok(paused.keys().filter(is_selected).map(|name| (name.clone(), None)).collect())
     });
-    let Changed { before: paused, changes } = changed.await?;
+    let ExemptionUpdate { before: paused, changes } = changed.await?;
     let ended: NameSet = changes.into_keys().collect();
     let names = |names: &NameSet| names.folded().replace(EVERY_DAEMON, "all daemons").replace(',', ", ");
-    let untouched: NameSet = asked.into_iter().filter(|name| !ended.contains(name)).collect();
+    let untouched: NameSet = named.into_iter().filter(|name| !ended.contains(name)).collect();
     if untouched.is_empty() && ended.is_empty() {
         outln!("no daemon is paused");
     }

@@ -46,10 +46,10 @@ pub struct PlanArguments {
 /// producer would move, and 2 if one would move or would have no aggregator. Groups without a plan are left out.
 ///
 /// # Errors
-/// No maestro answers, or no group has a plan yet; the YAML has errors; or there is no such aggregator.
+/// No maestro responds, no group has a plan yet, the YAML file is invalid, or an aggregator is unknown.
 pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::Result<ExitCode> {
     let cluster = arguments.ldms_config.as_deref().map(cli::read_cluster).transpose()?;
-    let now: BTreeMap<Name, Situation> = selection.finder().ask("/placement").await?;
+    let now: BTreeMap<Name, Situation> = selection.finder().query("/placement").await?;
     if now.is_empty() {
         bail!("maestro reports no aggregator groups, so there is nothing to plan. Check `maestro_ctrl status`");
     }
@@ -60,7 +60,8 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
         None => now.into_iter().map(|(name, situation)| (name, situation.into())).collect(),
     };
     let known = || groups.values().flat_map(|group| &group.situation.candidates).map(|each| &each.name);
-    let (drained, lost) = (named(&arguments.drain, known())?, named(&arguments.down, known())?);
+    let drained = named(&arguments.drain, known())?;
+    let lost = named(&arguments.down, known())?;
     for aggregator in &drained {
         groups.values_mut().for_each(|group| group.drain(aggregator));
     }
@@ -80,31 +81,31 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
     if arguments.json {
         print(&json(&forecasts)?)?;
     } else {
-        print(&printable_lines(&Text(&forecasts).to_string()))?;
+        print(&printable_lines(&PlanText(&forecasts).to_string()))?;
     }
-    let is_calm = |forecast: &Forecast| forecast.moving() == 0 && forecast.uncollected.is_empty();
-    Ok(if forecasts.values().all(is_calm) { ExitCode::SUCCESS } else { ExitCode::from(WOULD_MOVE) })
+    let has_no_effect = |forecast: &Forecast| forecast.moving() == 0 && forecast.uncollected.is_empty();
+    Ok(if forecasts.values().all(has_no_effect) { ExitCode::SUCCESS } else { ExitCode::from(WOULD_MOVE) })
 }
 
-/// Forecasts by their groups. Producers without an aggregator come first, and groups in which something moves last.
-pub(super) struct Text<'a>(pub(super) &'a BTreeMap<Name, Forecast>);
+/// Formats the forecasts of all groups. Producers without an aggregator come first, and groups with moves last.
+pub(super) struct PlanText<'a>(pub(super) &'a BTreeMap<Name, Forecast>);
 
-impl fmt::Display for Text<'_> {
+impl fmt::Display for PlanText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, forecast) in self.0.iter().filter(|(_, forecast)| !forecast.uncollected.is_empty()) {
             let producers = many(forecast.uncollected.len(), "producer");
             let names = forecast.uncollected.excerpt();
             writeln!(f, "NOT COLLECTED: {producers} ({names}), because group {name} would have no aggregator left")?;
         }
-        let (still, moving): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, forecast)| is_still(forecast));
-        for (name, forecast) in still {
+        let (unchanged, moving): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, forecast)| is_unchanged(forecast));
+        for (name, forecast) in unchanged {
             writeln!(f, "{name}: {}", Summary(forecast))?;
         }
         moving.into_iter().try_for_each(|(name, forecast)| write_group(f, name, forecast))
     }
 }
 
-fn is_still(forecast: &Forecast) -> bool {
+fn is_unchanged(forecast: &Forecast) -> bool {
     forecast.moves.is_empty() && forecast.uncollected.is_empty() && forecast.dropped.is_empty()
 }
 
@@ -132,12 +133,9 @@ fn write_group(f: &mut fmt::Formatter<'_>, name: &Name, forecast: &Forecast) -> 
     writeln!(f, "  {}", Summary(forecast))
 }
 
-/// One line for each aggregator; those with the same numbers share one.
+/// Writes a table of the load on each aggregator. Aggregators with identical values share a row.
 fn write_aggregators(f: &mut fmt::Formatter<'_>, forecast: &Forecast) -> fmt::Result {
-    let load = |load: Collected| match forecast.is_weighed {
-        true => load.weight.to_string(),
-        false => load.producers.to_string(),
-    };
+    let load = |load: Collected| if forecast.is_weighed { load.weight.to_string() } else { load.producers.to_string() };
     let mut rows: Vec<([String; 3], Vec<&Name>)> = Vec::new();
     for AggregatorForecast { name, state, before, after } in &forecast.aggregators {
         let row = [load(*before), load(*after), remark(*state, *after).to_owned()];
@@ -151,7 +149,8 @@ fn write_aggregators(f: &mut fmt::Formatter<'_>, forecast: &Forecast) -> fmt::Re
     let rows: Vec<(String, [String; 3])> = std::iter::once((String::new(), titles)).chain(rows).collect();
     let names = rows.iter().map(|(names, _)| names.chars().count()).max().unwrap_or(0);
     let width = |column: usize| rows.iter().map(|(_, row)| row[column].len()).max().unwrap_or(0);
-    let (before, after) = (width(0), width(1));
+    let before = width(0);
+    let after = width(1);
     for (name, [now, then, remark]) in &rows {
         let line = format!("  {name:names$}  {now:>before$}  {then:>after$}  {remark}");
         writeln!(f, "{}", line.trim_end())?;
@@ -184,7 +183,7 @@ fn reason(moved: &Move) -> String {
     }
 }
 
-/// How much would move, and how good the placement would be.
+/// Formats the number of producers that would move, and the quality of the resulting placement.
 struct Summary<'a>(&'a Forecast);
 
 impl fmt::Display for Summary<'_> {
@@ -198,10 +197,10 @@ impl fmt::Display for Summary<'_> {
     }
 }
 
-/// The aggregators that hostlists stand for.
+/// Expands hostlists to aggregator names.
 ///
 /// # Errors
-/// A text is no hostlist, or a name is not among those that are `known`.
+/// A hostlist is invalid, or a name is not in `known`.
 fn named<'a>(hostlists: &[String], known: impl IntoIterator<Item = &'a Name>) -> anyhow::Result<BTreeSet<Name>> {
     let known: BTreeSet<&str> = known.into_iter().map(Name::as_str).collect();
     let mut named = BTreeSet::new();
@@ -225,7 +224,7 @@ mod tests {
     use crate::golden;
     use crate::placement::{Advertised, Candidate, Situation, Unit, Weight};
 
-    /// Producers on aggregators, four each.
+    /// Returns a group whose aggregators have four producers each.
     fn group(aggregators: u16) -> Assumed {
         let candidate = |number| Candidate {
             is_up: true,
@@ -243,7 +242,7 @@ mod tests {
     }
 
     fn text(groups: &[(&str, &Assumed)]) -> String {
-        Text(&groups.iter().map(|(name, group)| (Name::from(*name), group.forecast())).collect()).to_string()
+        PlanText(&groups.iter().map(|(name, group)| (Name::from(*name), group.forecast())).collect()).to_string()
     }
 
     #[test]
@@ -258,14 +257,15 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_would_collect_comes_first() {
-        let (calm, mut lost) = (group(2), group(1));
+    fn uncollected_producers_come_first() {
+        let healthy = group(2);
+        let mut lost = group(1);
         lost.lost.insert(Name::from("a-1"));
-        golden::compare("ctrl/plan-uncollected.txt", &text(&[("a", &calm), ("b", &lost)]));
+        golden::compare("ctrl/plan-uncollected.txt", &text(&[("a", &healthy), ("b", &lost)]));
     }
 
     #[test]
-    fn a_name_that_is_no_aggregator_is_told_with_those_that_are() {
+    fn unknown_aggregator_error_lists_the_known_ones() {
         let known = ["a-1", "a-2", "a-3", "top"].map(Name::from);
         let named = |text: &str| named(&[text.to_owned()], &known).map_err(|error| format!("{error:#}"));
         assert_eq!(named("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));

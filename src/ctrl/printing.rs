@@ -1,4 +1,4 @@
-//! Prints texts that may be longer than their reader wants them, and shows the progress of long work at a terminal.
+//! Prints command output that may be piped to a reader that exits early, and shows a progress bar at a terminal.
 
 use std::io;
 use std::io::Write;
@@ -12,12 +12,11 @@ use crate::cli::output::errln;
 use crate::notation::secrets;
 use crate::store::Progress;
 
-/// Prints a text on standard output, with its colours if that is a terminal and `NO_COLOR` is not set. Gives whether
-/// somebody still reads it.
+/// Prints text to standard output, with colors if that is a terminal and `NO_COLOR` is not set. Returns `false` if the
+/// reader has closed the pipe.
 ///
 /// # Errors
-/// Standard output takes nothing. A program that has read enough of it is no error, as in `maestro_ctrl history |
-/// head`.
+/// Standard output cannot be written. A closed pipe, as in `maestro_ctrl history | head`, is not an error.
 pub(super) fn print(text: &str) -> anyhow::Result<bool> {
     let mut output = anstream::stdout().lock();
     match output.write_all(text.as_bytes()).and_then(|()| output.flush()) {
@@ -26,45 +25,44 @@ pub(super) fn print(text: &str) -> anyhow::Result<bool> {
     }
 }
 
-/// What `--json` prints.
+/// Formats a value for `--json`.
 pub(super) fn json(value: &impl Serialize) -> serde_json::Result<String> {
     serde_json::to_string_pretty(value).map(|text| text + "\n")
 }
 
-/// Warns whoever gets a YAML with passwords.
-pub(super) fn warn_of_secrets(yaml: &str) {
+/// Warns if a YAML text contains passwords.
+pub(super) fn warn_if_has_secrets(yaml: &str) {
     if secrets::are_in(yaml) {
         errln!("warning: this YAML contains passwords. Store it in a file that only you can read");
     }
 }
 
-/// Work that is done sooner than this needs no progress bar.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// How long an operation runs before the progress bar appears.
+const SHOW_DELAY: Duration = Duration::from_millis(500);
 
-/// How often the clock of the bar is redrawn. While etcd does not answer, only the clock moves.
+/// How often the progress bar is redrawn, so that the elapsed time advances even while etcd is not responding.
 const TICK: Duration = Duration::from_millis(100);
 
-/// The line while it is unknown how much there is to do.
-const WITHOUT_END: &str = "{spinner} {msg} ({elapsed})";
+/// The template of the progress bar while the total is unknown.
+const SPINNER_TEMPLATE: &str = "{spinner} {msg} ({elapsed})";
 
-/// The line once it is known how much there is to do.
-const WITH_END: &str = "{spinner} {msg} [{bar:30}] {percent}% ({elapsed}, {eta} left)";
+/// The template of the progress bar once the total is known.
+const BAR_TEMPLATE: &str = "{spinner} {msg} [{bar:30}] {percent}% ({elapsed}, {eta} left)";
 
-/// A line on standard error, if that is a terminal. It says what is being done, for how long already, and how far it
-/// is.
+/// A progress bar with the current step and the elapsed time. It is drawn on standard error, if that is a terminal.
 pub(super) struct Bar(ProgressBar);
 
 impl Bar {
     pub(super) fn new() -> Bar {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
         bar.set_message("waiting for etcd");
-        Bar(bar.with_style(style(WITHOUT_END)))
+        Bar(bar.with_style(style(SPINNER_TEMPLATE)))
     }
 
-    /// Runs the work, and shows the bar once the work has lasted for a while.
-    pub(super) async fn shown_if_it_lasts<T>(&self, work: impl Future<Output = T>) -> T {
+    /// Runs `work`, and shows the bar if that takes longer than [`SHOW_DELAY`].
+    pub(super) async fn show_if_slow<T>(&self, work: impl Future<Output = T>) -> T {
         let appear = async {
-            tokio::time::sleep(PATIENCE).await;
+            tokio::time::sleep(SHOW_DELAY).await;
             self.0.set_draw_target(ProgressDrawTarget::stderr());
             self.0.enable_steady_tick(TICK);
             std::future::pending::<T>().await
@@ -82,14 +80,14 @@ impl Bar {
         self.0.set_message(message);
         let Some((done, total)) = part else { return };
         if self.0.length() != Some(total) {
-            self.0.set_style(style(WITH_END));
+            self.0.set_style(style(BAR_TEMPLATE));
             self.0.set_length(total);
         }
         self.0.set_position(done);
     }
 }
 
-/// The text of the line, and how much of the total is done, where that is known.
+/// Returns the message of the bar and, if known, the completed and the total number of keys.
 fn describe(progress: &Progress) -> (String, Option<(u64, u64)>) {
     match progress {
         Progress::Waiting { owner } => (format!("waiting for another maestro_ctrl ({owner})"), None),
@@ -109,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_what_is_being_done_and_how_far_it_is() {
+    fn progress_shows_the_step_and_the_position() {
         let waiting = Progress::Waiting { owner: "process 4711 on node-9".to_owned() };
         let reading = Progress::Reading { keys: 20_000 };
         let writing = Progress::Writing { done: 128, total: 512 };
@@ -123,11 +121,11 @@ mod tests {
     }
 
     #[test]
-    fn every_form_of_the_line_is_one_that_the_library_knows() {
+    fn progress_templates_are_valid() {
         let bar = Bar::new();
         bar.show(&Progress::Writing { done: 128, total: 512 });
         assert_eq!((bar.0.position(), bar.0.length()), (128, Some(512)));
-        for template in [WITHOUT_END, WITH_END] {
+        for template in [SPINNER_TEMPLATE, BAR_TEMPLATE] {
             assert!(ProgressStyle::with_template(template).is_ok(), "{template}");
         }
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail};
 
-use super::finder::{Answer, Finder, ask_any};
+use super::finder::{Finder, Response, query_any};
 use crate::http::{AskError, Identity, directory_id};
 use crate::local::ThisHost;
 use crate::notation::address::is_loopback;
@@ -14,31 +14,34 @@ use crate::status::Status;
 use crate::store::{EtcdStore, Tree, machine_id, read_copy};
 
 /// A maestro that has responded.
-pub(super) struct Running {
+pub(super) struct RunningMaestro {
     pub(super) address: String,
     identity: Identity,
     /// Earlier releases have no `/identity` route, so only the names of their cluster, instance and copy are known.
     is_earlier_release: bool,
 }
 
-impl Running {
-    /// The maestro at one of the addresses that need no etcd. The error is `None` if there is no such address.
-    pub(super) async fn find(finder: &Finder) -> Result<Running, Option<AskError>> {
+impl RunningMaestro {
+    /// Queries the addresses that need no etcd for a maestro. The error is `None` if there is no such address.
+    pub(super) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<AskError>> {
         let addresses = finder.direct_addresses();
-        match ask_any(&addresses, "/identity", None).await.map_err(|mut errors| errors.pop()) {
-            Ok(Answer { said, address, .. }) => Ok(Running { address, identity: said, is_earlier_release: false }),
+        match query_any(&addresses, "/identity", None).await.map_err(|mut errors| errors.pop()) {
+            Ok(Response { body, address, .. }) => {
+                Ok(RunningMaestro { address, identity: body, is_earlier_release: false })
+            }
             Err(Some(AskError::Refused(_))) => {
-                let answer = ask_any::<Status>(&addresses, "/status", None).await.map_err(|mut errors| errors.pop())?;
-                let Status { cluster, maestros, configuration, .. } = answer.said;
+                let response =
+                    query_any::<Status>(&addresses, "/status", None).await.map_err(|mut errors| errors.pop())?;
+                let Status { cluster, maestros, configuration, .. } = response.body;
                 let instance = maestros.first().map(|maestro| maestro.name.to_string()).unwrap_or_default();
                 let identity = Identity { cluster, instance, copy: configuration.copy, ..Identity::default() };
-                Ok(Running { address: answer.address, identity, is_earlier_release: true })
+                Ok(RunningMaestro { address: response.address, identity, is_earlier_release: true })
             }
             Err(error) => Err(error),
         }
     }
 
-    /// The prefix of its cluster in etcd, or the path of its YAML file. `None` until etcd has named the cluster.
+    /// Returns the prefix of the cluster in etcd or the path of its YAML file, or `None` while the name is unknown.
     pub(super) fn cluster(&self) -> Option<String> {
         (!self.identity.cluster.is_empty()).then(|| self.identity.cluster.clone())
     }
@@ -50,7 +53,7 @@ impl Running {
     /// Checks that this maestro runs the cluster `prefix` of this etcd.
     pub(super) async fn check_runs(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<()> {
         const ADVICE: &str = "Check --address, --cluster and --prefix, and the MAESTRO_* environment variables";
-        let Running { address, identity, .. } = self;
+        let RunningMaestro { address, identity, .. } = self;
         if self.reads_file() {
             bail!("the maestro at {address} reads {}, not `{prefix}` in etcd. {ADVICE}", identity.cluster);
         }
@@ -76,24 +79,26 @@ impl Running {
         if instances.iter().any(|instance| self.is_earlier_release || instance.process_id == self.identity.process_id) {
             return Ok(true);
         }
-        // After etcd has lost its data, maestro runs from its copy and is not registered until the cluster is loaded again.
-        Ok(store.editions(prefix).await?.is_empty() && self.has_trouble_with_configuration().await)
+        // After etcd has lost its data, maestro runs from its copy and is not registered until the cluster is loaded
+        // again.
+        Ok(store.editions(prefix).await?.is_empty() && self.has_configuration_problem().await)
     }
 
-    async fn has_trouble_with_configuration(&self) -> bool {
-        let answer = ask_any::<Status>(std::slice::from_ref(&self.address), "/status", None).await;
-        answer.is_ok_and(|answer| answer.said.configuration.trouble.is_some())
+    async fn has_configuration_problem(&self) -> bool {
+        let response = query_any::<Status>(std::slice::from_ref(&self.address), "/status", None).await;
+        response.is_ok_and(|response| response.body.configuration.trouble.is_some())
     }
 
-    /// Whether two instances on one host run the same cluster from the same etcd.
-    pub(super) fn shares_cluster_with(&self, other: &Running) -> bool {
+    /// Returns whether two instances on one host run the same cluster from the same etcd.
+    pub(super) fn shares_cluster_with(&self, other: &RunningMaestro) -> bool {
         let shares_etcd = self.identity.etcd_members.iter().any(|member| other.identity.etcd_members.contains(member));
         shares_etcd && self.cluster().is_some() && self.cluster() == other.cluster()
     }
 
-    /// The path and content of the copy of the configuration, if this process sees the state directory of maestro.
+    /// Returns the path and content of maestro's copy of the configuration. Fails unless this process sees the same
+    /// state directory as maestro.
     pub(super) fn read_copy(&self) -> anyhow::Result<(PathBuf, Tree)> {
-        let Running { address, identity, .. } = self;
+        let RunningMaestro { address, identity, .. } = self;
         let Some(copy) = identity.copy.as_deref().map(Path::new) else {
             bail!("the maestro at {address} has neither etcd nor a state directory. Start it with --state-dir");
         };

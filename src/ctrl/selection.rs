@@ -58,25 +58,25 @@ impl Selection {
         self.ldms_config.as_deref().context("--ldms_config FILE is required")
     }
 
-    /// The name that a load without `--prefix` gives the cluster: that of its YAML file, without the extension.
+    /// Returns the cluster name for a load without `--prefix`: the name of the YAML file, without the extension.
     pub(super) fn name_of_yaml(&self) -> Option<&str> {
         self.ldms_config.as_deref()?.file_stem().and_then(OsStr::to_str)
     }
 
-    /// Whether a flag or variable says that the cluster is in etcd.
-    pub(super) fn names_etcd(&self) -> bool {
+    /// Returns whether a flag or variable specifies that the cluster is in etcd.
+    pub(super) fn specifies_etcd(&self) -> bool {
         self.etcd_file.is_some() || self.prefix.is_some()
     }
 
-    /// The local cluster that the settings select, if they leave the choice to discovery.
+    /// Returns the local cluster that the settings select, if they leave the choice to discovery.
     pub(super) fn discovered(&self) -> Result<Option<&LocalCluster>, SeveralClusters> {
         if let Some(address) = &self.address {
             return Ok(self.local.iter().find(|local| local.addresses.contains(address)));
         }
-        if self.names_etcd() {
+        if self.specifies_etcd() {
             return Ok(None);
         }
-        let mut candidates: Vec<&LocalCluster> = self.local.iter().filter(|local| self.yaml_names(local)).collect();
+        let mut candidates: Vec<&LocalCluster> = self.local.iter().filter(|local| self.yaml_matches(local)).collect();
         if candidates.is_empty() {
             candidates = self.local.iter().collect();
         }
@@ -87,8 +87,8 @@ impl Selection {
         }
     }
 
-    /// Whether `--ldms_config` is the file that a local maestro reads, or has the name of its cluster in etcd.
-    pub(super) fn yaml_names(&self, local: &LocalCluster) -> bool {
+    /// Returns whether `--ldms_config` is the file that a local maestro reads, or has the name of its cluster in etcd.
+    pub(super) fn yaml_matches(&self, local: &LocalCluster) -> bool {
         let Some(yaml) = &self.ldms_config else { return false };
         match &local.source {
             LocalSource::File(path) => yaml.canonicalize().is_ok_and(|yaml| Some(yaml) == path.canonicalize().ok()),
@@ -96,12 +96,12 @@ impl Selection {
         }
     }
 
-    /// How a command that only reads finds maestro. With several local clusters, it tries the default address.
+    /// Returns the finder for a read-only command. With several local clusters, the finder tries the default address.
     pub(super) fn finder(&self) -> Finder {
         self.finder_with(self.discovered().ok().flatten())
     }
 
-    /// The settings, completed by those of a local cluster.
+    /// Returns a finder for these settings, with missing values taken from `local`.
     pub(super) fn finder_with(&self, local: Option<&LocalCluster>) -> Finder {
         let mut finder =
             Finder { route: Route::Search, etcd_file: self.etcd_file.clone(), prefix: self.prefix.clone() };
@@ -117,13 +117,13 @@ impl Selection {
             None => {}
         }
         if let Some(address) = &self.address {
-            finder.route = Route::Given(address.clone());
+            finder.route = Route::Address(address.clone());
         }
         finder
     }
 }
 
-/// The options of `maestro_ctrl` that select the cluster.
+/// Formats the options of `maestro_ctrl` that select the cluster.
 impl fmt::Display for LocalCluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut options = Vec::new();

@@ -1,4 +1,4 @@
-//! `status`: shows the state of a cluster, or of single daemons, as its maestro tells it.
+//! `status`: queries maestro for the state of a cluster or of individual daemons, and prints it as a Nagios check.
 
 use std::io::{self, IsTerminal};
 use std::process::ExitCode;
@@ -9,8 +9,8 @@ use anyhow::anyhow;
 use clap::Args;
 use tokio::time::{Instant, timeout_at};
 
-use super::finder::{Answer, BadEtcdFile, Finder};
-use super::name_query::ask_about;
+use super::finder::{BadEtcdFile, Finder, Response};
+use super::name_query::query_by_names;
 use super::printing::{json, print};
 use super::{Selection, events};
 use crate::cli::output::errln;
@@ -24,16 +24,17 @@ use crate::status::one_daemon::{about, condition_lines, conditions_of, steps};
 use crate::status::text::overview;
 use crate::status::{DaemonState, Status, Story, Verdict, Way};
 
-/// The exit status of a check that has not found out anything.
+/// The Nagios exit status UNKNOWN.
 pub const EXIT_UNKNOWN: u8 = 3;
-/// How long after its start the command gives up. `check_nrpe` waits 10 s by default.
+/// The timeout of the whole command, counted from its start. `check_nrpe` waits 10 s by default.
 const TIMEOUT: Duration = Duration::from_secs(7);
-/// How often the picture is drawn anew with `--watch`.
-const REDRAWN_EVERY: Duration = Duration::from_secs(2);
-/// Clears the terminal, and goes to its first line.
+/// The refresh interval of `--watch`.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+/// The escape sequence that clears the terminal and moves the cursor to the first line.
 const CLEAR: &str = "\x1b[H\x1b[2J";
-/// How far the events of a daemon go back, and how many of them are shown.
+/// How far back the events of a daemon are queried.
 const EVENTS_SINCE: Duration = Duration::from_hours(24);
+/// The maximum number of events shown.
 const EVENTS_SHOWN: usize = 10;
 
 /// The arguments of `maestro_ctrl status`.
@@ -62,18 +63,18 @@ pub struct StatusArguments {
 /// (0), WARNING (1), CRITICAL (2), UNKNOWN (3).
 ///
 /// # Errors
-/// The answer cannot be shown.
+/// Standard output cannot be written.
 pub async fn status(selection: &Selection, arguments: &StatusArguments, started: Instant) -> anyhow::Result<ExitCode> {
     let maestro = selection.finder();
     let mut deadline = started + TIMEOUT;
     loop {
         let width = terminal_size::terminal_size().map(|(width, _)| usize::from(width.0));
-        let outcome = timeout_at(deadline, picture(&maestro, arguments, width, deadline)).await;
+        let outcome = timeout_at(deadline, query_and_format(&maestro, arguments, width, deadline)).await;
         let outcome =
             outcome.unwrap_or_else(|_| Err(anyhow!("maestro did not respond within {} s", TIMEOUT.as_secs())));
         let (text, exit_status) = match outcome {
             Ok((json, verdict)) if arguments.json => (json, verdict as u8),
-            Ok((text, verdict)) => (for_monitoring(coloured(&text, verdict)), verdict as u8),
+            Ok((text, verdict)) => (escape_for_nagios(colorize(&text, verdict)), verdict as u8),
             Err(error) => {
                 let is_usage_error = error.is::<BadEtcdFile>()
                     || (!arguments.names.is_empty() && matches!(error.downcast_ref(), Some(AskError::Refused(_))));
@@ -83,31 +84,31 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
                     return Ok(ExitCode::from(exit_status));
                 }
                 if is_usage_error {
-                    print(&for_monitoring(printable_lines(&format!("UNKNOWN: {error:#}\n"))))?;
+                    print(&escape_for_nagios(printable_lines(&format!("UNKNOWN: {error:#}\n"))))?;
                     return Ok(ExitCode::from(exit_status));
                 }
                 let verdict = Verdict::Critical;
-                (for_monitoring(coloured(&format!("{verdict}: {error:#}\n"), verdict)), exit_status)
+                (escape_for_nagios(colorize(&format!("{verdict}: {error:#}\n"), verdict)), exit_status)
             }
         };
         let before = if arguments.watch { CLEAR } else { "" };
-        let is_read = print(&format!("{before}{text}"))?;
-        if !arguments.watch || !is_read {
+        let is_pipe_open = print(&format!("{before}{text}"))?;
+        if !arguments.watch || !is_pipe_open {
             return Ok(ExitCode::from(exit_status));
         }
-        tokio::time::sleep(REDRAWN_EVERY).await;
+        tokio::time::sleep(REFRESH_INTERVAL).await;
         deadline = Instant::now() + TIMEOUT;
     }
 }
 
-/// Nagios and Icinga read everything after a `|` as performance data, so a broken bar replaces it, except on a terminal.
-pub fn for_monitoring(text: String) -> String {
+/// Replaces `|` with `¦`, except on a terminal. Nagios and Icinga read everything after a `|` as performance data.
+pub fn escape_for_nagios(text: String) -> String {
     if io::stdout().is_terminal() { text } else { text.replace('|', "¦") }
 }
 
-/// A text for the terminal. Its first line says how things are, and some others begin with such a word. Daemons may have
-/// written a part of the text.
-fn coloured(text: &str, verdict: Verdict) -> String {
+/// Colors the first line by `verdict`, and each other line by the severity that it starts with. Escapes control
+/// characters, because parts of the text come from daemons.
+fn colorize(text: &str, verdict: Verdict) -> String {
     let colour = |verdict| match verdict {
         Verdict::Ok => AnsiColor::Green,
         Verdict::Warning => AnsiColor::Yellow,
@@ -127,27 +128,29 @@ fn coloured(text: &str, verdict: Verdict) -> String {
     text.lines().enumerate().map(line).collect()
 }
 
-/// The text to show, and what it says.
-async fn picture(
+/// Queries maestro, and returns the formatted status and its verdict.
+async fn query_and_format(
     maestro: &Finder,
     arguments: &StatusArguments,
     width: Option<usize>,
     deadline: Instant,
 ) -> anyhow::Result<(String, Verdict)> {
-    let Answer { said: status, address, etcd_away } = maestro.find::<Status>("/status").await?;
-    let etcd_away = etcd_away.map(|why| format!("{why}; this status comes directly from maestro at {address}\n"));
-    if let Some(warning) = etcd_away.as_ref().filter(|_| arguments.json) {
+    let Response { body: status, address, etcd_error } = maestro.find::<Status>("/status").await?;
+    let etcd_error = etcd_error.map(|error| format!("{error}; this status comes directly from maestro at {address}\n"));
+    if arguments.json
+        && let Some(warning) = &etcd_error
+    {
         errln!("warning: {}", warning.trim_end());
     }
-    let etcd_away = etcd_away.unwrap_or_default();
+    let etcd_error = etcd_error.unwrap_or_default();
     if arguments.names.is_empty() {
         let verdict = status.verdict(arguments.tolerate);
-        let text = if arguments.json { json(&status)? } else { overview(&status, width, verdict) + &etcd_away };
+        let text = if arguments.json { json(&status)? } else { overview(&status, width, verdict) + &etcd_error };
         return Ok((text, verdict));
     }
-    // It need not be found again.
+    // Send the remaining queries directly to the instance that has responded.
     let maestro = &maestro.at(address);
-    let mut stories: Vec<Story> = ask_about(maestro, "/story?", &arguments.names).await?;
+    let mut stories: Vec<Story> = query_by_names(maestro, "/story?", &arguments.names).await?;
     stories.sort_by(|one, other| one.daemon.cmp(&other.daemon));
     stories.dedup_by(|one, other| one.daemon == other.daemon);
     // Earlier releases report conditions and pauses only in the status.
@@ -159,30 +162,30 @@ async fn picture(
     if arguments.json {
         return Ok((json(&stories)?, verdict));
     }
-    // The events are optional, and must not cost the answer.
+    // The events are optional, so a timeout here must not fail the command.
     let events = timeout_at(deadline, last_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
-    Ok((stories_told(&stories, &status) + &events + &etcd_away, verdict))
+    Ok((stories_told(&stories, &status) + &events + &etcd_error, verdict))
 }
 
-/// The text about single daemons, without their last events. The first line says whether all of them are well.
+/// Formats the status of individual daemons, without their events. The first line gives the overall verdict.
 pub fn stories_told(stories: &[Story], status: &Status) -> String {
-    let told: String = stories.iter().map(|story| format!("\n{}", told(story, status))).collect();
-    format!("{}\n{told}", headline(stories, status))
+    let details: String = stories.iter().map(|story| format!("\n{}", format_daemon(story, status))).collect();
+    format!("{}\n{details}", headline(stories, status))
 }
 
-/// The last events that concern these names; nothing if maestro does not tell them.
+/// Formats the most recent events about `names`. Returns an empty string if the query fails.
 async fn last_events(maestro: &Finder, names: &[String], now_ms: u64) -> String {
-    let events = events::ask(maestro, EVENTS_SINCE, names).await.unwrap_or_default();
+    let events = events::query(maestro, EVENTS_SINCE, names).await.unwrap_or_default();
     let last = events.iter().skip(events.len().saturating_sub(EVENTS_SHOWN));
     let ago = |event: &LoggedEvent| format!("  {} ago", lasting(now_ms.saturating_sub(event.at_ms)));
-    let line = |event: &LoggedEvent| events::shown(event, &ago(event));
+    let line = |event: &LoggedEvent| events::format_event(event, &ago(event));
     let lines: String = last.map(line).collect();
     if lines.is_empty() { lines } else { format!("\nRECENT EVENTS\n{lines}") }
 }
 
-/// Whether the samples of a daemon are collected, all the way. The last aggregator has to be up: nobody collects from
-/// it.
-pub(super) fn is_well(story: &Story, status: &Status) -> bool {
+/// Returns whether a daemon is drained, or its samples are collected at every level. A top-level aggregator only has to
+/// be up, because nothing collects from it.
+pub(super) fn is_healthy(story: &Story, status: &Status) -> bool {
     fn is_collected(way: &Way) -> bool {
         way.why.is_none() && way.aggregator.is_some() && way.on.iter().all(is_collected)
     }
@@ -197,16 +200,18 @@ pub(super) fn is_well(story: &Story, status: &Status) -> bool {
 
 fn verdict(stories: &[Story], status: &Status) -> Verdict {
     let is_misdated = |story: &Story| concerning(&story.daemon, status).iter().any(|fact| fact.is_misdated);
-    match stories.iter().all(|story| is_well(story, status)) {
-        true if stories.iter().any(is_misdated) => Verdict::Warning,
-        true => Verdict::Ok,
-        false => Verdict::Critical,
+    if !stories.iter().all(|story| is_healthy(story, status)) {
+        Verdict::Critical
+    } else if stories.iter().any(is_misdated) {
+        Verdict::Warning
+    } else {
+        Verdict::Ok
     }
 }
 
-/// One line that says whether all of these daemons are well.
+/// Returns the first line of the output, with the verdict on all of these daemons.
 pub(super) fn headline(stories: &[Story], status: &Status) -> String {
-    let bad: Vec<&Story> = stories.iter().filter(|story| !is_well(story, status)).collect();
+    let bad: Vec<&Story> = stories.iter().filter(|story| !is_healthy(story, status)).collect();
     let is_down = |story: &Story| matches!(story.state, DaemonState::Down { .. });
     match bad.as_slice() {
         [] => {}
@@ -244,7 +249,7 @@ pub(super) fn headline(stories: &[Story], status: &Status) -> String {
     }
 }
 
-pub(super) fn told(story: &Story, status: &Status) -> String {
+pub(super) fn format_daemon(story: &Story, status: &Status) -> String {
     let mut ways = Vec::new();
     for way in &story.ways {
         routes(way, &way.producer, &mut ways);
@@ -252,7 +257,7 @@ pub(super) fn told(story: &Story, status: &Status) -> String {
     [about(story, status), ways, condition_lines(story, status)].concat().join("\n  ") + "\n"
 }
 
-/// Adds a line for each way from here to a store, or to the last aggregator.
+/// Appends a line for each path from `way` to a store or to the last aggregator. `before` is the path so far.
 fn routes(way: &Way, before: &str, lines: &mut Vec<String>) {
     let steps = if way.steps.is_empty() { steps(way) } else { way.steps.clone() };
     let stores = steps.get(1).map(|stores| format!(" [{stores}]")).unwrap_or_default();
@@ -285,13 +290,13 @@ mod tests {
     #[test]
     fn conditions_are_colored_by_severity_and_their_details_are_not() {
         let text = "CRITICAL: a\n\nCRITICAL: b (5 s) [B]\n  WARNING: c\nWARNING: d [D]\n";
-        let colored = coloured(text, Verdict::Critical);
+        let colored = colorize(text, Verdict::Critical);
         let lines: Vec<&str> = colored.lines().skip(2).collect();
         assert_eq!(lines, ["\x1b[31mCRITICAL: b (5 s) [B]\x1b[0m", "  WARNING: c", "\x1b[33mWARNING: d [D]\x1b[0m"]);
     }
 
     #[test]
-    fn a_story_shows_the_way_from_the_sampler_to_the_store() {
+    fn daemon_status_shows_the_path_from_sampler_to_store() {
         let mut story = Story {
             daemon: "orion-3".into(),
             host: "node-3".into(),
@@ -309,13 +314,16 @@ mod tests {
             about: Vec::new(),
         };
         let text = "orion-3 on node-3: up\n  newest sample: 1 s ago\n  plugins: meminfo every 1s\n  not stored: vmstat\n  node-3-ep -> l1-agg-1 -> l2-agg [stores csv]\n";
-        assert_eq!(told(&story, &Status::default()), text);
+        assert_eq!(format_daemon(&story, &Status::default()), text);
         let line = |story: &Story| headline(std::slice::from_ref(story), &Status::default());
         assert_eq!(line(&story), "OK: orion-3 is up and collected");
         story.state = DaemonState::Unknown;
         assert_eq!(line(&story), "OK: orion-3 is collected", "maestro does not talk to each sampler");
         story.ways[0].on[0].why = Some(Why::NotConnected);
-        assert!(told(&story, &Status::default()).contains(&format!("l2-agg (not collected: {})", Why::NotConnected)));
+        assert!(
+            format_daemon(&story, &Status::default())
+                .contains(&format!("l2-agg (not collected: {})", Why::NotConnected))
+        );
         let bad = "CRITICAL: orion-3 is not collected";
         assert_eq!(line(&story), bad);
         story.ways[0].on[0] = Way { aggregator: None, why: None, ..story.ways[0].on[0].clone() };

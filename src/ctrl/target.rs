@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 
 use super::finder::{Finder, NOT_LISTENING, Route};
-use super::new_prefix::{NOTHING_WRITTEN, check_for_twin, check_yaml_is_not_for_another};
-use super::running::Running;
+use super::new_prefix::{NOTHING_WRITTEN, check_for_duplicate, check_yaml_is_not_for_another};
+use super::running::RunningMaestro;
 use super::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
 use crate::cluster::Cluster;
@@ -33,7 +33,7 @@ pub(super) struct EtcdTarget {
 
 /// The cluster of a running maestro that reads a YAML file, and whose state directory this process can see.
 pub(super) struct FileTarget {
-    /// The path of the YAML file, as maestro was given it.
+    /// The path of the YAML file, as specified on maestro's command line.
     pub(super) name: String,
     /// The copy of the active configuration in the state directory.
     copy: PathBuf,
@@ -49,7 +49,7 @@ pub(super) struct ExemptionTarget {
     pub(super) maestro: Finder,
 }
 
-/// The cluster in etcd that a command only reads.
+/// Resolves the cluster in etcd for a read-only command.
 pub(super) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTarget> {
     let finder = selection.finder();
     let store = finder.store()?;
@@ -57,7 +57,7 @@ pub(super) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTar
     Ok(EtcdTarget::new(store, prefix, finder))
 }
 
-/// The cluster of `--ldms_config` or, without that option, the cluster in etcd.
+/// Reads the cluster from `--ldms_config` or, without that option, from etcd.
 pub(super) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluster> {
     match &selection.ldms_config {
         Some(path) => cli::read_cluster(path),
@@ -65,7 +65,7 @@ pub(super) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluste
     }
 }
 
-/// The cluster in etcd into which `cluster`, the content of `--ldms_config`, is loaded.
+/// Resolves the cluster in etcd into which `cluster`, the content of `--ldms_config`, is loaded.
 pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> anyhow::Result<EtcdTarget> {
     let yaml = selection.yaml()?;
     let prefix = selection.prefix.as_deref().or(selection.name_of_yaml());
@@ -74,13 +74,13 @@ pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> any
     let local = local_cluster_for_loading(selection, prefix).await.context(NOTHING_WRITTEN)?;
     let finder = selection.finder_with(local.as_ref());
     let target = EtcdTarget::new(finder.store()?, prefix.to_owned(), finder);
-    check_for_twin(&target.store, prefix, cluster, yaml, selection.prefix.is_some()).await?;
+    check_for_duplicate(&target.store, prefix, cluster, yaml, selection.prefix.is_some()).await?;
     let checks = async {
         if let Some(name) = selection.name_of_yaml() {
             check_yaml_is_not_for_another(&target.store, prefix, name, cluster, yaml).await?;
         }
         if selection.address.is_none() && local.is_some() {
-            target.check_default_etcd_has_no_namesake().await?;
+            target.check_default_etcd_name_conflict().await?;
         }
         target.check_maestro(selection).await
     };
@@ -88,11 +88,11 @@ pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> any
     Ok(target)
 }
 
-/// The cluster that `--diff` compares `cluster` with: that of a maestro without etcd, or the target of a load.
+/// Resolves the cluster that `--diff` compares with: that of a maestro without etcd, or the target of a load.
 pub(super) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> anyhow::Result<Target> {
     let finder = selection.finder();
-    if !selection.names_etcd()
-        && let Ok(running) = Running::find(&finder).await
+    if !selection.specifies_etcd()
+        && let Ok(running) = RunningMaestro::find(&finder).await
         && running.reads_file()
     {
         return Ok(Target::File(FileTarget::of(running, &finder)?));
@@ -100,11 +100,11 @@ pub(super) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> a
     Ok(Target::Etcd(for_loading(selection, cluster).await?))
 }
 
-/// The cluster in etcd that `rollback` or `delete` changes. These commands never rely on discovery.
-pub(super) async fn for_discarding(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+/// Resolves the cluster in etcd that `rollback` or `delete` changes. These commands never rely on discovery.
+pub(super) async fn for_rollback_or_delete(selection: &Selection) -> anyhow::Result<EtcdTarget> {
     let finder = selection.finder_with(None);
     let store = finder.store()?;
-    if !selection.names_etcd() {
+    if !selection.specifies_etcd() {
         let there = store.clusters().await?;
         let names = if there.is_empty() { "none".to_owned() } else { there.join(", ") };
         bail!(
@@ -126,7 +126,7 @@ pub(super) async fn for_discarding(selection: &Selection) -> anyhow::Result<Etcd
     Ok(target)
 }
 
-/// The cluster whose drains or pauses a command changes.
+/// Resolves the cluster whose drains or pauses a command changes.
 pub(super) async fn for_exempting(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
     let resolve = async {
         let (target, is_yaml_of_maestro) = match running_cluster(selection).await? {
@@ -174,7 +174,7 @@ async fn discovered(selection: &Selection) -> Result<Option<LocalCluster>, Sever
     };
     let mut instances = Vec::new();
     for local in &candidates {
-        instances.extend(Running::find(&selection.finder_with(Some(local))).await.ok());
+        instances.extend(RunningMaestro::find(&selection.finder_with(Some(local))).await.ok());
     }
     if instances.len() < candidates.len() || !instances.iter().all(|other| instances[0].shares_cluster_with(other)) {
         return Err(SeveralClusters(candidates));
@@ -183,32 +183,32 @@ async fn discovered(selection: &Selection) -> Result<Option<LocalCluster>, Sever
     Ok(Some(LocalCluster { source: candidates[0].source.clone(), addresses }))
 }
 
-/// The store that the selected maestro reads or, if no maestro is running, will read.
+/// Resolves the store that the selected maestro reads or, if no maestro is running, will read.
 async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
     let finder = selection.finder_with(discovered(selection).await?.as_ref());
     let is_search = matches!(finder.route, Route::Search);
-    let running = if is_search && selection.names_etcd() {
+    let running = if is_search && selection.specifies_etcd() {
         None
     } else {
-        match Running::find(&finder).await {
+        match RunningMaestro::find(&finder).await {
             Ok(running) => Some(running),
-            Err(_) if selection.names_etcd() || matches!(finder.route, Route::LocalEtcd(_)) => None,
+            Err(_) if selection.specifies_etcd() || matches!(finder.route, Route::LocalEtcd(_)) => None,
             Err(Some(AskError::Unreachable { .. })) if is_search => None,
             // Only this maestro knows which cluster the address stands for.
             Err(error) => return Err(error.map_or_else(|| anyhow!(NOT_LISTENING), anyhow::Error::from)),
         }
     };
     let running = match running {
-        Some(running) if running.reads_file() && !selection.names_etcd() => {
+        Some(running) if running.reads_file() && !selection.specifies_etcd() => {
             return Ok(Target::File(FileTarget::of(running, &finder)?));
         }
         running => running,
     };
     let store = finder.store()?;
-    let prefix = match finder.prefix.clone().or_else(|| running.as_ref().and_then(Running::cluster)) {
+    let prefix = match finder.prefix.clone().or_else(|| running.as_ref().and_then(RunningMaestro::cluster)) {
         Some(prefix) => prefix,
         None => match prefix_in_etcd(selection, &store).await {
-            Err(error) if is_search && !selection.names_etcd() && is_unreachable(&error) => bail!(
+            Err(error) if is_search && !selection.specifies_etcd() && is_unreachable(&error) => bail!(
                 "no maestro is running on this host, and {error}. With etcd, give --cluster FILE. Without etcd, start \
                  maestro first, and run this command on the same host"
             ),
@@ -220,7 +220,7 @@ async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
     Ok(Target::Etcd(target))
 }
 
-/// The cluster that is named after the YAML file if etcd has it, and otherwise the only cluster in etcd.
+/// Returns the name of the YAML file if etcd has a cluster of that name, and otherwise the only cluster in etcd.
 async fn prefix_in_etcd(selection: &Selection, store: &EtcdStore) -> anyhow::Result<String> {
     if let Some(name) = selection.name_of_yaml()
         && store.clusters().await.is_ok_and(|clusters| clusters.iter().any(|cluster| cluster == name))
@@ -230,19 +230,19 @@ async fn prefix_in_etcd(selection: &Selection, store: &EtcdStore) -> anyhow::Res
     cluster_name(store, None).await
 }
 
-/// The local maestro whose etcd a load uses: the one at the given address, or the one that runs `prefix`.
+/// Returns the local maestro whose etcd a load uses: the one at the given address, or the one that runs `prefix`.
 async fn local_cluster_for_loading(selection: &Selection, prefix: &str) -> anyhow::Result<Option<LocalCluster>> {
-    if selection.address.is_some() || selection.names_etcd() {
+    if selection.address.is_some() || selection.specifies_etcd() {
         return Ok(selection.discovered()?.cloned());
     }
     let mut matching = Vec::new();
     for local in &selection.local {
         let runs_prefix = match &local.source {
             LocalSource::Etcd { prefix: None, .. } => {
-                let running = Running::find(&selection.finder_with(Some(local))).await;
+                let running = RunningMaestro::find(&selection.finder_with(Some(local))).await;
                 running.is_ok_and(|running| running.cluster().as_deref() == Some(prefix))
             }
-            _ => selection.yaml_names(local),
+            _ => selection.yaml_matches(local),
         };
         if runs_prefix {
             matching.push(local.clone());
@@ -265,7 +265,7 @@ pub async fn explain_missing_etcd(selection: &Selection, error: anyhow::Error) -
     if !is_unreachable(&error) || selection.etcd_file.is_some() {
         return error;
     }
-    match (Running::find(&selection.finder()).await, selection.discovered()) {
+    match (RunningMaestro::find(&selection.finder()).await, selection.discovered()) {
         (Ok(running), _) if running.reads_file() => anyhow!(
             "this command requires etcd, but maestro is reading {} directly. Edit that file to change the \
              configuration, and use version control to track it",
@@ -298,25 +298,25 @@ impl EtcdTarget {
     /// Checks that the maestro that the settings select runs this cluster.
     async fn check_maestro(&self, selection: &Selection) -> anyhow::Result<()> {
         let is_search = matches!(self.maestro.route, Route::Search);
-        let running = if is_search { None } else { Running::find(&self.maestro).await.ok() };
+        let running = if is_search { None } else { RunningMaestro::find(&self.maestro).await.ok() };
         self.check_against(selection, running.as_ref()).await
     }
 
-    async fn check_against(&self, selection: &Selection, running: Option<&Running>) -> anyhow::Result<()> {
+    async fn check_against(&self, selection: &Selection, running: Option<&RunningMaestro>) -> anyhow::Result<()> {
         match (running, &self.maestro.route) {
             (Some(running), _) => running.check_runs(&self.store, &self.prefix).await,
-            (None, Route::Given(address)) => self.check_silent_address(address).await,
-            (None, Route::Search) if selection.etcd_file.is_none() => self.check_local_namesakes(selection).await,
+            (None, Route::Address(address)) => self.check_unresponsive_address(address).await,
+            (None, Route::Search) if selection.etcd_file.is_none() => self.check_local_name_conflicts(selection).await,
             (None, _) => Ok(()),
         }
     }
 
     /// A prefix alone means the default etcd, but a local maestro may run a cluster of that name from another etcd.
-    async fn check_local_namesakes(&self, selection: &Selection) -> anyhow::Result<()> {
+    async fn check_local_name_conflicts(&self, selection: &Selection) -> anyhow::Result<()> {
         for local in &selection.local {
             let LocalSource::Etcd { etcd_file: Some(_), prefix } = &local.source else { continue };
             if prefix.as_ref().is_none_or(|prefix| *prefix == self.prefix)
-                && let Ok(running) = Running::find(&Selection::default().finder_with(Some(local))).await
+                && let Ok(running) = RunningMaestro::find(&Selection::default().finder_with(Some(local))).await
                 && running.cluster().as_ref() == Some(&self.prefix)
             {
                 let checked = running.check_runs(&self.store, &self.prefix).await;
@@ -328,7 +328,7 @@ impl EtcdTarget {
 
     /// An address that does not respond may be that of another cluster's maestro during a restart. The address is
     /// accepted if it is known to belong to this cluster, or if no maestro runs this cluster anywhere.
-    async fn check_silent_address(&self, address: &str) -> anyhow::Result<()> {
+    async fn check_unresponsive_address(&self, address: &str) -> anyhow::Result<()> {
         let instances = self.store.instances(&self.prefix).await?;
         let (_, members) = cli::etcd_file(self.maestro.etcd_file.as_deref())?;
         let is_known = instances.iter().any(|instance| instance.address.as_deref() == Some(address))
@@ -344,8 +344,9 @@ impl EtcdTarget {
         }
     }
 
-    /// A load without options could mean the etcd of the local maestro or the default etcd.
-    async fn check_default_etcd_has_no_namesake(&self) -> anyhow::Result<()> {
+    /// Rejects a load without options if the etcd of the local maestro and the default etcd have different clusters of
+    /// this name.
+    async fn check_default_etcd_name_conflict(&self) -> anyhow::Result<()> {
         let default = EtcdStore::new(&cli::etcd_file(None)?.0)?;
         if default.endpoints() == self.store.endpoints()
             || !default.clusters().await.is_ok_and(|clusters| clusters.contains(&self.prefix))
@@ -366,10 +367,10 @@ impl EtcdTarget {
 }
 
 impl FileTarget {
-    fn of(running: Running, finder: &Finder) -> anyhow::Result<FileTarget> {
+    fn of(running: RunningMaestro, finder: &Finder) -> anyhow::Result<FileTarget> {
         let (copy, tree) = running.read_copy()?;
         let name = running.cluster().unwrap_or_default();
-        // The address that has answered may be that of an instance that is only waiting to take over.
+        // The address that has responded may belong to a standby instance.
         let maestro = if matches!(finder.route, Route::Search) { finder.at(running.address) } else { finder.clone() };
         Ok(FileTarget { name, copy, tree, maestro })
     }

@@ -33,7 +33,7 @@ fn parse_reason(text: &str) -> Result<String, String> {
 }
 
 impl Terms {
-    /// The drain or pause as the command line describes it, starting now.
+    /// Returns the drain or pause that the command line describes, starting now.
     pub(super) fn requested(&self) -> Exemption {
         let now_ms = now_ms();
         Exemption {
@@ -46,10 +46,10 @@ impl Terms {
     }
 }
 
-/// The entries of `names` after a command has requested these terms for them.
+/// Returns the entries of `names` after applying the `requested` terms to the `existing` entries.
 ///
-/// If all names share one existing entry, the command is about that entry, and edits it. Otherwise the command covers
-/// a wider set, such as a rack with one node in repair. Then it never shortens an existing entry or replaces its reason.
+/// If all names share one existing entry, the command edits that entry. Otherwise the command covers a wider set, such
+/// as a rack with one node in repair, and never shortens an existing entry or replaces its reason.
 ///
 /// An `--until-up` drain that has no end gets the end [`UNTIL_UP_LIMIT`]. That limit never replaces an existing end.
 pub(super) fn combine(names: &BTreeSet<Name>, existing: &ExemptionMap, requested: &Exemption) -> ExemptionMap {
@@ -94,7 +94,7 @@ fn edited(entry: &Exemption, requested: &Exemption) -> Exemption {
     entry
 }
 
-/// Makes the entry last at least as long as `--for` asks, and gives it a reason if it has none.
+/// Extends the entry to at least the end that `--for` specifies, and sets its reason if it has none.
 fn extended(entry: &Exemption, requested: &Exemption) -> Exemption {
     let mut entry = entry.clone();
     if entry.reason.is_empty() && !requested.reason.is_empty() {
@@ -119,14 +119,14 @@ mod tests {
         Exemption { since_ms: Some(NOW_MS), reason: reason.into(), until_ms, until_up, ..Exemption::default() }
     }
 
-    /// The drain of `n2` after a command for `names`.
+    /// Returns the drain of `n2` after a command for `names`.
     fn after(existing: Exemption, names: &[&str], requested: Exemption) -> Exemption {
         let names = names.iter().copied().map(Name::from).collect();
         combine(&names, &[("n2".into(), existing)].into(), &requested)[&Name::from("n2")].clone()
     }
 
     #[test]
-    fn a_command_for_a_rack_does_not_shorten_the_drain_of_a_node_in_it() {
+    fn rack_drain_does_not_shorten_the_drain_of_a_node_in_it() {
         let repair = || drain("DIMM", Some(700), false);
         for requested in [drain("", None, true), drain("reboot", Some(10), false), drain("", None, false)] {
             assert_eq!(after(repair(), &["n1", "n2"], requested), repair());
@@ -136,13 +136,13 @@ mod tests {
     }
 
     #[test]
-    fn a_command_for_a_rack_extends_a_drain_that_would_end_sooner() {
+    fn rack_drain_extends_a_drain_that_would_end_sooner() {
         let longer = drain("cooling", Some(900), false);
         assert_eq!(after(drain("DIMM", Some(700), true), &["n1", "n2"], longer), drain("DIMM", Some(900), false));
     }
 
     #[test]
-    fn a_command_for_one_drain_replaces_only_the_terms_that_it_gives() {
+    fn editing_one_drain_replaces_only_the_specified_terms() {
         let edit = |requested| after(drain("DIMM", Some(700), false), &["n2"], requested);
         assert_eq!(edit(drain("CPU", None, false)), drain("CPU", Some(700), false));
         assert_eq!(edit(drain("", Some(10), false)), drain("DIMM", Some(10), false));
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_of_until_up_does_not_move_an_existing_end() {
+    fn until_up_limit_does_not_move_an_existing_end() {
         for end_ms in [700, 2 * LIMIT_MS] {
             for names in [&["n2"][..], &["n1", "n2"]] {
                 let drain = after(drain("DIMM", Some(end_ms), false), names, drain("", None, true));

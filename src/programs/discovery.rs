@@ -9,7 +9,7 @@ use std::path::Path;
 use super::maestro::cluster_of_process;
 use crate::ctrl::LocalCluster;
 
-/// The clusters that maestro runs on this host. Several instances of one cluster count once.
+/// Returns the clusters that maestro runs on this host. Several instances of one cluster count once.
 pub(super) async fn local_clusters() -> Vec<LocalCluster> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
     let mut clusters: Vec<LocalCluster> = Vec::new();
@@ -26,12 +26,12 @@ pub(super) async fn local_clusters() -> Vec<LocalCluster> {
     clusters
 }
 
-/// Whether a process is a maestro that can be reached from here: one in a container may have another network.
+/// Returns whether a process is a maestro in this network namespace. A maestro in a container may be unreachable.
 fn is_maestro(process: &Path) -> bool {
     if !fs::read(process.join("comm")).is_ok_and(|name| name == b"maestro\n") {
         return false;
     }
-    // Unlike `ns/net`, this file can be examined for any user's process. Each network namespace has its own inode for it.
+    // Unlike `ns/net`, this file is accessible for any user's process. Each network namespace has its own inode for it.
     let network = |process: &Path| fs::metadata(process.join("net/unix")).map(|file| file.ino()).ok();
     network(process) == network(Path::new("/proc/self"))
 }

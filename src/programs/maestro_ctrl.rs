@@ -1,4 +1,4 @@
-//! The options and commands of `maestro_ctrl`.
+//! The command line of `maestro_ctrl`, and the dispatch to the commands in [`crate::ctrl`].
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -22,7 +22,7 @@ Examples:
   maestro_ctrl status                           # check that all data is being collected
   maestro_ctrl drain agg-1 --wait               # prepare an aggregator for maintenance";
 
-const WHAT_TO_TYPE: &str = "\
+const COMMAND_SUGGESTIONS: &str = "\
 maestro_ctrl has no such command, so nothing was changed. Use one of these instead:
   maestro_ctrl --ldms_config FILE --check   validate a file
   maestro_ctrl --ldms_config FILE --diff    preview the effect of loading a file
@@ -157,7 +157,7 @@ enum Command {
     Names,
     /// Commands that users of other programs type first
     #[command(name = "apply", aliases = ["check", "cordon", "disable", "get", "maintenance", "silence", "validate"], hide = true)]
-    OfOthers {
+    Unsupported {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         _words: Vec<String>,
     },
@@ -186,19 +186,19 @@ impl Command {
     }
 }
 
-/// The commands and options of `maestro_ctrl`.
+/// Returns the clap definition of `maestro_ctrl`.
 pub fn maestro_ctrl_definition() -> clap::Command {
     Arguments::command()
 }
 
-/// The program `maestro_ctrl`.
+/// Runs the program `maestro_ctrl`.
 pub fn maestro_ctrl() -> ExitCode {
     let started = Instant::now();
     let parsed = cli::try_arguments::<Arguments>();
     let (arguments, matches) = match parsed.and_then(|parsed| parsed.0.check_json().map(|()| parsed)) {
         Ok(parsed) => parsed,
-        Err(error) if error.use_stderr() && cli::subcommand_given::<Arguments>().as_deref() == Some("status") => {
-            return unknown(&error);
+        Err(error) if error.use_stderr() && cli::find_subcommand_name::<Arguments>().as_deref() == Some("status") => {
+            return report_status_usage_error(&error);
         }
         Err(error) => cli::exit_with(&error),
     };
@@ -212,12 +212,13 @@ pub fn maestro_ctrl() -> ExitCode {
     };
     let level = |usual| if arguments.debug { LogLevel::Debug } else { usual };
     if arguments.local {
-        let logging = Logging { level: level(LogLevel::Info), format: LogFormat::for_reader() };
-        let (directory, ldmsd) = (arguments.local_path.as_deref(), arguments.ldmsd.as_deref());
-        return cli::run_daemon(logging, None, || wait_for(ctrl::local(&selection, directory, ldmsd)));
+        let logging = Logging { level: level(LogLevel::Info), format: LogFormat::for_stderr() };
+        let directory = arguments.local_path.as_deref();
+        let ldmsd = arguments.ldmsd.as_deref();
+        return cli::run_daemon(logging, None, || block_on(ctrl::local(&selection, directory, ldmsd)));
     }
     cli::log_to_stderr(level(LogLevel::Warning));
-    match wait_for(discover_and_run(&arguments, selection, started)) {
+    match block_on(discover_and_run(&arguments, selection, started)) {
         Ok(code) => match cli::output::stdout_failure() {
             None => code,
             Some(error) => {
@@ -232,13 +233,13 @@ pub fn maestro_ctrl() -> ExitCode {
     }
 }
 
-fn wait_for<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .context("cannot start the asynchronous runtime")?;
     let outcome = runtime.block_on(work);
-    // A look-up of a host name may hang, so nobody waits for it.
+    // A DNS lookup may hang, so do not wait for blocking tasks.
     runtime.shutdown_background();
     outcome
 }
@@ -248,10 +249,10 @@ fn parse_address(text: &str) -> Result<String, &'static str> {
 }
 
 /// Reports a usage error of `status` as monitoring systems expect: the usual exit status 2 would mean CRITICAL.
-fn unknown(error: &clap::Error) -> ExitCode {
+fn report_status_usage_error(error: &clap::Error) -> ExitCode {
     let message = cli::usage_message(error);
     let first_line = message.lines().next().unwrap_or_default().trim_start_matches("error: ");
-    outln!("{}", ctrl::for_monitoring(format!("UNKNOWN: {first_line}")));
+    outln!("{}", ctrl::escape_for_nagios(format!("UNKNOWN: {first_line}")));
     errln!("{message}");
     ExitCode::from(ctrl::EXIT_UNKNOWN)
 }
@@ -268,7 +269,7 @@ async fn discover_and_run(
         );
     }
     let is_offline = match &arguments.command {
-        Some(command) => matches!(command, Command::Import(_) | Command::OfOthers { .. }),
+        Some(command) => matches!(command, Command::Import(_) | Command::Unsupported { .. }),
         None => arguments.check || arguments.generate_config_path.is_some() || arguments.daemon_name.is_some(),
     };
     let only_queries_maestro =
@@ -296,7 +297,7 @@ async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> 
         Some(Command::History(arguments)) => return ctrl::history(selection, arguments).await,
         Some(Command::Rollback(arguments)) => return ctrl::rollback(selection, arguments).await,
         Some(Command::Delete(arguments)) => return ctrl::delete(selection, arguments).await,
-        Some(Command::OfOthers { .. }) => bail!("{WHAT_TO_TYPE}"),
+        Some(Command::Unsupported { .. }) => bail!("{COMMAND_SUGGESTIONS}"),
         Some(Command::Names) => ctrl::names(selection).await?,
         Some(Command::Dump) => ctrl::dump(selection).await?,
         Some(Command::Import(arguments)) => ctrl::import(arguments).await?,

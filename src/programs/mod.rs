@@ -1,5 +1,5 @@
-//! The two programs: their options, and what they start. `src/bin` only calls them, since what is compiled there is
-//! compiled once more for each program.
+//! The clap definitions and entry points of the two programs. `src/bin` only calls them, because code there is compiled
+//! separately for each program.
 
 mod discovery;
 mod maestro;

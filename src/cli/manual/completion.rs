@@ -1,4 +1,4 @@
-//! Has the shells complete the names of daemons, too: those that the running maestro has.
+//! Extends the generated shell completions with daemon names, which the shell queries from the running maestro.
 
 use clap_complete::Shell;
 
@@ -48,19 +48,19 @@ const FISH: &str = r#"
 complete -c maestro_ctrl -n "__fish_seen_subcommand_from status nodes plan events drain undrain pause resume" -f -a "(maestro_ctrl names 2> /dev/null | string match -v -- '-*')"
 "#;
 
-/// The script of a shell that completes commands and options, with the names.
+/// Adds the completion of daemon names to a `script` that completes commands and options.
 pub(super) fn with_names(shell: Shell, script: String) -> String {
     match shell {
         Shell::Bash => script + BASH,
         Shell::Zsh => {
-            // Its first line says what it is for.
+            // The first line, `#compdef`, has to stay first.
             let (first, rest) = script.split_once('\n').unwrap_or((&script, ""));
-            let named = |line: &str| match line.contains("::names -- ")
-                || line.contains("::daemons -- ")
-                || line.contains(":daemons -- ")
-            {
-                true => line.replace(":_default'", ":_maestro_ctrl_names'"),
-                false => line.to_owned(),
+            let named = |line: &str| {
+                if line.contains("::names -- ") || line.contains("::daemons -- ") || line.contains(":daemons -- ") {
+                    line.replace(":_default'", ":_maestro_ctrl_names'")
+                } else {
+                    line.to_owned()
+                }
             };
             format!("{first}\n{ZSH}{}\n", rest.lines().map(named).collect::<Vec<_>>().join("\n"))
         }

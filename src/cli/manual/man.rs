@@ -11,7 +11,7 @@ use super::{sections, synopsis};
 /// The section for system administration commands.
 const SECTION: &str = "8";
 
-/// The file name and the text of the page. The command must have been built.
+/// Returns the file name and the text of the page. Requires that [`Command::build`] has been called.
 pub(super) fn page(command: &Command) -> io::Result<(String, String)> {
     let man = Man::new(command.clone()).section(SECTION).date(super::NO_DATE).manual("maestro").source(super::source());
     let mut text = Vec::new();

@@ -4,7 +4,7 @@ use clap::{Arg, Command};
 
 use super::{sections, synopsis};
 
-/// The program must have been built.
+/// Returns the reference of a program. Requires that [`Command::build`] has been called.
 pub(super) fn reference(program: &Command) -> String {
     let mut blocks = chapter(program, None);
     for command in super::subcommands(program) {
@@ -13,7 +13,7 @@ pub(super) fn reference(program: &Command) -> String {
     blocks.join("\n\n") + "\n"
 }
 
-/// The paragraphs and tables for one command. The chapter of a subcommand omits what it inherits from its `parent`.
+/// Returns the paragraphs and tables for one command. A subcommand omits what it inherits from its `parent`.
 fn chapter(command: &Command, parent: Option<&Command>) -> Vec<String> {
     let name = command.get_bin_name().unwrap_or(command.get_name());
     let about = command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default();
@@ -62,7 +62,7 @@ fn usage(command: &Command, name: &str) -> String {
     usage
 }
 
-/// For example, `` `-o, --output FORM` ``.
+/// Returns the flags and the placeholder of an argument, such as `` `-o, --output FORM` ``.
 fn spelling(arg: &Arg) -> String {
     let short = arg.get_short().map(|short| format!("-{short},"));
     let long = arg.get_long().map(|long| format!("--{long}"));
@@ -107,7 +107,7 @@ fn table(heading: &str, rows: impl Iterator<Item = (String, String)>) -> String 
     format!("| {heading} | Description |\n|---|---|{rows}")
 }
 
-/// Help text as one line of Markdown that ends in a full stop.
+/// Converts help text to one line of Markdown that ends in a full stop.
 fn sentence(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let parts: Vec<String> = line

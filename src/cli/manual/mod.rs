@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, Command, value_parser};
 use clap_complete::Shell;
 
-/// The option that generates them: `--manual DIR`.
+/// The name of the option `--manual DIR`, which generates the manual.
 pub(super) const OPTION: &str = "manual";
 
 /// The date of a man page. roff drops an empty argument, which would shift the following ones.
@@ -27,7 +27,8 @@ pub(super) fn with_option(command: Command) -> Command {
     command.arg(directory.help(help).exclusive(true))
 }
 
-/// Writes a man page for the program, each subcommand and the YAML file, then the Markdown reference and the completions.
+/// Writes a man page for the program, each subcommand and the YAML file, then the Markdown reference and the
+/// completions.
 pub(super) fn write(program: &Command, directory: &Path) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     let mut program = with_option(program.clone()).disable_help_subcommand(true);
@@ -48,12 +49,12 @@ pub(super) fn write(program: &Command, directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The subcommands that the help shows.
+/// Returns the subcommands that are not hidden.
 fn subcommands(program: &Command) -> impl Iterator<Item = &Command> {
     program.get_subcommands().filter(|command| !command.is_hide_set())
 }
 
-/// The footer of each man page.
+/// Returns the footer of each man page.
 fn source() -> String {
     format!("maestro {}", env!("CARGO_PKG_VERSION"))
 }

@@ -89,7 +89,7 @@ const FILES: Terms = &[
     ("/usr/share/doc/maestro", "The full manual. Start with `README.md`."),
 ];
 
-/// The sections of a program or subcommand. Empty sections are omitted.
+/// Returns the non-empty sections of a program or subcommand.
 pub(super) fn of(command: &Command) -> Vec<Section> {
     let name = command.get_name();
     let owned = |terms: Terms| terms.iter().map(|&(term, text)| (term.to_owned(), text.to_owned())).collect::<Vec<_>>();
@@ -111,7 +111,7 @@ pub(super) fn of(command: &Command) -> Vec<Section> {
     sections
 }
 
-/// The lines of the examples at the end of a command's help, without their heading.
+/// Returns the lines of the examples at the end of a command's help, without their heading.
 pub(super) fn examples(command: &Command) -> Vec<String> {
     let text = command.get_after_long_help().or(command.get_after_help()).map(ToString::to_string).unwrap_or_default();
     text.trim_start_matches("Examples:").trim().lines().map(|line| line.trim_start().to_owned()).collect()

@@ -1,15 +1,15 @@
-//! How an argument is written in the manual.
+//! Formats the arguments of a command for the manual.
 
 use clap::{Arg, ArgAction, Command};
 
-/// The arguments of a command that its help shows: options first, then positional arguments.
+/// Returns the visible arguments of a command: options first, then positional arguments.
 pub(super) fn arguments(command: &Command) -> Vec<&Arg> {
     let mut arguments: Vec<&Arg> = command.get_arguments().filter(|arg| !arg.is_hide_set()).collect();
     arguments.sort_by_key(|arg| arg.is_positional());
     arguments
 }
 
-/// The placeholder for the value of an argument, such as `FILE` or `NAME...`. `None` for a flag.
+/// Returns the placeholder for the value of an argument, such as `FILE` or `NAME...`, or `None` for a flag.
 pub(super) fn value(arg: &Arg) -> Option<String> {
     let count = arg.get_num_args()?;
     if !count.takes_values() {

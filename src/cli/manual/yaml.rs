@@ -65,7 +65,8 @@ impl Writer<'_> {
         }
     }
 
-    /// Writes a row as a tagged paragraph. The first cell is the tag; each other cell is a line, labelled with its column.
+    /// Writes a row as a tagged paragraph. The first cell is the tag; each other cell is a line, labelled with its
+    /// column.
     fn write_row(&mut self) {
         let mut cells = take(&mut self.cells).into_iter().zip(&self.columns);
         self.page.control("TP", []).text(cells.next().map(|(cell, _)| cell).unwrap_or_default());

@@ -1,4 +1,4 @@
-//! Runs a program that has to go on, whatever happens.
+//! Sets up logging and panic handling for a long-running process.
 
 use std::panic::PanicHookInfo;
 use std::process::ExitCode;
@@ -12,26 +12,26 @@ use super::log::Logging;
 use crate::facts::catalog::events::service::Panicked;
 use crate::facts::{ClusterEvent, Facts};
 
-/// The exit status after a panic, as Rust programs have it.
+/// The standard exit status of a Rust program after a panic.
 const PANICKED: i32 = 101;
 
-/// Runs a daemon to its end, and gives its exit status. Its log never waits for whoever reads it, and a panic in any of
-/// its tasks ends it. What it logs is also noted in the table of `facts`, if there is one.
+/// Runs `daemon` until it returns, and returns the exit status. Logging never blocks, and a panic in any task exits the
+/// process. Log messages are also recorded in `facts`, if given.
 pub fn run_daemon(logging: Logging, facts: Option<Facts>, daemon: impl FnOnce() -> anyhow::Result<()>) -> ExitCode {
     let outcome = log::log_without_waiting(logging, facts).context("cannot start").and_then(|()| {
-        panic::set_hook(Box::new(end));
+        panic::set_hook(Box::new(exit_on_panic));
         daemon()
     });
     if let Err(error) = &outcome {
-        log::say(Level::ERROR, format_args!("{error:#}"));
+        log::print_message(Level::ERROR, format_args!("{error:#}"));
     }
     log::finish();
     if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Ends the process at once, so that a supervisor restarts it. Otherwise the other tasks would go on without the one that
-/// panicked.
-fn end(panic: &PanicHookInfo<'_>) {
+/// Exits immediately, so that a supervisor restarts the process. Otherwise the other tasks would keep running without
+/// the task that panicked.
+fn exit_on_panic(panic: &PanicHookInfo<'_>) {
     let location = panic.location().map(ToString::to_string).unwrap_or_default();
     let message = panic.payload_as_str().unwrap_or("no message").to_owned();
     let event = ClusterEvent::from(Panicked { location, message });
