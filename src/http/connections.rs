@@ -20,13 +20,13 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
-/// The most connections that are open at once. Each takes an open file, and memory for its response.
+/// The maximum number of open connections. Each takes a file descriptor, and memory for its response.
 const MAX_CONNECTIONS: usize = 32;
 
-/// The most clients that wait for a place. The kernel limits this to `net.core.somaxconn`; the default would be 128.
+/// The length of the listen queue. The kernel limits this to `net.core.somaxconn`; the default would be 128.
 const LISTEN_QUEUE: i32 = 4_096;
 
-/// How long a client may stall while other clients are waiting for its place.
+/// How long a client may stall while other clients are waiting for a connection slot.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// How long a client may take to send its request.
@@ -35,7 +35,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a connection may stay open.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The longest request head. A browser sends all cookies that other programs on this host have set.
+/// The maximum size of a request head. A browser sends all cookies that other programs on this host have set.
 const MAX_REQUEST_BYTES: usize = 64 << 10;
 
 /// The pause before checking again for a stalled client, or accepting again after an error.
@@ -122,7 +122,7 @@ async fn respond(stream: TcpStream, router: Router, stalled_since: StalledSince)
             Ok::<_, Infallible>(response)
         }
     });
-    // One request per connection: an idle connection would take the place of another client.
+    // One request per connection: an idle connection would occupy a slot that another client needs.
     let mut connection = http1::Builder::new();
     connection.keep_alive(false).max_buf_size(MAX_REQUEST_BYTES);
     connection.timer(TokioTimer::new()).header_read_timeout(REQUEST_TIMEOUT);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn clients_that_send_no_request_or_read_no_response_give_way() {
+    async fn stalled_clients_are_evicted() {
         for request in ["", "GET /large HTTP/1.0\r\n\r\n"] {
             let address = server().await;
             let mut stalled = Vec::new();

@@ -1,14 +1,18 @@
-//! Refuses questions that a browser was tricked into.
+//! Rejects requests that another website makes through the operator's browser.
 //!
-//! A foreign web page can have its own name resolved to the address of this machine, and then read what maestro answers.
-//! The browser still sends that name in the `Host` header. So a question has to name this machine: by any address, since
-//! no web page owns an address; as `localhost`; by the name of the machine, also in the domains in which it looks up
-//! names; or as the operator writes it in `--listen` or `maestro_members`. Prometheus sends the name of its target. A
-//! proxy sends the name under which it reaches maestro, unless it is told to pass on another.
+//! **DNS rebinding.** A website can make its own name resolve to this machine, and then read maestro's responses. The
+//! browser still sends that name in the `Host` header, so only these hosts are accepted:
 //!
-//! A foreign web page can also name the address of this machine, for example as that of a picture. It cannot read the
-//! answer, but maestro would work for it. The browser tells that in `Sec-Fetch-Site`. A link from elsewhere that the
-//! operator follows is answered.
+//! - any IP address, because no website owns an address
+//! - `localhost`
+//! - the name of this machine, also within its DNS search domains
+//! - the names in `--listen` and `maestro_members`
+//!
+//! Prometheus sends the name of its target. By default, a proxy sends the name under which it reaches maestro.
+//!
+//! **Cross-site requests.** A website can also use this machine's address, for example as the source of an image. It
+//! cannot read the response, but it would cause load. The browser marks such requests with `Sec-Fetch-Site`. A link
+//! that the operator follows from another site is accepted.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,31 +27,31 @@ use axum::response::{IntoResponse, Response};
 use crate::local::ThisHost;
 use crate::notation::address::{host_and_port, ip};
 
-/// The names of this machine, in small letters.
+/// The accepted host names, in lowercase.
 #[derive(Debug)]
-pub(super) struct Hosts(BTreeSet<String>);
+pub(super) struct AllowedHosts(BTreeSet<String>);
 
-impl Hosts {
-    /// Those that the system knows, and the hosts of these addresses, `HOST:PORT`.
-    pub(super) fn of(addresses: &[&str]) -> Hosts {
+impl AllowedHosts {
+    /// Collects the names of this machine, and the hosts of `addresses`, which have the form `HOST:PORT`.
+    pub(super) fn of(addresses: &[&str]) -> AllowedHosts {
         let machine = ThisHost::ask().map(|machine| machine.name).unwrap_or_default();
         let resolver = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
-        Hosts::from(addresses, &machine, &resolver)
+        AllowedHosts::from(addresses, &machine, &resolver)
     }
 
-    fn from(addresses: &[&str], machine: &str, resolver: &str) -> Hosts {
+    fn from(addresses: &[&str], machine: &str, resolver: &str) -> AllowedHosts {
         let short = machine.split('.').next().unwrap_or_default();
         let domains = resolver.lines().filter_map(|line| {
             let mut words = line.split_whitespace();
             words.next().filter(|word| ["search", "domain"].contains(word)).map(|_| words)
         });
         let in_domains = domains.flatten().map(|domain| format!("{short}.{}", domain.trim_end_matches('.')));
-        let written = addresses.iter().filter_map(|address| Some(host_and_port(address)?.0.to_owned()));
-        let names = ["localhost", machine, short].map(str::to_owned).into_iter().chain(in_domains).chain(written);
-        Hosts(names.filter(|name| !name.is_empty()).map(|name| name.to_ascii_lowercase()).collect())
+        let configured = addresses.iter().filter_map(|address| Some(host_and_port(address)?.0.to_owned()));
+        let names = ["localhost", machine, short].map(str::to_owned).into_iter().chain(in_domains).chain(configured);
+        AllowedHosts(names.filter(|name| !name.is_empty()).map(|name| name.to_ascii_lowercase()).collect())
     }
 
-    /// Whether a question with this `Host` header may be answered.
+    /// Returns whether this `Host` header is accepted.
     fn has(&self, host: &str) -> bool {
         let Ok(authority) = host.parse::<Authority>() else { return false };
         let host = authority.host().trim_end_matches('.').to_ascii_lowercase();
@@ -55,18 +59,22 @@ impl Hosts {
     }
 }
 
-/// Whether a part of a foreign web page is asked for, not a page that the operator opens.
-fn is_part_of_foreign_page(headers: &HeaderMap) -> bool {
+/// Returns whether another site is loading a subresource, as opposed to the operator navigating to a page.
+fn is_cross_site_subresource(headers: &HeaderMap) -> bool {
     let is = |name: &str, value: &str| headers.get(name).is_some_and(|found| found == value);
     is("sec-fetch-site", "cross-site") && !is("sec-fetch-dest", "document")
 }
 
-/// Refuses a question whose `Host` is not this machine, or that a foreign web page asks.
-pub(super) async fn refuse_foreign(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) -> Response {
-    if is_part_of_foreign_page(request.headers()) {
+/// Middleware that rejects cross-site requests, and requests whose `Host` is not this machine.
+pub(super) async fn reject_foreign_requests(
+    State(hosts): State<Arc<AllowedHosts>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if is_cross_site_subresource(request.headers()) {
         return (StatusCode::FORBIDDEN, "maestro does not accept cross-site requests\n").into_response();
     }
-    // Only old clients that are no browsers send none.
+    // Browsers always send `Host`. Only old clients of other kinds omit it.
     if request.headers().get(HOST).is_none_or(|host| hosts.has(host.to_str().unwrap_or_default())) {
         return next.run(request).await;
     }
@@ -80,9 +88,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_name_of_this_machine_is_answered() {
+    fn only_names_of_this_machine_are_accepted() {
         let resolver = "# by hand\nnameserver 10.0.0.1\nsearch cluster.example ib.example.\n";
-        let hosts = Hosts::from(&["maestro.example:4411", "[::1]:4411"], "node-7", resolver);
+        let hosts = AllowedHosts::from(&["maestro.example:4411", "[::1]:4411"], "node-7", resolver);
         for ours in [
             "localhost:4411",
             "LOCALHOST",
@@ -101,6 +109,6 @@ mod tests {
         {
             assert!(!hosts.has(foreign), "{foreign}");
         }
-        assert!(Hosts::from(&[], "node-7.cluster.example", "").has("node-7"));
+        assert!(AllowedHosts::from(&[], "node-7.cluster.example", "").has("node-7"));
     }
 }

@@ -1,7 +1,7 @@
 //! The `/identity` route: which cluster a maestro instance runs, and where it reads its drains and its configuration.
 //!
-//! Names and paths are not enough to tell: two etcd clusters may hold the same prefix, and a path leads to different
-//! files inside and outside a container. `maestro_ctrl` compares the identity with its own view before it writes.
+//! Names and paths are ambiguous: two etcd clusters may hold the same prefix, and a path can refer to different files
+//! inside and outside a container. `maestro_ctrl` compares the identity with its own view before it writes.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -40,7 +40,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// The identity of this process. Blocks while the state directory does not respond.
+    /// Returns the identity of this process. Blocks while the state directory does not respond.
     pub(super) fn own(cluster: String, instance: String, source: &ConfigSource) -> Identity {
         let identity =
             Identity { cluster, instance, machine_id: machine_id(), process_id: process_id(), ..Identity::default() };
@@ -55,7 +55,8 @@ impl Identity {
     }
 }
 
-/// A value that is equal in two processes only if they see the same directory; `None` if the directory is not there.
+/// Returns a value that is equal in two processes only if they see the same directory, or `None` if the directory does
+/// not exist.
 pub fn directory_id(directory: &Path) -> Option<String> {
     let metadata = fs::metadata(directory).ok()?;
     Some(format!("{}-{}-{}", machine_id(), metadata.dev(), metadata.ino()))

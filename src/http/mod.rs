@@ -1,11 +1,13 @@
-//! The port of `maestro`: status, events and metrics over HTTP. It only tells; it changes nothing.
+//! The HTTP server of `maestro`, which serves the status, events, metrics and web UI, and the matching client.
 //!
-//! It costs maestro next to nothing, however many ask: the control loop computes a status at most once a second, and all
-//! else is done beside it. systemd and the operator's command (`--notify`), which cannot ask, are told from here, too.
+//! The server is read-only. Its cost hardly depends on the number of clients: the control loop computes a status at
+//! most once a second, and all other work runs in separate tasks. This module also pushes the status to systemd and to
+//! the operator's `--notify` program.
 
+mod cache;
 mod client;
 mod connections;
-mod fresh;
+mod control_loop;
 mod host;
 mod host_names;
 mod identity;
@@ -14,24 +16,23 @@ mod notify_command;
 mod other_instances;
 mod page;
 mod paths;
-mod question;
 mod server;
 mod systemd;
 
 pub use client::{AskError, ask};
+pub use control_loop::{Overview, Question};
 pub use host_names::with_names;
 pub use identity::{ConfigSource, Identity, directory_id};
 pub use metrics::Metrics;
-pub use question::{Overview, Question};
 pub use server::Port;
 
 pub use notify_command::Notify;
 
-/// The header in which each answer names its cluster.
-const CLUSTER: &str = "maestro-cluster";
+/// The response header that names the cluster.
+const CLUSTER_HEADER: &str = "maestro-cluster";
 
-/// The header of answers of a maestro that only waits for the end of another one, which manages the cluster.
-const WAITING: &str = "maestro-waiting";
+/// The response header that marks an instance as waiting to take over from the one that manages the cluster.
+const WAITING_HEADER: &str = "maestro-waiting";
 
-/// Where `maestro` listens unless it is told otherwise, and where `maestro_ctrl` asks.
+/// The default address that `maestro` listens on and `maestro_ctrl` queries.
 pub const DEFAULT_ADDRESS: &str = "127.0.0.1:4411";

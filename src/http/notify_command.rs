@@ -1,7 +1,7 @@
 //! Runs the operator's `--notify` program, which may send a mail or open a ticket.
 //!
-//! Only the leader runs the program, one notification at a time. Delivered notifications are recorded for the next leader
-//! and the next process.
+//! Only the leader runs the program, one notification at a time. Delivered notifications are recorded for the next
+//! leader and the next process.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -15,8 +15,8 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::other_instances::joined;
-use super::question::ControlLoop;
+use super::control_loop::ControlLoop;
+use super::other_instances::merged_status;
 use crate::facts::catalog::events::notifier::NotificationsEnabled;
 use crate::facts::catalog::notifier::{NotificationFailed, NotifierError};
 use crate::facts::{Facts, now_ms};
@@ -52,7 +52,7 @@ struct Input<'n> {
 }
 
 /// Sends notifications. Never returns.
-pub(super) async fn tell(options: Notify, control_loop: ControlLoop, facts: Facts) {
+pub(super) async fn run(options: Notify, control_loop: ControlLoop, facts: Facts) {
     let interval = MAX_POLL_INTERVAL.min(options.after / 3);
     let mut notifier =
         Notifier { options, facts, state: None, is_program_missing: false, ready_since: None, unsettled_since: None };
@@ -67,7 +67,7 @@ pub(super) async fn tell(options: Notify, control_loop: ControlLoop, facts: Fact
             notifier.state = None;
             continue;
         }
-        let Ok(status) = joined(overview).await else { continue };
+        let Ok(status) = merged_status(overview).await else { continue };
         if notifier.may_notify(&status, &me) {
             notifier.notify(&status, &me).await;
         }

@@ -1,4 +1,4 @@
-//! Asks the other instances what they know, for a status of the whole cluster.
+//! Queries the other maestro instances over HTTP, and merges their responses into a view of the whole cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,38 +8,38 @@ use serde::de::DeserializeOwned;
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::client;
-use super::question::{Overview, Unanswered};
+use super::control_loop::{ControlLoopUnavailable, Overview};
 use crate::notation::Name;
 use crate::placement::Situation;
 use crate::status::{Answer, Status};
 
-/// The query with which an instance tells only what it knows itself, so that two do not ask each other for ever.
-pub(super) const OWN: &str = "own";
+/// The query string that requests only an instance's own data. It keeps instances from querying each other in a loop.
+pub(super) const OWN_QUERY: &str = "own";
 
-/// How long each of the others may take.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// The timeout of a query to another instance.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The status of the cluster, put together from what this instance and the others know.
-pub(super) async fn joined(overview: Arc<Overview>) -> Result<Arc<Status>, Unanswered> {
-    let answers = ask_all(&overview, "/status").await;
-    let answers = answers.into_iter().map(|(maestro, status)| Answer { maestro, status }).collect();
-    // With the names of 30 000 daemons, this takes a while.
-    let joined = spawn_blocking(move || Arc::new(overview.status.clone().join(answers, &overview.cluster)));
-    joined.await.map_err(|_| Unanswered)
+/// Returns the status of the cluster, merged from this instance and the others.
+pub(super) async fn merged_status(overview: Arc<Overview>) -> Result<Arc<Status>, ControlLoopUnavailable> {
+    let responses = query_all(&overview, "/status").await;
+    let responses = responses.into_iter().map(|(maestro, status)| Answer { maestro, status }).collect();
+    // With 30,000 daemons, merging is slow.
+    let merging = spawn_blocking(move || Arc::new(overview.status.clone().join(responses, &overview.cluster)));
+    merging.await.map_err(|_| ControlLoopUnavailable)
 }
 
-/// The situation of each group of the cluster. This instance knows its `own` groups, and asks the others for theirs.
+/// Returns the placement input of every group: the `own` groups of this instance, plus those of the other instances.
 ///
 /// # Errors
-/// No instance that answers plans some of the groups; the text says which, and why.
+/// Fails if no responding instance plans some of the groups. The message names these groups and the causes.
 pub(super) async fn all_groups(
     overview: &Overview,
     own: BTreeMap<Name, Situation>,
 ) -> Result<BTreeMap<Name, Situation>, String> {
     let mut groups = own;
     let mut reasons = Vec::new();
-    for (maestro, answer) in ask_all::<BTreeMap<Name, Situation>>(overview, "/placement").await {
-        match answer {
+    for (maestro, response) in query_all::<BTreeMap<Name, Situation>>(overview, "/placement").await {
+        match response {
             Ok(others) => groups.extend(others),
             Err(reason) => reasons.push(format!("; {maestro}: {reason}")),
         }
@@ -52,17 +52,18 @@ pub(super) async fn all_groups(
     Err(format!("no responding maestro instance manages {missing}{}. Check `maestro_ctrl status`", reasons.concat()))
 }
 
-/// Asks each of the other instances for what it knows itself.
-async fn ask_all<T: DeserializeOwned + Send + 'static>(
+/// Queries all other instances concurrently for their own data.
+async fn query_all<T: DeserializeOwned + Send + 'static>(
     overview: &Overview,
     path: &str,
 ) -> Vec<(Name, Result<T, String>)> {
-    let mut asking = JoinSet::new();
+    let mut queries = JoinSet::new();
     for (maestro, address) in overview.others.iter().cloned() {
-        let (cluster, path) = (overview.status.cluster.clone(), format!("{path}?{OWN}"));
-        asking.spawn(async move {
-            let answer = match address {
-                Some(address) => client::ask(&address, &path, Some(&cluster), PATIENCE).await,
+        let cluster = overview.status.cluster.clone();
+        let path = format!("{path}?{OWN_QUERY}");
+        queries.spawn(async move {
+            let response = match address {
+                Some(address) => client::ask(&address, &path, Some(&cluster), QUERY_TIMEOUT).await,
                 None => {
                     return (
                         maestro,
@@ -70,8 +71,8 @@ async fn ask_all<T: DeserializeOwned + Send + 'static>(
                     );
                 }
             };
-            (maestro, answer.map_err(|error| error.to_string()))
+            (maestro, response.map_err(|error| error.to_string()))
         });
     }
-    asking.join_all().await
+    queries.join_all().await
 }

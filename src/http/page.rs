@@ -1,6 +1,6 @@
-//! The page for browsers, and what keeps a browser from mischief.
+//! Serves the web UI, and adds security headers to all responses.
 //!
-//! The page asks the other paths for all that it shows. Its files are a part of the program: it works without internet.
+//! The web UI gets all its data from the other routes. Its files are embedded in the binary, so it works offline.
 
 use axum::Router;
 use axum::http::{HeaderName, HeaderValue, header};
@@ -12,7 +12,7 @@ const HTML: &str = include_str!("page/index.html");
 const CSS: &str = "text/css";
 const SCRIPT: &str = "text/javascript";
 
-/// The paths that the page loads its other files from, with their types.
+/// The path, content type and contents of each asset of the web UI.
 const FILES: [(&str, &str, &str); 13] = [
     ("/page.css", CSS, include_str!("page/page.css")),
     ("/conditions.js", SCRIPT, include_str!("page/conditions.js")),
@@ -29,11 +29,12 @@ const FILES: [(&str, &str, &str); 13] = [
     ("/words.js", SCRIPT, include_str!("page/words.js")),
 ];
 
-/// The page may ask this maestro and nobody else, and only its own scripts run.
+/// The content security policy: the web UI may query only this instance, and run only its own scripts.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; script-src 'self'; style-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'";
 
-/// For every answer, whatever daemons call themselves, and whoever links here.
+/// The headers of every response. They protect against markup in the names of daemons, and against embedding by other
+/// sites.
 const HEADERS: [(HeaderName, &str); 6] = [
     (header::CONTENT_SECURITY_POLICY, POLICY),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -47,17 +48,17 @@ pub(super) fn page() -> Response {
     Html(HTML).into_response()
 }
 
-/// The other files of the page.
+/// Returns the routes for the assets of the web UI.
 pub(super) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
     FILES.into_iter().fold(Router::new(), |router, (path, kind, text)| {
         router.route(path, get(move || async move { ([(header::CONTENT_TYPE, kind)], text) }))
     })
 }
 
-/// Adds the headers that protect the page and the answers.
-pub(super) async fn protect(mut answer: Response) -> Response {
+/// Adds the security headers to a response.
+pub(super) async fn add_security_headers(mut response: Response) -> Response {
     for (name, value) in HEADERS {
-        answer.headers_mut().insert(name, HeaderValue::from_static(value));
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
-    answer
+    response
 }

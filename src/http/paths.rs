@@ -1,4 +1,4 @@
-//! The paths of the port, and the answer at each.
+//! The HTTP routes and their handlers. The handlers get their data from the control loop and from the other instances.
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -17,34 +17,36 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
 
-use super::fresh::Fresh;
-use super::host::Hosts;
-use super::other_instances::{OWN, all_groups, joined};
-use super::question::{ControlLoop, Overview, Question, Unanswered};
-use super::{CLUSTER, ConfigSource, Identity, Metrics, WAITING, host, page, with_names};
+use super::cache::TtlCache;
+use super::control_loop::{ControlLoop, ControlLoopUnavailable, Overview, Question};
+use super::host::AllowedHosts;
+use super::other_instances::{OWN_QUERY, all_groups, merged_status};
+use super::{CLUSTER_HEADER, ConfigSource, Identity, Metrics, WAITING_HEADER, host, page, with_names};
 use crate::cluster::{Cluster, Relations, UnknownNames};
 use crate::facts::{Asked, Code, Facts};
 use crate::status::text::overview;
 use crate::status::{Only, Status, alike, stories};
 
-/// The answer to any other question.
-const PATHS: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
+/// The response to an unknown path or an unsupported method.
+const USAGE: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
                      /story?name=NAME /events?since_s=3600&name=NAME&code=CODE /placement /identity\n";
 
+/// The data sources and caches that all handlers share.
 struct Sources {
     config: ConfigSource,
     control_loop: ControlLoop,
     metrics: Metrics,
     facts: Facts,
-    /// The status as this instance knows it, in JSON.
-    own: Fresh<Bytes>,
-    /// The status as all instances know it together.
-    joined: Fresh<Arc<Status>>,
-    written: Fresh<Bytes>,
-    /// The event log with what other instances have noted.
-    renewed: Fresh<()>,
-    /// Held by the search that is going on.
-    searching: Arc<Mutex<RelationsCache>>,
+    /// The status of this instance alone, as JSON.
+    own_json: TtlCache<Bytes>,
+    /// The status merged from all instances.
+    merged: TtlCache<Arc<Status>>,
+    /// The merged status, as JSON.
+    merged_json: TtlCache<Bytes>,
+    /// Limits how often the events of other instances are loaded into the event log.
+    events_refresh: TtlCache<()>,
+    /// Locked for the duration of a search.
+    relations: Arc<Mutex<RelationsCache>>,
 }
 
 /// The relations of the most recent configuration. Computing them costs more than answering a request for a few names.
@@ -60,30 +62,30 @@ impl RelationsCache {
 
 type Shared = State<Arc<Sources>>;
 
-/// The answers of the maestro that is asked at these addresses, and whose control loop takes the `questions`.
+/// Builds the router. The hosts in `addresses` are accepted as `Host` headers. `queries` leads to the control loop.
 pub(super) fn router(
     addresses: &[&str],
     config: ConfigSource,
-    questions: mpsc::Sender<Question>,
+    queries: mpsc::Sender<Question>,
     metrics: Metrics,
     facts: Facts,
 ) -> Router {
     let sources = Sources {
         config,
-        control_loop: ControlLoop::new(questions),
+        control_loop: ControlLoop::new(queries),
         metrics,
         facts,
-        own: Fresh::default(),
-        joined: Fresh::default(),
-        written: Fresh::default(),
-        renewed: Fresh::default(),
-        searching: Arc::default(),
+        own_json: TtlCache::default(),
+        merged: TtlCache::default(),
+        merged_json: TtlCache::default(),
+        events_refresh: TtlCache::default(),
+        relations: Arc::default(),
     };
     Router::new()
-        .route("/", get(front))
+        .route("/", get(index))
         .route("/livez", get(live))
         .route("/readyz", get(ready))
-        .route("/metrics", get(metrics_written))
+        .route("/metrics", get(serve_metrics))
         .route("/status", get(status))
         .route("/nodes", get(nodes))
         .route("/story", get(story))
@@ -91,63 +93,64 @@ pub(super) fn router(
         .route("/placement", get(placement))
         .route("/identity", get(identity))
         .merge(page::files())
-        .fallback(|| async { (StatusCode::NOT_FOUND, PATHS) })
-        .method_not_allowed_fallback(|| async { (StatusCode::METHOD_NOT_ALLOWED, PATHS) })
-        .layer(from_fn_with_state(Arc::new(Hosts::of(addresses)), host::refuse_foreign))
-        .layer(map_response(page::protect))
+        .fallback(|| async { (StatusCode::NOT_FOUND, USAGE) })
+        .method_not_allowed_fallback(|| async { (StatusCode::METHOD_NOT_ALLOWED, USAGE) })
+        .layer(from_fn_with_state(Arc::new(AllowedHosts::of(addresses)), host::reject_foreign_requests))
+        .layer(map_response(page::add_security_headers))
         .with_state(Arc::new(sources))
 }
 
-impl IntoResponse for Unanswered {
+impl IntoResponse for ControlLoopUnavailable {
     fn into_response(self) -> Response {
-        refusal(StatusCode::SERVICE_UNAVAILABLE, &self)
+        error_response(StatusCode::SERVICE_UNAVAILABLE, &self)
     }
 }
 
-/// Whether the control loop answers.
-async fn live(State(sources): Shared) -> Result<&'static str, Unanswered> {
-    sources.control_loop.is_alive().await.map(|()| "maestro is running\n")
+/// Reports whether the control loop responds.
+async fn live(State(sources): Shared) -> Result<&'static str, ControlLoopUnavailable> {
+    sources.control_loop.ping().await.map(|()| "maestro is running\n")
 }
 
-/// Whether this instance does its part.
-async fn ready(State(sources): Shared) -> Result<Response, Unanswered> {
+/// Reports whether this instance is ready.
+async fn ready(State(sources): Shared) -> Result<Response, ControlLoopUnavailable> {
     Ok(match &sources.control_loop.overview().await?.unready {
         None => "maestro is ready\n".into_response(),
-        Some(reason) => refusal(StatusCode::SERVICE_UNAVAILABLE, reason),
+        Some(reason) => error_response(StatusCode::SERVICE_UNAVAILABLE, reason),
     })
 }
 
-/// The page for a browser; some lines of text for clients that do not accept HTML, such as curl.
-async fn front(State(sources): Shared, headers: HeaderMap) -> Result<Response, Unanswered> {
+/// Serves the web UI, or a text summary to clients that do not accept HTML, such as curl.
+async fn index(State(sources): Shared, headers: HeaderMap) -> Result<Response, ControlLoopUnavailable> {
     let accepted = headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
     if accepted.is_some_and(|accepted| accepted.contains("text/html")) {
         return Ok(page::page());
     }
-    let (_, status) = sources.all().await?;
-    let text = spawn_blocking(move || overview(&status, None, status.verdict(0))).await.map_err(|_| Unanswered)?;
+    let (_, status) = sources.cluster_status().await?;
+    let text =
+        spawn_blocking(move || overview(&status, None, status.verdict(0))).await.map_err(|_| ControlLoopUnavailable)?;
     Ok(text.into_response())
 }
 
-async fn metrics_written(State(sources): Shared) -> Result<Response, Unanswered> {
-    let (overview, status) = sources.all().await?;
-    let text = sources.metrics.written(&overview, &status.assessment.matters);
+async fn serve_metrics(State(sources): Shared) -> Result<Response, ControlLoopUnavailable> {
+    let (overview, status) = sources.cluster_status().await?;
+    let text = sources.metrics.render(&overview, &status.assessment.matters);
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
 }
 
-/// The status as all instances know it; with `?own`, as this one does.
-async fn status(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, Unanswered> {
+/// Serves the status merged from all instances. With `?own`, serves the status of this instance alone.
+async fn status(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
-    let written = if query.as_deref() == Some(OWN) {
-        sources.own.get(json(Arc::clone(&overview), |overview| &overview.status)).await
+    let body = if query.as_deref() == Some(OWN_QUERY) {
+        sources.own_json.get(json(Arc::clone(&overview), |overview| &overview.status)).await
     } else {
-        let all = async { json(sources.all().await?.1, |status| &**status).await };
-        sources.written.get(all).await
+        let merged = async { json(sources.cluster_status().await?.1, |status| &**status).await };
+        sources.merged_json.get(merged).await
     };
-    Ok(told(&overview, written?))
+    Ok(json_response(&overview, body?))
 }
 
 #[derive(Deserialize)]
-struct Wanted {
+struct NodesQuery {
     name: Option<String>,
     #[serde(default)]
     down: bool,
@@ -155,30 +158,30 @@ struct Wanted {
     late: bool,
     #[serde(default)]
     drained: bool,
-    /// At a glance: only who is alike.
+    /// Requests a summary, which groups the nodes that are in the same state.
     #[serde(default)]
     alike: bool,
 }
 
-/// The samplers with how each is; with a name, those daemons.
-async fn nodes(State(sources): Shared, Query(wanted): Query<Wanted>) -> Result<Response, Unanswered> {
-    let (overview, status) = sources.all().await?;
+/// Serves the state of each sampler, or of the daemons that `name` selects.
+async fn nodes(State(sources): Shared, Query(query): Query<NodesQuery>) -> Result<Response, ControlLoopUnavailable> {
+    let (overview, status) = sources.cluster_status().await?;
     let cluster = Arc::clone(&overview.cluster);
-    let Wanted { name, down, late, drained, alike: is_glance } = wanted;
-    let name = spelled(name, &cluster).await;
+    let NodesQuery { name, down, late, drained, alike: is_summary } = query;
+    let name = resolve_names(name, &cluster).await;
     let listing = move |relations: &mut RelationsCache| {
         let mut nodes = crate::status::nodes(&cluster, relations.of(&cluster), &status, name.as_deref())?;
         nodes.retain(|node| Only { down, late, drained }.has(node));
-        Ok::<_, UnknownNames>(if is_glance { (Vec::new(), alike(&nodes)) } else { (nodes, Vec::new()) })
+        Ok::<_, UnknownNames>(if is_summary { (Vec::new(), alike(&nodes)) } else { (nodes, Vec::new()) })
     };
     match sources.search(listing).await? {
-        Ok((_, alike)) if is_glance => found(&overview, Ok::<_, String>(alike), StatusCode::NOT_FOUND).await,
-        nodes => found(&overview, nodes.map(|(nodes, _)| nodes), StatusCode::NOT_FOUND).await,
+        Ok((_, alike)) if is_summary => json_or_error(&overview, Ok::<_, String>(alike), StatusCode::NOT_FOUND).await,
+        nodes => json_or_error(&overview, nodes.map(|(nodes, _)| nodes), StatusCode::NOT_FOUND).await,
     }
 }
 
-/// The names that were asked for, if any, as the cluster may know them.
-async fn spelled(names: Option<String>, cluster: &Cluster) -> Option<String> {
+/// Replaces IP addresses in the requested names, if any, with host names.
+async fn resolve_names(names: Option<String>, cluster: &Cluster) -> Option<String> {
     match names {
         Some(names) => Some(with_names(names, cluster).await),
         None => None,
@@ -186,124 +189,126 @@ async fn spelled(names: Option<String>, cluster: &Cluster) -> Option<String> {
 }
 
 #[derive(Deserialize)]
-struct Named {
+struct StoryQuery {
     name: String,
 }
 
-async fn story(State(sources): Shared, Query(named): Query<Named>) -> Result<Response, Unanswered> {
-    let (overview, status) = sources.all().await?;
+async fn story(State(sources): Shared, Query(query): Query<StoryQuery>) -> Result<Response, ControlLoopUnavailable> {
+    let (overview, status) = sources.cluster_status().await?;
     let cluster = Arc::clone(&overview.cluster);
-    let name = with_names(named.name, &cluster).await;
-    let telling = move |relations: &mut RelationsCache| stories(&cluster, relations.of(&cluster), &status, &name);
-    found(&overview, sources.search(telling).await?, StatusCode::NOT_FOUND).await
+    let name = with_names(query.name, &cluster).await;
+    let search = move |relations: &mut RelationsCache| stories(&cluster, relations.of(&cluster), &status, &name);
+    json_or_error(&overview, sources.search(search).await?, StatusCode::NOT_FOUND).await
 }
 
 #[derive(Deserialize)]
-struct Since {
+struct EventsQuery {
     since_s: Option<u64>,
     name: Option<String>,
     /// Comma-separated.
     code: Option<String>,
 }
 
-async fn events(State(sources): Shared, Query(query): Query<Since>) -> Result<Response, Unanswered> {
-    let Since { since_s, name, code } = query;
+async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Result<Response, ControlLoopUnavailable> {
+    let EventsQuery { since_s, name, code } = query;
     let codes: Vec<Code> = match code.iter().flat_map(|list| list.split(',')).map(Code::lookup).collect() {
         Ok(codes) => codes,
-        Err(reason) => return Ok(refusal(StatusCode::BAD_REQUEST, &reason)),
+        Err(reason) => return Ok(error_response(StatusCode::BAD_REQUEST, &reason)),
     };
     let overview = sources.control_loop.overview().await?;
     if !overview.others.is_empty() {
-        let renewing = async {
+        let refresh = async {
             sources.facts.renew().await;
             Ok::<_, Infallible>(())
         };
-        let Ok(()) = sources.renewed.get(renewing).await;
+        let Ok(()) = sources.events_refresh.get(refresh).await;
     }
     let since = since_s.map_or(Duration::MAX, Duration::from_secs);
-    let (facts, cluster) = (sources.facts.clone(), Arc::clone(&overview.cluster));
-    let name = spelled(name, &cluster).await;
-    let telling = move |_: &mut RelationsCache| {
-        let asked = name.map(|name| Asked::of(&cluster, &[name])).transpose()?;
-        let mut events = facts.since(since, asked.as_ref());
+    let facts = sources.facts.clone();
+    let cluster = Arc::clone(&overview.cluster);
+    let name = resolve_names(name, &cluster).await;
+    let search = move |_: &mut RelationsCache| {
+        let filter = name.map(|name| Asked::of(&cluster, &[name])).transpose()?;
+        let mut events = facts.since(since, filter.as_ref());
         events.retain(|event| event.matches_codes(&codes));
         Ok::<_, UnknownNames>(events)
     };
-    found(&overview, sources.search(telling).await?, StatusCode::NOT_FOUND).await
+    json_or_error(&overview, sources.search(search).await?, StatusCode::NOT_FOUND).await
 }
 
 impl Sources {
-    /// The overview of this instance, and the status as all instances know it together.
-    async fn all(&self) -> Result<(Arc<Overview>, Arc<Status>), Unanswered> {
+    /// Returns the overview of this instance, and the status merged from all instances.
+    async fn cluster_status(&self) -> Result<(Arc<Overview>, Arc<Status>), ControlLoopUnavailable> {
         let overview = self.control_loop.overview().await?;
-        let status = self.joined.get(joined(Arc::clone(&overview))).await?;
+        let status = self.merged.get(merged_status(Arc::clone(&overview))).await?;
         Ok((overview, status))
     }
 
-    /// Looks for names beside the control loop, which may take a while. There is one search at a time, so that many clients
-    /// cost no more than one.
+    /// Runs a search for names on a blocking thread, because it can be slow. Only one search runs at a time, so many
+    /// clients cause no more load than one.
     async fn search<T: Send + 'static>(
         &self,
         search: impl FnOnce(&mut RelationsCache) -> T + Send + 'static,
-    ) -> Result<T, Unanswered> {
-        let mut turn = Arc::clone(&self.searching).lock_owned().await;
-        // The search keeps the lock until it ends, even if the client has gone.
-        let searching = spawn_blocking(move || search(&mut turn));
-        searching.await.map_err(|_| Unanswered)
+    ) -> Result<T, ControlLoopUnavailable> {
+        let mut relations = Arc::clone(&self.relations).lock_owned().await;
+        // The search holds the lock until it ends, even if the client has disconnected.
+        let searching = spawn_blocking(move || search(&mut relations));
+        searching.await.map_err(|_| ControlLoopUnavailable)
     }
 }
 
-/// The situation of each group of the cluster, for `maestro_ctrl plan` and `maestro_ctrl undrain --wait`. With `?own`,
-/// only the groups that this instance plans.
-async fn placement(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, Unanswered> {
+/// Serves the placement input of each group, for `maestro_ctrl plan` and `maestro_ctrl undrain --wait`. With `?own`,
+/// serves only the groups that this instance plans.
+async fn placement(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
     let own = sources.control_loop.placement().await?;
-    let groups = if query.as_deref() == Some(OWN) { Ok(own) } else { all_groups(&overview, own).await };
-    found(&overview, groups, StatusCode::SERVICE_UNAVAILABLE).await
+    let groups = if query.as_deref() == Some(OWN_QUERY) { Ok(own) } else { all_groups(&overview, own).await };
+    json_or_error(&overview, groups, StatusCode::SERVICE_UNAVAILABLE).await
 }
 
-/// Answered also by an instance that is waiting to take over, because it reads the same store as the active one.
-async fn identity(State(sources): Shared) -> Result<Response, Unanswered> {
+/// Serves the [`Identity`]. An instance that is waiting to take over also responds, because it reads the same store as
+/// the active one.
+async fn identity(State(sources): Shared) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
     let own = move || Identity::own(overview.status.cluster.clone(), overview.me.to_string(), &sources.config);
-    let identity = spawn_blocking(own).await.map_err(|_| Unanswered)?;
+    let identity = spawn_blocking(own).await.map_err(|_| ControlLoopUnavailable)?;
     Ok(([(header::CONTENT_TYPE, "application/json")], json(identity, |identity| identity).await?).into_response())
 }
 
-/// JSON, written by a thread that may take its time: the names of 30 000 daemons are to be folded.
-async fn json<T, V>(value: T, part: fn(&T) -> &V) -> Result<Bytes, Unanswered>
+/// Serializes a part of `value` on a blocking thread, because compressing 30,000 names into hostlists is slow.
+async fn json<T, V>(value: T, part: fn(&T) -> &V) -> Result<Bytes, ControlLoopUnavailable>
 where
     T: Send + 'static,
     V: Serialize + 'static,
 {
-    let written = spawn_blocking(move || serde_json::to_vec(part(&value)).unwrap_or_default());
-    written.await.map(Bytes::from).map_err(|_| Unanswered)
+    let serializing = spawn_blocking(move || serde_json::to_vec(part(&value)).unwrap_or_default());
+    serializing.await.map(Bytes::from).map_err(|_| ControlLoopUnavailable)
 }
 
-/// What was looked for, in JSON; with another `status`, why it cannot be told.
-async fn found<T: Serialize + Send + 'static>(
+/// Responds with the value as JSON, or with the error as text and the given `status`.
+async fn json_or_error<T: Serialize + Send + 'static>(
     overview: &Overview,
-    found: Result<T, impl Display + Send>,
+    result: Result<T, impl Display + Send>,
     status: StatusCode,
-) -> Result<Response, Unanswered> {
-    Ok(match found {
-        Ok(value) => told(overview, json(value, |value| value).await?),
-        Err(reason) => refusal(status, &reason),
+) -> Result<Response, ControlLoopUnavailable> {
+    Ok(match result {
+        Ok(value) => json_response(overview, json(value, |value| value).await?),
+        Err(reason) => error_response(status, &reason),
     })
 }
 
-fn refusal(status: StatusCode, reason: &impl Display) -> Response {
+fn error_response(status: StatusCode, reason: &impl Display) -> Response {
     (status, format!("{reason}\n")).into_response()
 }
 
-/// An answer in JSON, which says which cluster it is about.
-fn told(overview: &Overview, json: Bytes) -> Response {
-    let mut answer = ([(header::CONTENT_TYPE, "application/json")], json).into_response();
+/// Builds a JSON response, with headers that name the cluster and show whether this instance is waiting.
+fn json_response(overview: &Overview, json: Bytes) -> Response {
+    let mut response = ([(header::CONTENT_TYPE, "application/json")], json).into_response();
     if let Ok(cluster) = HeaderValue::from_str(&overview.status.cluster) {
-        answer.headers_mut().insert(CLUSTER, cluster);
+        response.headers_mut().insert(CLUSTER_HEADER, cluster);
     }
     if overview.is_waiting {
-        answer.headers_mut().insert(WAITING, HeaderValue::from_static("yes"));
+        response.headers_mut().insert(WAITING_HEADER, HeaderValue::from_static("yes"));
     }
-    answer
+    response
 }

@@ -1,8 +1,8 @@
 //! The metrics of this instance, in the Prometheus text format.
 //!
-//! Each instance reports only the daemons that it manages. An instance that is cut off from etcd keeps reporting its groups
-//! while another instance manages them, so queries must take the maximum per group before they sum. Labels name groups,
-//! aggregators, commands and codes, but never samplers, so the number of series stays small in a large cluster.
+//! Each instance reports only the daemons that it manages. An instance that is cut off from etcd keeps reporting its
+//! groups while another instance manages them, so queries must take the maximum per group before they sum. Labels name
+//! groups, aggregators, commands and codes, but never samplers, so the number of series stays small in a large cluster.
 //!
 //! `maestro_conditions` is the exception: each instance reports it for the whole cluster. Conditions derived from one
 //! instance's status would be wrong, because another instance may know that an unconnected producer's sampler is down.
@@ -24,18 +24,18 @@ use prometheus_client::registry::{Metric, Registry};
 use super::Overview;
 use crate::facts::{ClusterEvent, Condition, Measured};
 
-/// Why producers go to another aggregator.
+/// The values of the `reason` label for moved producers.
 const REASONS: [&str; 4] = ["loss", "return", "balance", "drain"];
 
-/// The beginning of all names.
+/// The prefix of all metric names.
 const PREFIX: &str = "maestro";
 
 type Labels = Vec<(&'static str, String)>;
 
-/// Numbers that may be absent, and that differ by labels.
+/// A family of gauges, one per label set. An empty family exports no series.
 type Gauges = Family<Labels, Gauge<f64, AtomicU64>>;
 
-/// The metrics that maestro updates while it runs. Cheap to clone: all clones share the same numbers.
+/// The metrics that maestro updates while it runs. Cheap to clone: all clones share the same values.
 #[derive(Debug, Clone)]
 pub struct Metrics {
     registry: Arc<Registry>,
@@ -49,72 +49,72 @@ pub struct Metrics {
     etcd_size: Gauges,
 }
 
-/// A metric that `registry` shows.
-fn shown<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
+/// Creates a metric and registers it.
+fn register<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
     let metric = M::default();
     registry.register(name, help, metric.clone());
     metric
 }
 
-/// Gives a number without labels.
+/// Sets the gauge that has no labels.
 fn set(gauges: &Gauges, value: f64) {
     gauges.get_or_create(&Vec::new()).set(value);
 }
 
 impl Default for Metrics {
     fn default() -> Metrics {
-        let mut all = Registry::with_prefix(PREFIX);
+        let mut registry = Registry::with_prefix(PREFIX);
         // From half a millisecond to 8 s.
         let probes = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         let metrics = Metrics {
-            moves: shown(&mut all, "moved_producers", "Producers that were moved to another aggregator"),
-            refusals: shown(
-                &mut all,
+            moves: register(&mut registry, "moved_producers", "Producers that were moved to another aggregator"),
+            refusals: register(
+                &mut registry,
                 "refusals",
                 "Commands that a daemon rejected. Retries that fail in the same way are not counted again",
             ),
-            lost: shown(
-                &mut all,
+            lost: register(
+                &mut registry,
                 "lost_samples",
                 "Estimated number of lost samples. A gap is counted when samples start to arrive again",
             ),
-            last_takeover: shown(
-                &mut all,
+            last_takeover: register(
+                &mut registry,
                 "last_takeover_seconds",
                 "Duration of the last failover, from when maestro detected the failure until all affected producers were collected again",
             ),
             probes: {
-                all.register("probe_seconds", "Response time of daemons to health probes", probes.clone());
+                registry.register("probe_seconds", "Response time of daemons to health probes", probes.clone());
                 probes
             },
-            etcd_up: shown(&mut all, "etcd_up", "1 if this instance can reach etcd"),
-            etcd_is_full: shown(
-                &mut all,
+            etcd_up: register(&mut registry, "etcd_up", "1 if this instance can reach etcd"),
+            etcd_is_full: register(
+                &mut registry,
                 "etcd_out_of_space",
                 "1 if etcd is rejecting all writes because its database is full",
             ),
-            etcd_size: shown(
-                &mut all,
+            etcd_size: register(
+                &mut registry,
                 "etcd_size_bytes",
                 "Size of the etcd database. etcd rejects all writes when the size reaches its quota, 2 GiB by default",
             ),
-            registry: Arc::new(all),
+            registry: Arc::new(registry),
         };
-        // A counter that begins with its first count has not grown, as Prometheus sees it.
+        // Initialize the counters to 0, because Prometheus does not see the first value of a series as an increase.
         for reason in REASONS {
-            metrics.moved(reason, 0);
+            metrics.record_moves(reason, 0);
         }
         metrics
     }
 }
 
 impl Metrics {
-    /// Takes in what a fact measures.
+    /// Updates the metrics from an event.
     pub fn measure(&self, fact: &ClusterEvent) {
         self.lost.inc_by(fact.gap.as_ref().map_or(0, |gap| gap.samples));
         match fact.measured {
             Some(Measured::Moves(reason)) => {
-                self.moved(reason, fact.moves.iter().map(|moving| moving.producers.len()).sum());
+                self.record_moves(reason, fact.moves.iter().map(|moving| moving.producers.len()).sum());
             }
             Some(Measured::Refusal(command)) => {
                 self.refusals.get_or_create(&vec![("command", command.to_owned())]).inc();
@@ -126,16 +126,16 @@ impl Metrics {
         }
     }
 
-    fn moved(&self, reason: &'static str, producers: usize) {
+    fn record_moves(&self, reason: &'static str, producers: usize) {
         self.moves.get_or_create(&vec![("reason", reason.to_owned())]).inc_by(producers as u64);
     }
 
-    /// Where the agents note how many seconds daemons take to answer a probe.
+    /// Returns the histogram in which the agents record the response times of probes, in seconds.
     pub fn probes(&self) -> Histogram {
         self.probes.clone()
     }
 
-    /// Whether etcd answers, and how large and whether full it is. What is not known is not shown.
+    /// Records whether etcd is reachable, its database size, and whether it is full. Unknown values are not exported.
     pub fn see_etcd(&self, is_up: bool, size_bytes: Option<u64>, is_full: Option<bool>) {
         set(&self.etcd_up, f64::from(is_up));
         for (gauges, value) in
@@ -148,11 +148,11 @@ impl Metrics {
         }
     }
 
-    /// All metrics, in the text format. `conditions` are those of the whole cluster.
-    pub(super) fn written(&self, overview: &Overview, conditions: &[Condition]) -> String {
+    /// Returns all metrics in the Prometheus text format. `conditions` are those of the whole cluster.
+    pub(super) fn render(&self, overview: &Overview, conditions: &[Condition]) -> String {
         let mut text = String::new();
-        // Nothing can fail that only writes to a string.
-        let _ = encode(&mut text, &state::of(overview, conditions));
+        // Writing to a string cannot fail.
+        let _ = encode(&mut text, &state::registry(overview, conditions));
         let _ = encode(&mut text, &self.registry);
         text
     }
@@ -206,15 +206,15 @@ mod tests {
     }
 
     #[test]
-    fn prometheus_has_nothing_to_say_against_the_metrics() {
+    fn metrics_pass_promtool_check() {
         let metrics = Metrics::default();
-        metrics.moved("loss", 3);
+        metrics.record_moves("loss", 3);
         let measuring = |measured| ClusterEvent { measured: Some(measured), ..ClusterEvent::default() };
         metrics.measure(&measuring(Measured::Refusal("prdcr_add")));
         metrics.measure(&measuring(Measured::Takeover(Duration::from_millis(900))));
         metrics.probes().observe(0.002);
         metrics.see_etcd(true, Some(20_480), Some(false));
-        let text = metrics.written(&overview(), &[NoLeader {}.into()]);
+        let text = metrics.render(&overview(), &[NoLeader {}.into()]);
         for expected in [
             "maestro_build_info{version=\"",
             "maestro_uncollected_producers{group=\"agg-[1-3]\",reason=\"stale\"} 1.0\n",
@@ -230,13 +230,13 @@ mod tests {
             assert!(text.contains(expected), "{expected:?} is not in:\n{text}");
         }
         metrics.see_etcd(true, None, None);
-        assert!(!metrics.written(&overview(), &[]).contains("\nmaestro_etcd_size_bytes "), "it is not known any more");
+        assert!(!metrics.render(&overview(), &[]).contains("\nmaestro_etcd_size_bytes "), "it is not known any more");
         let mut promtool = Command::new("promtool");
         promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut promtool = promtool.spawn().expect("install promtool (Debian: apt-get install prometheus)");
         promtool.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
-        let said = promtool.wait_with_output().unwrap();
-        let said = (said.status.success(), String::from_utf8_lossy(&[said.stdout, said.stderr].concat()).into_owned());
-        assert_eq!(said, (true, String::new()), "{text}");
+        let output = promtool.wait_with_output().unwrap();
+        let complaints = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!((output.status.success(), complaints), (true, String::new()), "{text}");
     }
 }

@@ -1,4 +1,4 @@
-//! How things are, from the status of this instance.
+//! The gauges that are derived from the status of this instance at each scrape.
 
 use std::collections::BTreeMap;
 
@@ -13,9 +13,9 @@ use crate::facts::{Code, Condition, Tone};
 use crate::http::Overview;
 use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why, loses_rows};
 
-/// The metrics, for one answer.
-pub(super) fn of(overview: &Overview, cluster_conditions: &[Condition]) -> Registry {
-    let mut all = All(Registry::with_prefix(PREFIX));
+/// Builds the registry for one scrape.
+pub(super) fn registry(overview: &Overview, cluster_conditions: &[Condition]) -> Registry {
+    let mut all = GaugeRegistry(Registry::with_prefix(PREFIX));
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
     all.0.register("build", "Always 1. The label gives the version of maestro", Info::new(version));
     conditions(&mut all, cluster_conditions);
@@ -27,10 +27,10 @@ pub(super) fn of(overview: &Overview, cluster_conditions: &[Condition]) -> Regis
     all.0
 }
 
-struct All(Registry);
+struct GaugeRegistry(Registry);
 
-impl All {
-    /// Adds a number without labels, if it is known.
+impl GaugeRegistry {
+    /// Adds a gauge without labels. It has no series if the value is `None`.
     fn add_one(&mut self, name: &str, help: &str, value: impl Into<Option<f64>>) {
         self.add(name, help, value.into().map(|value| (Vec::new(), value)));
     }
@@ -45,7 +45,7 @@ impl All {
 }
 
 /// Every code has a series for every severity, so that a series drops to 0 instead of disappearing.
-fn conditions(all: &mut All, current: &[Condition]) {
+fn conditions(all: &mut GaugeRegistry, current: &[Condition]) {
     let mut counts: BTreeMap<(Code, &str), usize> = BTreeMap::new();
     for code in condition_codes() {
         for tone in [Tone::Alarm, Tone::Warning, Tone::Well] {
@@ -72,7 +72,7 @@ fn severity(tone: Tone) -> &'static str {
     }
 }
 
-fn instances(all: &mut All, Overview { me, status, unready, .. }: &Overview) {
+fn instances(all: &mut GaugeRegistry, Overview { me, status, unready, .. }: &Overview) {
     let alive = status.maestros.iter().filter(|maestro| maestro.is_alive).count();
     let leads = status.maestros.iter().any(|maestro| maestro.name == *me && maestro.leads);
     all.add_one("ready", "1 if this instance is ready, as reported by /readyz", f64::from(unready.is_none()));
@@ -81,7 +81,7 @@ fn instances(all: &mut All, Overview { me, status, unready, .. }: &Overview) {
     all.add_one("instances_alive", "Number of running maestro instances, as seen by this instance", alive as f64);
 }
 
-fn configuration(all: &mut All, Status { configuration, .. }: &Status) {
+fn configuration(all: &mut GaugeRegistry, Status { configuration, .. }: &Status) {
     let revision = configuration.revision.map(|revision| revision as f64);
     all.add_one("configuration_revision", "etcd revision of the active configuration", revision);
     all.add_one(
@@ -98,7 +98,7 @@ fn configuration(all: &mut All, Status { configuration, .. }: &Status) {
     );
 }
 
-fn losses(all: &mut All, status: &Status) {
+fn losses(all: &mut GaugeRegistry, status: &Status) {
     let missing: usize = status.findings.iter().filter_map(|fact| fact.lost).sum();
     all.add_one(
         "missing_metric_sets",
@@ -116,10 +116,10 @@ fn losses(all: &mut All, status: &Status) {
     );
 }
 
-fn daemons(all: &mut All, status: &Status) {
+fn daemons(all: &mut GaugeRegistry, status: &Status) {
     let mut daemons: BTreeMap<(&str, String), usize> = BTreeMap::new();
     for aggregator in status.aggregators() {
-        *daemons.entry(("aggregator", word(&aggregator.state))).or_default() += 1;
+        *daemons.entry(("aggregator", json_tag(&aggregator.state))).or_default() += 1;
     }
     let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum::<usize>();
     all.add_one(
@@ -147,13 +147,13 @@ fn daemons(all: &mut All, status: &Status) {
     );
 }
 
-/// The word that the JSON has for a state or a reason.
-fn word(state: &impl Serialize) -> String {
+/// Returns the tag of a state or reason in the JSON API, for use as a label value.
+fn json_tag(state: &impl Serialize) -> String {
     let json = serde_json::to_value(state).unwrap_or_default();
     json.get("is").and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
-fn groups(all: &mut All, groups: &[Group]) {
+fn groups(all: &mut GaugeRegistry, groups: &[Group]) {
     let of_group = |group: &Group| vec![("group", group.name.to_string())];
     all.add(
         "group_producers",
@@ -188,11 +188,11 @@ fn groups(all: &mut All, groups: &[Group]) {
     );
     let aggregators = groups.iter().flat_map(|group| group.aggregators.iter().map(move |one| (group, one)));
     let mut each = |name: &str, help: &str, value: &dyn Fn(&Group, &Aggregator) -> Option<f64>| {
-        let told = aggregators.clone().filter_map(|(group, aggregator)| {
+        let values = aggregators.clone().filter_map(|(group, aggregator)| {
             let labels = vec![("group", group.name.to_string()), ("aggregator", aggregator.name.to_string())];
             Some((labels, value(group, aggregator)?))
         });
-        all.add(name, help, told);
+        all.add(name, help, values);
     };
     each(
         "aggregator_up",
@@ -236,18 +236,18 @@ fn groups(all: &mut All, groups: &[Group]) {
     );
 }
 
-/// The part of its group's work that an aggregator should have now.
+/// Returns the fraction of its group's load that an aggregator should currently have.
 fn share(group: &Group, aggregator: &Aggregator) -> f64 {
     let weight = |aggregator: &Aggregator| match aggregator.state {
         DaemonState::Up if aggregator.drained.is_none() => f64::from(aggregator.weight_percent),
         _ => 0.0,
     };
-    let all: f64 = group.aggregators.iter().map(weight).sum();
-    if all > 0.0 { weight(aggregator) / all } else { 0.0 }
+    let total: f64 = group.aggregators.iter().map(weight).sum();
+    if total > 0.0 { weight(aggregator) / total } else { 0.0 }
 }
 
-/// How many producers of a group are not collected for each reason. A reason is there before it has its first producer.
-fn reasons(group: &Group, is_meant: impl Fn(&Uncollected) -> bool) -> BTreeMap<String, usize> {
+/// Counts the uncollected producers of a group by reason. Every known reason is included, even with a count of 0.
+fn reasons(group: &Group, include: impl Fn(&Uncollected) -> bool) -> BTreeMap<String, usize> {
     let known = [
         Why::NotPlanned,
         Why::NoAggregator,
@@ -258,9 +258,9 @@ fn reasons(group: &Group, is_meant: impl Fn(&Uncollected) -> bool) -> BTreeMap<S
         Why::NotReady,
         Why::Stale,
     ];
-    let mut reasons: BTreeMap<String, usize> = known.iter().map(|why| (word(why), 0)).collect();
-    for uncollected in group.uncollected.iter().filter(|these| is_meant(these)) {
-        *reasons.entry(word(&uncollected.why)).or_default() += uncollected.producers.len();
+    let mut reasons: BTreeMap<String, usize> = known.iter().map(|why| (json_tag(why), 0)).collect();
+    for uncollected in group.uncollected.iter().filter(|these| include(these)) {
+        *reasons.entry(json_tag(&uncollected.why)).or_default() += uncollected.producers.len();
     }
     reasons
 }

@@ -1,0 +1,103 @@
+//! Queries from the HTTP server and the notifiers to the control loop, with a timeout and cached responses.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+
+use super::cache::TtlCache;
+use crate::cluster::Cluster;
+use crate::notation::Name;
+use crate::placement::Situation;
+use crate::status::Status;
+
+/// How long the control loop may take to respond.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A query to the control loop, with the channel for the response.
+#[derive(Debug)]
+pub enum Question {
+    /// Checks that the control loop is responsive.
+    Alive(oneshot::Sender<()>),
+    /// Requests a snapshot of this instance's state.
+    Overview(oneshot::Sender<Overview>),
+    /// Requests the placement input of each group that this instance plans.
+    Placement(oneshot::Sender<BTreeMap<Name, Situation>>),
+}
+
+impl Question {
+    /// Sends the response. Calls only the closure that the query needs.
+    pub fn answer(self, overview: impl FnOnce() -> Overview, placement: impl FnOnce() -> BTreeMap<Name, Situation>) {
+        // The client may have disconnected in the meantime.
+        let _ = match self {
+            Question::Alive(sender) => sender.send(()).is_ok(),
+            Question::Overview(sender) => sender.send(overview()).is_ok(),
+            Question::Placement(sender) => sender.send(placement()).is_ok(),
+        };
+    }
+}
+
+/// A snapshot of the state of one maestro instance.
+#[derive(Debug, Clone)]
+pub struct Overview {
+    /// The name of this instance among the [`Status::maestros`].
+    pub me: Name,
+    /// The status as this instance sees it.
+    pub status: Status,
+    /// The active cluster configuration.
+    pub cluster: Arc<Cluster>,
+    /// Why this instance is not ready, or `None` if it is ready.
+    pub unready: Option<String>,
+    /// Whether this instance is waiting to take over from another one that manages the cluster.
+    pub is_waiting: bool,
+    /// The other live instances, each with its HTTP address, or `None` if it has none.
+    pub others: Vec<(Name, Option<String>)>,
+}
+
+/// The control loop has stopped, or did not respond in time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("maestro is stopping, or its control loop has not answered for {} s: its log may say why", QUERY_TIMEOUT.as_secs())]
+pub(super) struct ControlLoopUnavailable;
+
+/// A handle for querying the control loop.
+#[derive(Debug)]
+pub(super) struct ControlLoop {
+    queries: mpsc::Sender<Question>,
+    overview: TtlCache<Arc<Overview>>,
+    placement: TtlCache<BTreeMap<Name, Situation>>,
+}
+
+impl ControlLoop {
+    pub(super) fn new(queries: mpsc::Sender<Question>) -> ControlLoop {
+        ControlLoop { queries, overview: TtlCache::default(), placement: TtlCache::default() }
+    }
+
+    /// Checks that the control loop responds. The result is not cached.
+    pub(super) async fn ping(&self) -> Result<(), ControlLoopUnavailable> {
+        self.query(Question::Alive).await
+    }
+
+    /// Returns the overview of this instance, cached for one second.
+    pub(super) async fn overview(&self) -> Result<Arc<Overview>, ControlLoopUnavailable> {
+        self.overview.get(async { self.query(Question::Overview).await.map(Arc::new) }).await
+    }
+
+    /// Returns the placement input of each group that this instance plans, cached for one second.
+    pub(super) async fn placement(&self) -> Result<BTreeMap<Name, Situation>, ControlLoopUnavailable> {
+        self.placement.get(self.query(Question::Placement)).await
+    }
+
+    async fn query<T>(
+        &self,
+        make_query: impl FnOnce(oneshot::Sender<T>) -> Question,
+    ) -> Result<T, ControlLoopUnavailable> {
+        let (sender, response) = oneshot::channel();
+        let exchange = async {
+            self.queries.send(make_query(sender)).await.map_err(|_| ControlLoopUnavailable)?;
+            response.await.map_err(|_| ControlLoopUnavailable)
+        };
+        timeout(QUERY_TIMEOUT, exchange).await.map_err(|_| ControlLoopUnavailable)?
+    }
+}
