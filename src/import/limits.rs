@@ -3,34 +3,37 @@
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use super::{ConfigurationFile, Place};
+use super::{ConfigurationFile, Location};
 use crate::notation::shell::{MAX_SUBSTITUTION_BYTES, MAX_TOTAL_SUBSTITUTION_BYTES};
 
-/// Words and command separators in one file. An aggregator with 158,976 producers needs about 2,000,000.
+/// The maximum number of words and command separators in one file. An aggregator with 158,976 producers needs about
+/// 2,000,000.
 const MAX_TOKENS: usize = 10_000_000;
 
-/// A line can list 158,976 host names.
+/// The maximum length of a line. A list of 158,976 host names fits.
 const MAX_LINE_BYTES: usize = 8 << 20;
 
-/// Daemons that one script, unit or process list starts.
+/// The maximum number of daemons that one script, unit or process list starts.
 pub const MAX_DAEMONS: usize = 400_000;
 
-/// The command lines and environments of these daemons: about 3 kB for each of 158,976.
+/// The maximum total size of the command lines and environments in one script, unit or process list: about 3 kB for
+/// each of 158,976 daemons.
 pub(super) const MAX_STARTED_BYTES: usize = 512 << 20;
 
-/// Loop iterations and function calls of one script.
+/// The maximum number of loop iterations and function calls in one script.
 pub(super) const MAX_ITERATIONS: usize = 10_000;
 
-/// Words that the loops, calls and variables of one script add to it.
+/// The maximum number of words that loops, calls and variables add to one script.
 pub(super) const MAX_SCRIPT_WORDS: usize = 500_000;
 
-/// Text that one daemon includes for a second or later time. The first inclusion is real input, not expansion.
+/// The maximum amount of text that one daemon includes repeatedly. The first inclusion is real input, not expansion.
 const MAX_REPEATED_BYTES: usize = 2 << 20;
 
-/// The configuration of all daemons of one file: about 13 kB for each of 158,976 samplers.
+/// The maximum total configuration of all daemons of one file: about 13 kB for each of 158,976 samplers.
 const MAX_CONFIGURATION_BYTES: usize = 2 << 30;
 
-/// Text that the `${NAME}` variables of configuration files add, beyond a share in proportion to the input.
+/// The maximum amount of text that `${NAME}` variables add to configuration files, beyond an allowance that is
+/// proportional to the input.
 pub(super) const MAX_EXPANSION_BYTES: usize = 4 << 20;
 
 /// The approximate memory of a line or a string in addition to its text.
@@ -68,16 +71,16 @@ pub enum Limit {
 }
 
 impl Limit {
-    pub(super) fn at(self, place: &Place) -> LimitExceeded {
-        LimitExceeded { place: place.clone(), limit: self }
+    pub(super) fn at(self, location: &Location) -> LimitExceeded {
+        LimitExceeded { location: location.clone(), limit: self }
     }
 }
 
 /// The reason why an input is refused as a whole.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {limit}")]
+#[error("{location}: {limit}")]
 pub struct LimitExceeded {
-    pub place: Place,
+    pub location: Location,
     pub limit: Limit,
 }
 
@@ -88,7 +91,7 @@ pub(super) fn check_file(file: &ConfigurationFile) -> Result<(), LimitExceeded> 
     }
     let mut tokens = 0;
     for (line, text) in (1..).zip(file.text.lines()) {
-        let exceeded = |limit: Limit| Err(limit.at(&Place { file: file.path.as_str().into(), line }));
+        let exceeded = |limit: Limit| Err(limit.at(&Location { file: file.path.as_str().into(), line }));
         if text.len() > MAX_LINE_BYTES {
             return exceeded(Limit::LineLength);
         }
@@ -123,26 +126,26 @@ impl Budget {
     }
 
     /// Counts a file that the current daemon reads because of the line at `place`.
-    pub(super) fn add_file(&mut self, file: &ConfigurationFile, place: &Place) -> Result<(), LimitExceeded> {
+    pub(super) fn add_file(&mut self, file: &ConfigurationFile, location: &Location) -> Result<(), LimitExceeded> {
         check_file(file)?;
         let bytes = file.text.len() + OVERHEAD_BYTES * file.text.lines().count().max(1);
         if !self.seen.insert(fingerprint(&file.text)) {
             self.repeated_bytes += bytes;
         }
         if self.repeated_bytes > MAX_REPEATED_BYTES {
-            return Err(Limit::RepeatedIncludes.at(place));
+            return Err(Limit::RepeatedIncludes.at(location));
         }
         self.total_bytes += bytes;
-        self.check_room_for(0, place)
+        self.check_room_for(0, location)
     }
 
     pub(super) fn total_bytes(&self) -> usize {
         self.total_bytes
     }
 
-    pub(super) fn check_room_for(&self, bytes: usize, place: &Place) -> Result<(), LimitExceeded> {
+    pub(super) fn check_room_for(&self, bytes: usize, location: &Location) -> Result<(), LimitExceeded> {
         if self.total_bytes.saturating_add(bytes) > MAX_CONFIGURATION_BYTES {
-            return Err(Limit::Configuration.at(place));
+            return Err(Limit::Configuration.at(location));
         }
         Ok(())
     }

@@ -1,31 +1,31 @@
-//! Reads the lines of a configuration file as ldmsd does, with the files that it includes.
+//! Splits a configuration file into commands as ldmsd does, and resolves its includes.
 
 use std::sync::Arc;
 
 use super::limits::{Budget, LimitExceeded};
 use super::remark::Remarks;
-use super::{ConfigurationFile, Included, Place};
+use super::{ConfigurationFile, Included, Location};
 use crate::ldmsd::Verb;
 use crate::notation::shell::{without_comment, words};
 
-/// How deeply files may include each other.
-const MOST_INCLUDES: usize = 8;
+/// The maximum nesting depth of includes.
+const MAX_INCLUDE_DEPTH: usize = 8;
 
-/// A command: its words, without comments.
+/// The words of one command, without comments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Line {
-    pub(super) place: Place,
+    pub(super) location: Location,
     pub(super) words: Vec<String>,
 }
 
-/// Whether a line configures something, so that its file is one for an ldmsd.
-pub(super) fn is_of_ldmsd(line: &Line) -> bool {
+/// Returns whether a line is a command that identifies its file as an ldmsd configuration.
+pub(super) fn is_ldmsd_command(line: &Line) -> bool {
     let verb = line.words.first().map_or("", String::as_str);
     verb == "include" || Verb::from_word(verb).is_some_and(|verb| verb != Verb::Env)
 }
 
-/// Whether the commands of a text change nothing.
-pub(super) fn only_asks(text: &str) -> bool {
+/// Returns whether all commands in a text are queries.
+pub(super) fn has_only_queries(text: &str) -> bool {
     let verbs = text.lines().filter_map(|line| line.split_whitespace().next());
     verbs.map(Verb::from_word).all(|verb| verb.is_some_and(Verb::only_asks))
 }
@@ -39,16 +39,22 @@ pub(super) struct LineReader<'r> {
 }
 
 impl LineReader<'_> {
-    /// Adds the commands of a file that is named at `place`. Those of an included file stand in place of its `include`.
-    pub(super) fn read(&mut self, file: &ConfigurationFile, place: &Place) -> Result<(), LimitExceeded> {
-        self.read_nested(file, place, 0)
+    /// Adds the commands of a file that is referenced at `location`. Each `include` is replaced by the included
+    /// commands.
+    pub(super) fn read(&mut self, file: &ConfigurationFile, location: &Location) -> Result<(), LimitExceeded> {
+        self.read_nested(file, location, 0)
     }
 
-    fn read_nested(&mut self, file: &ConfigurationFile, place: &Place, depth: usize) -> Result<(), LimitExceeded> {
-        self.budget.add_file(file, place)?;
+    fn read_nested(
+        &mut self,
+        file: &ConfigurationFile,
+        location: &Location,
+        depth: usize,
+    ) -> Result<(), LimitExceeded> {
+        self.budget.add_file(file, location)?;
         let (lines, unfinished) = lines_of(file);
-        if let Some(place) = unfinished {
-            self.remarks.omit(&place, "the last line ends in a backslash, so ldmsd ignores this command");
+        if let Some(location) = unfinished {
+            self.remarks.omit(&location, "the last line ends in a backslash, so ldmsd ignores this command");
         }
         for line in lines {
             let path = match line.words.as_slice() {
@@ -59,52 +65,52 @@ impl LineReader<'_> {
                 }
             };
             match (self.included)(path, &file.path) {
-                Ok(files) if depth < MOST_INCLUDES => {
-                    files.iter().try_for_each(|file| self.read_nested(file, &line.place, depth + 1))?;
+                Ok(files) if depth < MAX_INCLUDE_DEPTH => {
+                    files.iter().try_for_each(|file| self.read_nested(file, &line.location, depth + 1))?;
                 }
                 Ok(files) if files.iter().all(|file| self.budget.has_seen(file)) => {
-                    files.iter().try_for_each(|file| self.budget.add_file(file, &line.place))?;
+                    files.iter().try_for_each(|file| self.budget.add_file(file, &line.location))?;
                     self.remarks.add(
-                        &line.place,
+                        &line.location,
                         "this `include` is recursive or nested too deeply, so the file is not read again",
                     );
                 }
                 Ok(_) => {
                     self.remarks
-                        .omit(&line.place, format!("includes are nested more than {MOST_INCLUDES} levels deep"));
+                        .omit(&line.location, format!("includes are nested more than {MAX_INCLUDE_DEPTH} levels deep"));
                 }
-                Err(error) => self.remarks.omit(&line.place, format!("cannot import the included file ({error})")),
+                Err(error) => self.remarks.omit(&line.location, format!("cannot import the included file ({error})")),
             }
         }
         Ok(())
     }
 }
 
-/// The commands of a file, and the place of a last command that is continued beyond the end of the file.
-pub(super) fn lines_of(file: &ConfigurationFile) -> (Vec<Line>, Option<Place>) {
+/// Returns the commands of a file, and the location of the last command if it is continued past the end of the file.
+pub(super) fn lines_of(file: &ConfigurationFile) -> (Vec<Line>, Option<Location>) {
     let path: Arc<str> = file.path.as_str().into();
     let mut lines = Vec::new();
-    // The beginning of a command that goes on in the next line, with the number of its first line.
-    let mut begun: Option<(usize, String)> = None;
+    // The first line number and the text so far of a command that continues on the next line.
+    let mut pending: Option<(usize, String)> = None;
     for (index, text) in file.text.lines().enumerate() {
         let text = without_comment(text).trim();
-        let (first, mut command) = begun.take().unwrap_or((index + 1, String::new()));
+        let (first, mut command) = pending.take().unwrap_or((index + 1, String::new()));
         match text.strip_suffix('\\') {
             Some(text) => {
                 command.extend([text, " "]);
-                begun = Some((first, command));
+                pending = Some((first, command));
             }
             None => {
                 command.push_str(text);
                 let words = words(&command);
                 if !words.is_empty() {
-                    lines.push(Line { place: Place { file: Arc::clone(&path), line: first }, words });
+                    lines.push(Line { location: Location { file: Arc::clone(&path), line: first }, words });
                 }
             }
         }
     }
-    let unfinished = begun.filter(|(_, command)| !command.trim().is_empty());
-    (lines, unfinished.map(|(line, _)| Place { file: path, line }))
+    let unfinished = pending.filter(|(_, command)| !command.trim().is_empty());
+    (lines, unfinished.map(|(line, _)| Location { file: path, line }))
 }
 
 #[cfg(test)]
@@ -122,8 +128,8 @@ mod tests {
         let mut remarks = Remarks::default();
         let budget = &mut Budget::default();
         let mut reader = LineReader { lines: Vec::new(), included: &included, budget, remarks: &mut remarks };
-        reader.read(&file("f", text), &Place::default()).unwrap();
-        let lines = reader.lines.into_iter().map(|line| (line.place.line, line.words.join("|"))).collect();
+        reader.read(&file("f", text), &Location::default()).unwrap();
+        let lines = reader.lines.into_iter().map(|line| (line.location.line, line.words.join("|"))).collect();
         (lines, remarks.into_list())
     }
 
@@ -136,14 +142,14 @@ mod tests {
     }
 
     #[test]
-    fn included_files_stand_where_they_are_included() {
+    fn includes_are_expanded_in_order() {
         let (lines, remarks) = read_text("load name=0\ninclude path=more\nload name=1\ninclude self\ninclude none\n");
         let lines: Vec<&str> = lines.iter().map(|(_, line)| line.as_str()).collect();
         assert_eq!(lines, ["load|name=0", "load|name=a", "load|name=b", "load|name=1"]);
         let [missing, recursive] = remarks.as_slice() else { panic!("{remarks:?}") };
-        let place = |file: &str, line| [Place { file: file.into(), line }].into();
-        assert_eq!((missing.kind, &missing.places), (RemarkKind::Omitted, &place("f", 5)));
+        let location = |file: &str, line| [Location { file: file.into(), line }].into();
+        assert_eq!((missing.kind, &missing.places), (RemarkKind::Omitted, &location("f", 5)));
         assert!(missing.text.contains("no none beside f"), "{missing}");
-        assert_eq!((recursive.kind, &recursive.places), (RemarkKind::Note, &place("self", 1)));
+        assert_eq!((recursive.kind, &recursive.places), (RemarkKind::Note, &location("self", 1)));
     }
 }

@@ -1,37 +1,36 @@
-//! Turns configuration files of ldmsds, written by hand or generated, into one cluster. What a running daemon shows of
-//! itself is imported like a file.
+//! Converts ldmsd configuration files, hand-written or generated, into one cluster configuration. The state of a
+//! running daemon is first rendered as such a file, and then imported in the same way.
 //!
 //! ```text
-//! files ─sources─▶ commands ──stated──▶ what each file says of its daemon
-//!                                           │
-//!      addresses: who is the daemon at which address ──▶ aggregators, samplers ──▶ Cluster
+//! files ─sources─▶ commands ─parsed─▶ one configuration per daemon
+//!       ─addresses─▶ daemons with resolved producers ─aggregators, samplers─▶ Cluster
 //! ```
 //!
-//! The files describe one daemon each. Together they show what none of them says: which daemon a producer is, which
-//! aggregators share their work, which samplers are alike. What a cluster has no place for becomes a [`Remark`].
+//! Each file describes one daemon. Only the files together reveal which daemon a producer refers to, which aggregators
+//! form a group, and which samplers are configured alike. Anything that a cluster configuration cannot express becomes
+//! a [`Remark`].
 
 mod addresses;
 mod aggregators;
+mod host_names;
 mod limits;
 mod lines;
 mod node_values;
 mod observed;
-mod own_names;
+mod parsed;
 mod passive;
 mod processes;
 mod remark;
 mod samplers;
 mod script;
 mod sources;
-mod specifiers;
-mod stated;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use limits::{Limit, LimitExceeded, MAX_DAEMONS};
 pub use observed::shown_daemon;
-pub use remark::{Place, Remark, RemarkKind};
+pub use remark::{Location, Remark, RemarkKind};
 
 use crate::cluster::Cluster;
 use crate::notation::input::with_line_feeds;
@@ -39,16 +38,16 @@ use crate::notation::{Name, hostlist};
 use crate::spec;
 use crate::spec::plugins::PluginTable;
 use addresses::Addresses;
+use parsed::{Expander, ParsedDaemon};
 use remark::Remarks;
 use sources::Source;
-use stated::{Expander, Stated};
 
-/// Where a daemon listens if nothing says it.
-const USUAL_PORT: u16 = 411;
+/// The port that is assumed if no input specifies one.
+const DEFAULT_PORT: u16 = 411;
 
 #[derive(Debug, Clone)]
 pub struct ConfigurationFile {
-    /// Its path as the operator gave it.
+    /// The path as the operator specified it.
     pub path: String,
     pub text: String,
 }
@@ -73,10 +72,10 @@ impl ConfigurationFile {
     }
 }
 
-/// Finds the files that an `include` names, by the path or pattern in it and the path of the file that it is in.
+/// Resolves an `include` to files. The arguments are the included path or pattern, and the path of the including file.
 pub type Included<'i> = &'i dyn Fn(&str, &str) -> Result<Vec<ConfigurationFile>, String>;
 
-/// The cluster of files and of running daemons, and what of them is not in it.
+/// Builds a cluster from files and running daemons. Also returns remarks on what was guessed or omitted.
 ///
 /// # Errors
 /// A file is too large, or expands to too much.
@@ -88,40 +87,40 @@ pub fn import(
     let mut remarks = Remarks::default();
     let sources = sources::sources(files, included, &mut remarks)?;
     let mut expander = Expander::default();
-    let stated = sources.into_iter().map(|source| Stated::read(source, &mut expander, &mut remarks));
-    let mut stated: Vec<Stated> = stated.collect::<Result<_, _>>()?;
-    for shown in running {
-        let shown = Stated::read(Source::shown(shown), &mut expander, &mut remarks)?;
-        match stated.iter_mut().find(|stated| stated.is_at_address_of(&shown)) {
-            Some(stated) => stated.complete(shown),
-            None => stated.push(shown),
+    let parsed = sources.into_iter().map(|source| ParsedDaemon::read(source, &mut expander, &mut remarks));
+    let mut parsed: Vec<ParsedDaemon> = parsed.collect::<Result<_, _>>()?;
+    for live in running {
+        let live = ParsedDaemon::read(Source::running(live), &mut expander, &mut remarks)?;
+        match parsed.iter_mut().find(|parsed| parsed.is_at_address_of(&live)) {
+            Some(parsed) => parsed.merge_running(live),
+            None => parsed.push(live),
         }
     }
-    for place in stated.iter().filter_map(|stated| stated.bare.as_ref()) {
+    for location in parsed.iter().filter_map(|parsed| parsed.unconfigured_at.as_ref()) {
         let text = "this ldmsd starts without a configuration. If you configure the daemon manually, import it with \
                     --live HOST:PORT";
-        remarks.add(place, text);
+        remarks.add(location, text);
     }
-    passive::fill_ports(&mut stated, &mut remarks);
-    own_names::share(&mut stated);
-    let addresses = Addresses::find(stated, &mut remarks);
+    passive::fill_ports(&mut parsed, &mut remarks);
+    host_names::strip(&mut parsed);
+    let addresses = Addresses::find(parsed, &mut remarks);
     let mut cluster = Cluster { daemons: addresses.daemons().into(), ..Cluster::default() };
     let mut plugins = PluginTable::new(BTreeMap::new());
     cluster.groups = aggregators::groups(&addresses, &mut plugins, &mut remarks);
     cluster.samplers = samplers::groups(&addresses, &cluster.groups, &mut cluster.daemons, &mut plugins);
     cluster.plugins = plugins.into_plugins();
-    name_groups_of_daemons(&mut cluster);
-    leave_out_options_of_one(&mut cluster, &addresses, &mut remarks);
+    name_daemon_groups(&mut cluster);
+    remove_per_daemon_options(&mut cluster, &addresses, &mut remarks);
     Ok((cluster, remarks.into_list()))
 }
 
-/// Gives each daemon the hostlist that names it: that of its aggregators, that of samplers like it, or that of the
-/// daemons without a file that the same aggregators collect from.
-fn name_groups_of_daemons(cluster: &mut Cluster) {
+/// Sets the group of each daemon to a hostlist: that of its aggregator group or its sampler group. A daemon without a
+/// file is grouped with the other such daemons that the same aggregators collect from.
+fn name_daemon_groups(cluster: &mut Cluster) {
     for group in cluster.groups.values() {
-        let below: BTreeSet<&Name> = group.producers.values().map(|producer| &producer.daemon).collect();
+        let collected: BTreeSet<&Name> = group.producers.values().map(|producer| &producer.daemon).collect();
         let is_unmanaged = |name: &&Name| !cluster.is_managed(name);
-        let unmanaged: Vec<Name> = below.into_iter().filter(is_unmanaged).cloned().collect();
+        let unmanaged: Vec<Name> = collected.into_iter().filter(is_unmanaged).cloned().collect();
         let name = Name::from(hostlist::fold(&unmanaged));
         for member in unmanaged {
             if let Some(daemon) = cluster.daemons.get_mut(&member) {
@@ -145,8 +144,8 @@ fn name_groups_of_daemons(cluster: &mut Cluster) {
     }
 }
 
-/// Leaves out the options that no two daemons of a group have with the same value, such as a log file.
-fn leave_out_options_of_one(cluster: &mut Cluster, addresses: &Addresses, remarks: &mut Remarks) {
+/// Removes the options whose value differs for every daemon of a group, such as a log file.
+fn remove_per_daemon_options(cluster: &mut Cluster, addresses: &Addresses, remarks: &mut Remarks) {
     let mut values: BTreeMap<(&Name, &str), Vec<&str>> = BTreeMap::new();
     for daemon in cluster.daemons.values() {
         for (option, value) in &daemon.options {
@@ -157,7 +156,7 @@ fn leave_out_options_of_one(cluster: &mut Cluster, addresses: &Addresses, remark
     let own: BTreeSet<(Name, String)> =
         values.into_keys().map(|(group, option)| (group.clone(), option.to_owned())).collect();
     for node in &addresses.nodes {
-        let (Some(daemon), Some(stated)) = (cluster.daemons.get_mut(&node.name), &node.stated) else { continue };
+        let (Some(daemon), Some(parsed)) = (cluster.daemons.get_mut(&node.name), &node.parsed) else { continue };
         let group = daemon.group.clone();
         daemon.options.retain(|option, _| {
             let is_own = own.contains(&(group.clone(), option.clone()));
@@ -166,7 +165,7 @@ fn leave_out_options_of_one(cluster: &mut Cluster, addresses: &Addresses, remark
                     "`{option}` is ignored, because its value differs for each daemon of the group and the YAML file \
                      cannot express that"
                 );
-                remarks.add(&stated.place, text);
+                remarks.add(&parsed.location, text);
             }
             !is_own
         });

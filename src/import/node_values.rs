@@ -1,14 +1,14 @@
-//! Finds samplers that are configured alike, but for values that count along with the nodes: `component_id=1`, `2`, ….
-//! Such a value becomes a variable in the environment of the daemons, which a hostlist can list.
+//! Groups samplers whose configurations differ only in per-node numbers, such as `component_id=1`, `2`, and so on. Each
+//! such value becomes an environment variable of the daemons, whose values can be written as a hostlist.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::stated::{PluginOption, StatedPlugin};
+use super::parsed::{ParsedPlugin, PluginOption};
 use crate::cluster::{Plugin, PluginConfig};
 use crate::notation::spread::series;
 use crate::notation::{Interval, Name};
 
-/// The variable that maestro gives every sampler as its `component_id`.
+/// The variable that maestro passes to every sampler as its `component_id`.
 const COMPONENT_ID: &str = "LDMS_COMPONENT_ID";
 
 pub(super) struct Sampler<'s> {
@@ -26,36 +26,36 @@ pub(super) struct SamplerPlugin {
     configs: Vec<Config>,
 }
 
-/// The options of one `config`, without those that maestro adds by itself.
+/// The options of one `config` command, without those that maestro adds automatically.
 #[derive(Clone)]
 struct Config {
-    /// Whether nothing must be added.
+    /// maestro must not add any options to this command.
     is_complete: bool,
     options: Vec<PluginOption>,
 }
 
 /// Samplers that are configured alike.
-pub(super) struct Alike<'s> {
-    /// Each with its variables.
+pub(super) struct SamplerSet<'s> {
+    /// Each sampler with its per-node variables.
     pub(super) samplers: Vec<(&'s Name, BTreeMap<String, String>)>,
     pub(super) plugins: Vec<Plugin>,
 }
 
 impl SamplerPlugin {
-    pub(super) fn all(daemon: &Name, plugins: &[&StatedPlugin]) -> Vec<SamplerPlugin> {
+    pub(super) fn all(daemon: &Name, plugins: &[&ParsedPlugin]) -> Vec<SamplerPlugin> {
         let configs = || plugins.iter().flat_map(|plugin| &plugin.configs);
         let has_id = configs().flatten().any(|(option, _)| option == "component_id");
-        let plugin = |stated: &&StatedPlugin| SamplerPlugin {
-            instance: stated.instance.clone(),
-            library: stated.library.clone(),
-            times: [stated.interval.clone(), stated.offset.clone()],
-            exclusive_thread: stated.exclusive_thread,
-            configs: stated.configs.iter().map(|options| Config::of(options, daemon, stated, has_id)).collect(),
+        let plugin = |parsed: &&ParsedPlugin| SamplerPlugin {
+            instance: parsed.instance.clone(),
+            library: parsed.library.clone(),
+            times: [parsed.interval.clone(), parsed.offset.clone()],
+            exclusive_thread: parsed.exclusive_thread,
+            configs: parsed.configs.iter().map(|options| Config::of(options, daemon, parsed, has_id)).collect(),
         };
         plugins.iter().map(plugin).collect()
     }
 
-    /// A text that is the same for plugins that differ in the values of their options only.
+    /// Returns a key that is equal for plugins that differ only in the values of their options.
     fn shape(&self) -> String {
         let options = |config: &Config| {
             let names = config.options.iter().map(|(option, value)| (option.clone(), value.is_some()));
@@ -68,8 +68,8 @@ impl SamplerPlugin {
 }
 
 impl Config {
-    fn of(options: &[PluginOption], daemon: &Name, plugin: &StatedPlugin, others_have_id: bool) -> Config {
-        let has = |wanted: &str| options.iter().any(|(option, _)| option == wanted);
+    fn of(options: &[PluginOption], daemon: &Name, plugin: &ParsedPlugin, others_have_id: bool) -> Config {
+        let has = |name: &str| options.iter().any(|(option, _)| option == name);
         let added = [
             ("producer", daemon.to_string()),
             ("instance", format!("{daemon}/{}", plugin.instance)),
@@ -79,8 +79,8 @@ impl Config {
             added.iter().any(|(name, added)| option == name && value.as_ref() == Some(added))
         };
         let mut own: Vec<PluginOption> = options.iter().filter(|option| !is_added(option)).cloned().collect();
-        // A further `config` of a plugin says only what is special, what is no sampler has no such names, and a `config`
-        // with names of its own says all.
+        // maestro adds no names to an additional `config` of a plugin, which has only special options, or to a plugin
+        // that is not a sampler. A `config` that has custom names and no component ID is also complete.
         let is_nameless =
             !has("producer") && !has("instance") && (plugin.configs.len() > 1 || plugin.interval.is_none());
         let lacks_id = others_have_id && !has("component_id");
@@ -88,32 +88,33 @@ impl Config {
             return Config { is_complete: true, options: own };
         }
         if lacks_id {
-            // As ldmsd takes it.
+            // This is ldmsd's default.
             own.push(("component_id".to_owned(), Some("0".to_owned())));
         }
         Config { is_complete: false, options: own }
     }
 }
 
-pub(super) fn alike(samplers: Vec<Sampler<'_>>) -> Vec<Alike<'_>> {
+/// Partitions samplers into sets that can share one plugin configuration.
+pub(super) fn partition(samplers: Vec<Sampler<'_>>) -> Vec<SamplerSet<'_>> {
     let mut by_shape: BTreeMap<Vec<String>, Vec<Sampler<'_>>> = BTreeMap::new();
     for sampler in samplers {
         by_shape.entry(sampler.plugins.iter().map(SamplerPlugin::shape).collect()).or_default().push(sampler);
     }
-    by_shape.into_values().flat_map(by_values).collect()
+    by_shape.into_values().flat_map(partition_by_values).collect()
 }
 
-/// Where an option is: the plugin, its `config`, and the option in it.
-type At = (usize, usize, usize);
+/// The position of an option: the indexes of the plugin, of its `config`, and of the option.
+type OptionIndex = (usize, usize, usize);
 
-fn value_at<'s>(sampler: &'s Sampler<'_>, (plugin, config, option): At) -> Option<&'s str> {
+fn value_at<'s>(sampler: &'s Sampler<'_>, (plugin, config, option): OptionIndex) -> Option<&'s str> {
     sampler.plugins.get(plugin)?.configs.get(config)?.options.get(option)?.1.as_deref()
 }
 
-/// Samplers of one shape: apart where a value differs in more than its numbers.
-fn by_values(samplers: Vec<Sampler<'_>>) -> Vec<Alike<'_>> {
+/// Partitions samplers of the same shape wherever a value differs in more than its digits.
+fn partition_by_values(samplers: Vec<Sampler<'_>>) -> Vec<SamplerSet<'_>> {
     let Some(first) = samplers.first() else { return Vec::new() };
-    let mut counting: Vec<At> = Vec::new();
+    let mut varying: Vec<OptionIndex> = Vec::new();
     for (plugin, SamplerPlugin { configs, .. }) in first.plugins.iter().enumerate() {
         for (config, Config { options, .. }) in configs.iter().enumerate() {
             for option in 0..options.len() {
@@ -125,22 +126,23 @@ fn by_values(samplers: Vec<Sampler<'_>>) -> Vec<Alike<'_>> {
                     for sampler in samplers {
                         parts.entry(value_at(&sampler, at).map(series)).or_default().push(sampler);
                     }
-                    return parts.into_values().flat_map(by_values).collect();
+                    return parts.into_values().flat_map(partition_by_values).collect();
                 }
                 if samplers.iter().any(|sampler| value_at(sampler, at) != value_at(first, at)) {
-                    counting.push(at);
+                    varying.push(at);
                 }
             }
         }
     }
-    vec![with_variables(&samplers, &counting)]
+    vec![with_variables(&samplers, &varying)]
 }
 
-fn with_variables<'s>(samplers: &[Sampler<'s>], counting: &[At]) -> Alike<'s> {
+/// Replaces the options at the `varying` positions with per-node variables.
+fn with_variables<'s>(samplers: &[Sampler<'s>], varying: &[OptionIndex]) -> SamplerSet<'s> {
     let mut plugins = samplers.first().map(|sampler| sampler.plugins.clone()).unwrap_or_default();
     // The values of each variable, in the order of the samplers.
     let mut variables: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for at in counting {
+    for at in varying {
         let values: Vec<String> =
             samplers.iter().map(|sampler| value_at(sampler, *at).unwrap_or_default().to_owned()).collect();
         let Some(plugin) = plugins.get_mut(at.0) else { continue };
@@ -156,7 +158,7 @@ fn with_variables<'s>(samplers: &[Sampler<'s>], counting: &[At]) -> Alike<'s> {
         };
         let candidates = [format!("LDMS_{}", option.0), format!("LDMS_{instance}_{}", option.0)].into_iter();
         let numbered = (2..).map(|number: u64| format!("LDMS_{instance}_{}_{number}", option.0));
-        let Some(name) = candidates.chain(numbered).map(|name| variable(&name)).find(is_free) else { continue };
+        let Some(name) = candidates.chain(numbered).map(|name| variable_name(&name)).find(is_free) else { continue };
         option.1 = Some(format!("${{{name}}}"));
         variables.insert(name, values);
     }
@@ -164,21 +166,21 @@ fn with_variables<'s>(samplers: &[Sampler<'s>], counting: &[At]) -> Alike<'s> {
         let own = variables.iter().filter_map(|(name, values)| Some((name.clone(), values.get(index)?.clone())));
         (sampler.name, own.collect())
     };
-    Alike {
+    SamplerSet {
         samplers: samplers.iter().enumerate().map(of_sampler).collect(),
         plugins: plugins.into_iter().map(Plugin::from).collect(),
     }
 }
 
-/// A text as the name of a variable.
-fn variable(text: &str) -> String {
+/// Converts a text to a valid variable name.
+fn variable_name(text: &str) -> String {
     text.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_")
 }
 
 impl From<SamplerPlugin> for Plugin {
     fn from(plugin: SamplerPlugin) -> Plugin {
         let SamplerPlugin { instance, library, times: [interval, offset], exclusive_thread, configs } = plugin;
-        let by_itself = format!("${{{COMPONENT_ID}}}");
+        let default_id = format!("${{{COMPONENT_ID}}}");
         let config = configs.into_iter().map(|Config { is_complete, options }| {
             if is_complete {
                 let words = options.into_iter().map(|(option, value)| match value {
@@ -189,8 +191,8 @@ impl From<SamplerPlugin> for Plugin {
             }
             let mut attributes: BTreeMap<String, Vec<String>> = BTreeMap::new();
             for (option, value) in options {
-                let is_id_by_itself = option == "component_id" && value.as_ref() == Some(&by_itself);
-                if !is_id_by_itself {
+                let is_default_id = option == "component_id" && value.as_ref() == Some(&default_id);
+                if !is_default_id {
                     attributes.entry(option).or_default().extend(value);
                 }
             }

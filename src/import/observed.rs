@@ -1,7 +1,7 @@
-//! What a running daemon shows of itself, as a configuration file, so that it is imported like one.
+//! Renders the observed state of a running daemon as a configuration file, so that it can be imported like one.
 //!
-//! No daemon shows how its plugins were configured, what its own options, subscriptions and permissions are. Of a sampler
-//! with one metric set, the set's name and schema tell the most important.
+//! A daemon does not report its plugin configuration, options, subscriptions or permissions. For a sampler with one
+//! metric set, the most important plugin options are derived from the name and schema of the set.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -12,46 +12,47 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater};
 use crate::notation::{Name, UpdaterMode, regex};
 
-/// The domain that a daemon shows where none was given.
+/// The authentication domain that a daemon reports if none was configured.
 const DEFAULT_DOMAIN: &str = "DEFAULT";
 
-/// The type of a connection by which a daemon advertises itself.
+/// The producer type of a connection through which a daemon advertises itself.
 const ADVERTISER: &str = "advertiser";
 
-/// The daemon that listens at an address, where it was asked with this authentication.
+/// Returns the configuration file for the daemon that was queried at this address with this authentication.
 pub fn shown_daemon((host, port): (&str, u16), auth: &AuthDomain, observed: &Observation) -> ConfigurationFile {
     let AuthDomain { plugin, options, .. } = auth;
     let options: String = options.iter().map(|(option, value)| format!(" {option}={value}")).collect();
-    // Which plugin a domain has is not shown. Most sites have one for all.
+    // A daemon does not report the plugin of a domain. Most sites use the same plugin for all domains.
     let domains: BTreeSet<&String> = observed.producers.values().filter_map(|producer| domain_of(producer)).collect();
     let domains = domains.into_iter().map(|domain| format!("auth_add name={domain} plugin={plugin}{options}\n"));
     let listeners = observed.listeners.iter().map(|(name, listener)| {
-        let (regex, ip) = (given("regex", listener.regex.as_ref()), given("ip", listener.ip.as_ref()));
+        let (regex, ip) =
+            (optional_attribute("regex", listener.regex.as_ref()), optional_attribute("ip", listener.ip.as_ref()));
         format!("prdcr_listen_add name={name}{regex}{ip}\n")
     });
-    let own = observed.producers.iter().filter(|(name, _)| is_its_own(name, observed));
+    let own = observed.producers.iter().filter(|(name, _)| is_in_use(name, observed));
     let text = [format!(
         "daemon_name name={host}\ndefault_auth plugin={plugin}{options}\nlisten xprt=sock port={port} host={host}\n"
     )];
     let text = text
         .into_iter()
         .chain(domains)
-        .chain(observed.plugins.iter().map(|(name, plugin)| of_plugin(name, plugin, observed)))
-        .chain(own.map(|(name, producer)| of_producer(name, producer)))
+        .chain(observed.plugins.iter().map(|(name, plugin)| plugin_commands(name, plugin, observed)))
+        .chain(own.map(|(name, producer)| producer_commands(name, producer)))
         .chain(listeners)
-        .chain(observed.updaters.iter().map(|(name, updater)| of_updater(name, updater, observed)))
-        .chain(observed.policies.iter().map(|(name, policy)| of_policy(name, policy, observed)));
+        .chain(observed.updaters.iter().map(|(name, updater)| updater_commands(name, updater, observed)))
+        .chain(observed.policies.iter().map(|(name, policy)| policy_commands(name, policy, observed)));
     ConfigurationFile { path: format!("{host}:{port}"), text: text.collect() }
 }
 
-/// An attribute, if it has a value.
-fn given(attribute: &str, value: Option<impl Display>) -> String {
+/// Formats ` attribute=value`, or returns an empty string if there is no value.
+fn optional_attribute(attribute: &str, value: Option<impl Display>) -> String {
     value.map_or_else(String::new, |value| format!(" {attribute}={value}"))
 }
 
-/// Whether the daemon collects from a producer, or advertises itself by it. With maestro, aggregators also have producers
-/// that are stopped, or that stand by without an updater.
-fn is_its_own(name: &Name, observed: &Observation) -> bool {
+/// Returns whether the daemon collects from a producer or advertises itself through it. Aggregators that maestro
+/// manages also have producers that are stopped, or on standby without an updater.
+fn is_in_use(name: &Name, observed: &Observation) -> bool {
     let fetched = || observed.updaters.values().any(|updater| updater.producers.contains(name));
     observed.producers.get(name).is_some_and(|producer| match producer.kind.as_str() {
         ADVERTISER => true,
@@ -64,26 +65,33 @@ fn domain_of(producer: &ObservedProducer) -> Option<&String> {
     producer.auth.as_ref().filter(|domain| *domain != DEFAULT_DOMAIN)
 }
 
-fn of_plugin(name: &Name, plugin: &ObservedPlugin, observed: &Observation) -> String {
-    let mut text = format!("load name={name}{}\n", given("plugin", plugin.plugin.as_ref()));
+fn plugin_commands(name: &Name, plugin: &ObservedPlugin, observed: &Observation) -> String {
+    let mut text = format!("load name={name}{}\n", optional_attribute("plugin", plugin.plugin.as_ref()));
     if let [set] = plugin.sets.as_slice() {
-        let producer = given("producer", set.instance.split_once('/').map(|(producer, _)| producer));
-        let schema = given("schema", observed.published.get(&set.instance).map(|published| &published.schema));
+        let producer = optional_attribute("producer", set.instance.split_once('/').map(|(producer, _)| producer));
+        let schema =
+            optional_attribute("schema", observed.published.get(&set.instance).map(|published| &published.schema));
         text += &format!("config name={name}{producer} instance={}{schema}\n", set.instance);
     }
     if let Some(hint) = plugin.sets.iter().find_map(|set| set.hint) {
-        text += &format!("start name={name} interval={}{}\n", hint.interval_us, given("offset", hint.offset_us));
+        text += &format!(
+            "start name={name} interval={}{}\n",
+            hint.interval_us,
+            optional_attribute("offset", hint.offset_us)
+        );
     }
     text
 }
 
-fn of_producer(name: &Name, producer: &ObservedProducer) -> String {
+fn producer_commands(name: &Name, producer: &ObservedProducer) -> String {
     let ObservedProducer { kind, host, port, xprt, .. } = producer;
-    let limit = |limit: &'static str, size: &Option<String>| given(limit, size.as_ref().filter(|size| *size != "-1"));
+    let limit = |limit: &'static str, size: &Option<String>| {
+        optional_attribute(limit, size.as_ref().filter(|size| *size != "-1"))
+    };
     let options = [
-        given("reconnect", producer.reconnect_us),
-        given("auth", domain_of(producer)),
-        given("rail", producer.rail.filter(|rail| *rail > 1)),
+        optional_attribute("reconnect", producer.reconnect_us),
+        optional_attribute("auth", domain_of(producer)),
+        optional_attribute("rail", producer.rail.filter(|rail| *rail > 1)),
         limit("quota", &producer.quota),
         limit("rx_rate", &producer.rx_rate),
     ];
@@ -95,13 +103,13 @@ fn of_producer(name: &Name, producer: &ObservedProducer) -> String {
     }
 }
 
-fn of_updater(name: &Name, updater: &ObservedUpdater, observed: &Observation) -> String {
-    // Zero is also shown where none was given.
-    let offset = given("offset", updater.offset_us.filter(|us| *us != 0));
-    let push = given("push", updater.mode.push());
-    let auto = given("auto_interval", (updater.mode == UpdaterMode::Auto).then_some(true));
+fn updater_commands(name: &Name, updater: &ObservedUpdater, observed: &Observation) -> String {
+    // A daemon also reports zero if no offset was configured.
+    let offset = optional_attribute("offset", updater.offset_us.filter(|us| *us != 0));
+    let push = optional_attribute("push", updater.mode.push());
+    let auto = optional_attribute("auto_interval", (updater.mode == UpdaterMode::Auto).then_some(true));
     let mut text = format!("updtr_add name={name} interval={}{offset}{push}{auto}\n", updater.interval_us);
-    let mut own = observed.producers.keys().filter(|producer| is_its_own(producer, observed));
+    let mut own = observed.producers.keys().filter(|producer| is_in_use(producer, observed));
     if own.all(|producer| updater.producers.contains(producer)) {
         text += &format!("updtr_prdcr_add name={name} regex=.*\n");
     } else {
@@ -113,16 +121,16 @@ fn of_updater(name: &Name, updater: &ObservedUpdater, observed: &Observation) ->
     if updater.running { text + &format!("updtr_start name={name}\n") } else { text }
 }
 
-fn of_policy(name: &Name, policy: &ObservedPolicy, observed: &Observation) -> String {
-    // The library is shown, and not which instance of it.
+fn policy_commands(name: &Name, policy: &ObservedPolicy, observed: &Observation) -> String {
+    // A policy reports its plugin library, not the plugin instance.
     let mut instances = observed.plugins.iter().filter(|(_, plugin)| plugin.plugin.as_ref() == Some(&policy.plugin));
     let instance = instances.next().map_or(policy.plugin.as_str(), |(instance, _)| instance);
     let options = [
-        given("container", policy.container.as_ref()),
-        given("schema", policy.schema.as_ref()),
-        given("regex", policy.regex.as_ref()),
-        given("decomposition", policy.decomposition.as_ref()),
-        given("flush", policy.flush_us.filter(|us| *us > 0)),
+        optional_attribute("container", policy.container.as_ref()),
+        optional_attribute("schema", policy.schema.as_ref()),
+        optional_attribute("regex", policy.regex.as_ref()),
+        optional_attribute("decomposition", policy.decomposition.as_ref()),
+        optional_attribute("flush", policy.flush_us.filter(|us| *us > 0)),
     ];
     let mut text = format!("strgp_add name={name} plugin={instance}{}\n", options.concat());
     text.extend(policy.producers.iter().map(|regex| format!("strgp_prdcr_add name={name} regex={regex}\n")));
@@ -148,7 +156,7 @@ mod tests {
     ]}"#;
 
     #[test]
-    fn what_a_daemon_shows_becomes_the_commands_that_make_it_so() {
+    fn observation_is_rendered_as_commands() {
         let producer = |(name, state)| {
             let address = format!(r#""name":"{name}","host":"{name}","port":411,"transport":"sock","auth":"site""#);
             format!(r#"{{{address},"rail":1,"quota":"-1","reconnect_us":"2000000","type":"active","state":"{state}"}}"#)

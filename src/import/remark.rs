@@ -1,4 +1,4 @@
-//! What an operator has to know of an import: what a cluster has no place for, and what was guessed.
+//! Remarks report what an import guessed, and what the cluster configuration cannot express.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -6,15 +6,16 @@ use std::sync::Arc;
 
 use crate::notation::{excerpt, hostlist, printable};
 
+/// A position in an input file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
-    /// The path of the file as the operator gave it.
+pub struct Location {
+    /// The path as the operator specified it.
     pub file: Arc<str>,
-    /// The line, from 1; 0 for the file as a whole.
+    /// The 1-based line number, or 0 for the file as a whole.
     pub line: usize,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
             0 => f.write_str(&printable(&self.file)),
@@ -46,33 +47,35 @@ impl RemarkKind {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remark {
-    /// Where; never empty.
-    pub places: BTreeSet<Place>,
-    /// What, and why.
+    /// The locations that the remark applies to. Never empty.
+    pub places: BTreeSet<Location>,
+    /// The problem and its reason.
     pub text: String,
     pub kind: RemarkKind,
 }
 
 impl Remark {
-    /// Whether the YAML is incomplete, which makes the exit status 1.
+    /// Returns whether the remark means that the YAML is incomplete, which makes the exit status 1.
     pub fn is_missing(&self) -> bool {
         self.kind != RemarkKind::Note
     }
 }
 
-/// Prints the first place, since forty generated files have the same line forty times; but each where something is missing.
+/// A note shows only its first location, because generated files repeat the same line many times. A remark on something
+/// missing shows all locations.
 impl fmt::Display for Remark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (places, text) = (&self.places, excerpt(&self.text));
+        let locations = &self.places;
+        let text = excerpt(&self.text);
         if self.is_missing() {
-            let places = hostlist::fold(places.iter().map(Place::to_string));
-            return write!(f, "{places}: {}{text}", self.kind.prefix());
+            let locations = hostlist::fold(locations.iter().map(Location::to_string));
+            return write!(f, "{locations}: {}{text}", self.kind.prefix());
         }
-        if let Some(first) = places.first() {
+        if let Some(first) = locations.first() {
             write!(f, "{first}: ")?;
         }
         f.write_str(&text)?;
-        match places.len() {
+        match locations.len() {
             0 | 1 => Ok(()),
             2 => f.write_str(" (and in 1 more place)"),
             many => write!(f, " (and in {} more places)", many - 1),
@@ -80,32 +83,33 @@ impl fmt::Display for Remark {
     }
 }
 
+/// Collects remarks, and merges those with the same text and kind.
 #[derive(Debug, Default)]
-pub(super) struct Remarks(BTreeMap<(String, RemarkKind), BTreeSet<Place>>);
+pub(super) struct Remarks(BTreeMap<(String, RemarkKind), BTreeSet<Location>>);
 
 impl Remarks {
-    pub(super) fn add(&mut self, place: &Place, text: impl Into<String>) {
-        self.insert(place, RemarkKind::Note, text.into());
+    pub(super) fn add(&mut self, location: &Location, text: impl Into<String>) {
+        self.insert(location, RemarkKind::Note, text.into());
     }
 
     /// Reports a command, or a part of one, that is not in the YAML.
-    pub(super) fn omit(&mut self, place: &Place, reason: impl fmt::Display) {
-        self.insert(place, RemarkKind::Omitted, reason.to_string());
+    pub(super) fn omit(&mut self, location: &Location, reason: impl fmt::Display) {
+        self.insert(location, RemarkKind::Omitted, reason.to_string());
     }
 
-    pub(super) fn not_followed(&mut self, place: &Place, reason: impl fmt::Display) {
-        self.insert(place, RemarkKind::NotFollowed, reason.to_string());
+    pub(super) fn not_followed(&mut self, location: &Location, reason: impl fmt::Display) {
+        self.insert(location, RemarkKind::NotFollowed, reason.to_string());
     }
 
-    fn insert(&mut self, place: &Place, kind: RemarkKind, text: String) {
-        self.0.entry((text, kind)).or_default().insert(place.clone());
+    fn insert(&mut self, location: &Location, kind: RemarkKind, text: String) {
+        self.0.entry((text, kind)).or_default().insert(location.clone());
     }
 
     pub(super) fn extend(&mut self, others: Remarks) {
         others.0.into_iter().for_each(|(remark, places)| self.0.entry(remark).or_default().extend(places));
     }
 
-    /// The remarks in the order of the files and lines.
+    /// Returns the remarks, sorted by file and line.
     pub(super) fn into_list(self) -> Vec<Remark> {
         let remark = |((text, kind), places)| Remark { places, text, kind };
         let mut list: Vec<Remark> = self.0.into_iter().map(remark).collect();

@@ -1,60 +1,61 @@
-//! Reads whom a daemon collects from: producers, subscriptions to their data, and what advertises itself.
+//! Parses producers, subscriptions, producer listeners and advertisers. Also dispatches the commands for updaters and
+//! storage policies.
 
 use super::Reader;
-use super::given::Given;
+use super::tracked_command::TrackedCommand;
 use crate::cluster::{
     Advertiser, AdvertiserTarget, AuthDomain, Producer, ProducerKind, ProducerListener, Subscription,
 };
-use crate::import::{Place, USUAL_PORT};
+use crate::import::{DEFAULT_PORT, Location};
 use crate::ldmsd::Verb;
 use crate::notation::Interval;
 
-/// A producer, with the address that it has.
+/// A producer and the address that it connects to.
 #[derive(Debug, Clone)]
-pub(in crate::import) struct StatedProducer {
-    pub(in crate::import) place: Place,
-    /// Its attributes; the daemon is not known yet.
+pub(in crate::import) struct ParsedProducer {
+    pub(in crate::import) location: Location,
+    /// The producer's attributes. Its daemon is not resolved yet.
     pub(in crate::import) producer: Producer,
     pub(in crate::import) host: String,
     pub(in crate::import) port: u16,
-    /// Whether the command gives the port. A passive producer needs none.
+    /// Whether the command specifies the port. A passive producer needs none.
     pub(in crate::import) has_port: bool,
     pub(in crate::import) xprt: String,
     pub(in crate::import) auth: AuthDomain,
-    /// A producer that is not may be one that another aggregator collects.
+    /// A producer that is not started may be collected by another aggregator.
     pub(in crate::import) is_started: bool,
 }
 
-/// How a daemon advertises itself to one address.
+/// An advertiser with a single target address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::import) struct StatedAdvertiser {
+pub(in crate::import) struct ParsedAdvertiser {
     pub(in crate::import) name: String,
     pub(in crate::import) target: AdvertiserTarget,
-    /// Its attributes.
+    /// The advertiser's attributes.
     pub(in crate::import) advertiser: Advertiser,
 }
 
-/// ldmsd wants to know after which time a lost connection is tried again; a file that does not say it is not taken.
-const RECONNECT_US: i64 = 20_000_000;
+/// The reconnect interval of a producer that specifies none. ldmsd requires one.
+const DEFAULT_RECONNECT_US: i64 = 20_000_000;
 
 impl Reader<'_> {
-    /// Reads a command on one of these things; `false` if it is on none.
-    pub(super) fn read_collecting(&mut self, command: &Given<'_>) -> bool {
+    /// Parses a command that concerns collection or storage. Returns `false` for any other command.
+    pub(super) fn read_collecting(&mut self, command: &TrackedCommand<'_>) -> bool {
         match command.verb {
             Verb::PrdcrAdd | Verb::BridgeAdd => self.read_producer(command),
             Verb::PrdcrSubscribe => self.read_subscription(command),
             Verb::PrdcrListenAdd => self.read_listener(command),
             Verb::AdvertiserAdd => self.read_advertiser(command),
             Verb::UpdtrAdd => self.read_updater(command),
-            Verb::UpdtrPrdcrAdd | Verb::UpdtrMatchAdd => self.read_selection(command),
+            Verb::UpdtrPrdcrAdd | Verb::UpdtrMatchAdd => self.read_updater_selection(command),
             Verb::StrgpAdd => self.read_policy(command),
-            Verb::StrgpPrdcrAdd | Verb::StrgpMetricAdd => self.read_stored(command),
+            Verb::StrgpPrdcrAdd | Verb::StrgpMetricAdd => self.read_policy_selection(command),
             Verb::PrdcrStart | Verb::UpdtrStart | Verb::StrgpStart | Verb::PrdcrListenStart | Verb::AdvertiserStart => {
                 self.read_start(command);
             }
             Verb::PrdcrStartRegex => {
                 let regex = command.get("regex").and_then(|regex| ::regex::Regex::new(regex).ok());
-                let names = self.stated.producers.iter().map(|producer| producer.producer.name.to_string());
+                let names = self.parsed.producers.iter().map(|producer| producer.producer.name.to_string());
                 let started = names.filter(|name| regex.as_ref().is_none_or(|regex| regex.is_match(name)));
                 self.started.extend(started.map(|name| (Verb::PrdcrAdd, name)));
             }
@@ -63,55 +64,65 @@ impl Reader<'_> {
         true
     }
 
-    fn read_producer(&mut self, command: &Given<'_>) {
+    fn read_producer(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         let host = command.get("host").unwrap_or(&name).to_owned();
         let Some(producer) = self.record::<Producer>(command) else { return };
         let reconnect = match command.get("reconnect") {
             Some(_) => producer.reconnect,
-            None => Interval::from_us(RECONNECT_US),
+            None => Interval::from_us(DEFAULT_RECONNECT_US),
         };
         let xprt = command.get("xprt").filter(|xprt| !xprt.contains("${")).unwrap_or("sock").to_owned();
-        let auth = self.stated.domain(command.get("auth"));
+        let auth = self.parsed.domain(command.get("auth"));
         let port = command.get("port").and_then(|port| port.parse::<u16>().ok()).filter(|port| *port > 0);
         if host.contains("${") || (port.is_none() && producer.kind != ProducerKind::Passive) {
             self.omit(format!("the host or port of producer `{name}` is missing, invalid or an undefined variable"));
             return;
         }
-        let (has_port, port) = (port.is_some(), port.unwrap_or(USUAL_PORT));
+        let has_port = port.is_some();
+        let port = port.unwrap_or(DEFAULT_PORT);
         let producer = Producer { name: super::as_name(&name), reconnect, ..producer };
-        let (place, is_started) = (self.place.clone(), false);
-        self.stated.producers.push(StatedProducer { place, producer, host, port, has_port, xprt, auth, is_started });
+        let location = self.location.clone();
+        self.parsed.producers.push(ParsedProducer {
+            location,
+            producer,
+            host,
+            port,
+            has_port,
+            xprt,
+            auth,
+            is_started: false,
+        });
     }
 
-    fn read_subscription(&mut self, command: &Given<'_>) {
+    fn read_subscription(&mut self, command: &TrackedCommand<'_>) {
         let Some(subscription) = self.record::<Subscription>(command) else { return };
         if subscription.sources().next().is_none() {
             return self.omit("this subscription names no stream or message tag");
         }
-        // One attribute is read by both of its words.
-        self.stated.subscriptions.push(Subscription { message_channel: None, ..subscription });
+        // `message_channel` is another name for the message tag attribute, so the value was read twice.
+        self.parsed.subscriptions.push(Subscription { message_channel: None, ..subscription });
     }
 
-    fn read_listener(&mut self, command: &Given<'_>) {
+    fn read_listener(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         let Some(listener) = self.record::<ProducerListener>(command) else { return };
-        self.stated.listeners.push(ProducerListener { name: super::as_name(&name), ..listener });
+        self.parsed.listeners.push(ProducerListener { name: super::as_name(&name), ..listener });
     }
 
-    fn read_advertiser(&mut self, command: &Given<'_>) {
+    fn read_advertiser(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         let port = command.get("port").and_then(|port| port.parse::<u16>().ok());
         let (Some(host), Some(port)) = (command.owned("host"), port) else {
             return self.omit("this advertiser requires `host` and a valid `port`");
         };
         let xprt = command.get("xprt").unwrap_or("sock").to_owned();
-        let target = AdvertiserTarget { host, port, xprt, auth: self.stated.domain(command.get("auth")) };
+        let target = AdvertiserTarget { host, port, xprt, auth: self.parsed.domain(command.get("auth")) };
         let Some(advertiser) = self.record::<Advertiser>(command) else { return };
-        self.stated.advertisers.push(StatedAdvertiser { name, target, advertiser });
+        self.parsed.advertisers.push(ParsedAdvertiser { name, target, advertiser });
     }
 
-    fn read_start(&mut self, command: &Given<'_>) {
+    fn read_start(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         let adds = match command.verb {
             Verb::PrdcrStart => Verb::PrdcrAdd,
@@ -119,22 +130,22 @@ impl Reader<'_> {
             Verb::StrgpStart => Verb::StrgpAdd,
             Verb::PrdcrListenStart => Verb::PrdcrListenAdd,
             _ => {
-                // It may add the advertiser as well.
-                let is_there = self.stated.advertisers.iter().any(|advertiser| advertiser.name == name);
-                if !is_there {
+                // `advertiser_start` can also add the advertiser.
+                let exists = self.parsed.advertisers.iter().any(|advertiser| advertiser.name == name);
+                if !exists {
                     self.read_advertiser(command);
                 }
                 self.started.insert((Verb::AdvertiserAdd, name));
                 return;
             }
         };
-        // As ldmsd does where it starts something from a file.
-        for (attribute, _) in command.others() {
+        // ldmsd ignores these attributes if the start command is in a configuration file.
+        for (attribute, _) in command.take_unread() {
             let text = format!(
                 "`{attribute}` of `{}` has no effect in a configuration file. The value from `{adds}` is used",
                 command.verb
             );
-            self.tell(text);
+            self.note(text);
         }
         self.started.insert((adds, name));
     }

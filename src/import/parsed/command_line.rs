@@ -1,14 +1,14 @@
-//! Reads the options of ldmsd's command line, and the commands that set the same.
+//! Parses ldmsd's command-line options and the equivalent configuration commands.
 
-use super::given::Given;
 use super::listening::pairs;
+use super::tracked_command::TrackedCommand;
 use super::{Reader, as_name};
 use crate::cluster::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
 use crate::notation::shell;
 
-/// The letters of the options that take a value, with their long names.
-const LETTERS: [(char, &str); 15] = [
+/// The short and long names of the options that take a value.
+const VALUE_OPTIONS: [(char, &str); 15] = [
     ('A', "default_auth_args"),
     ('a', "default_auth"),
     ('B', "banner"),
@@ -27,7 +27,7 @@ const LETTERS: [(char, &str); 15] = [
 ];
 
 impl Reader<'_> {
-    /// Reads words such as `-a munge --log_level=ERROR`.
+    /// Parses options such as `-a munge --log_level=ERROR`.
     pub(super) fn read_options(&mut self, words: &str) {
         let mut options: Vec<(&str, &str)> = Vec::new();
         let words = shell::words(words);
@@ -41,22 +41,23 @@ impl Reader<'_> {
                 (None, Some(short)) => {
                     let mut rest = short.chars();
                     let first = rest.next();
-                    let letter = LETTERS.iter().find(|(letter, _)| Some(*letter) == first);
+                    let letter = VALUE_OPTIONS.iter().find(|(letter, _)| Some(*letter) == first);
                     let value = Some(rest.as_str()).filter(|value| !value.is_empty());
                     (letter.map_or(short, |(_, option)| option), value)
                 }
                 (None, None) => (word, None),
             };
-            let is_known = LETTERS.iter().any(|(_, known)| *known == option);
+            let is_known = VALUE_OPTIONS.iter().any(|(_, known)| *known == option);
             match value.or_else(|| if is_known { words.next() } else { None }) {
                 Some(value) if is_known => options.push((option, value)),
                 _ if word.contains('$') => {
-                    self.remarks.not_followed(&self.place, format!("argument `{word}` contains an undefined variable"));
+                    self.remarks
+                        .not_followed(&self.location, format!("argument `{word}` contains an undefined variable"));
                 }
-                _ => self.tell(format!("option `{word}` has no YAML equivalent and is ignored")),
+                _ => self.note(format!("option `{word}` has no YAML equivalent and is ignored")),
             }
         }
-        // The addresses have the default authentication, wherever it stands.
+        // The default authentication applies to all listeners, regardless of the order of the options.
         options.sort_by_key(|(option, _)| !option.starts_with("default_auth"));
         options.into_iter().for_each(|(option, value)| self.read_option(option, value));
     }
@@ -67,17 +68,21 @@ impl Reader<'_> {
                 self.omit(format!("authentication plugin `{value}` contains an undefined variable"));
             }
             "default_auth" => {
-                let mut options = std::mem::take(&mut self.stated.default_auth.options);
-                // Where ldmsd looks for the secret if no option names its file.
-                let file = self.stated.environment.get("LDMS_AUTH_FILE").filter(|_| value == "ovis");
-                options.extend(file.map(|file| ("conf".to_owned(), file.clone())));
-                self.stated.default_auth = AuthDomain { name: value.into(), plugin: value.to_owned(), options };
+                let mut options = std::mem::take(&mut self.parsed.default_auth.options);
+                // The `ovis` plugin of ldmsd can take the path of its secret from the environment.
+                if value == "ovis"
+                    && let Some(file) = self.parsed.environment.get("LDMS_AUTH_FILE")
+                {
+                    options.insert("conf".to_owned(), file.clone());
+                }
+                self.parsed.default_auth = AuthDomain { name: value.into(), plugin: value.to_owned(), options };
             }
-            "default_auth_args" => self.stated.default_auth.options.extend(pairs(value)),
+            "default_auth_args" => self.parsed.default_auth.options.extend(pairs(value)),
             "listen" => {
                 let mut parts = value.splitn(3, ':');
-                let (xprt, port) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-                let auth = self.stated.default_auth.clone();
+                let xprt = parts.next().unwrap_or_default();
+                let port = parts.next().unwrap_or_default();
+                let auth = self.parsed.default_auth.clone();
                 self.add_listen(
                     (xprt, port, parts.next().map(str::to_owned)),
                     Endpoint { auth, ..Endpoint::default() },
@@ -85,20 +90,20 @@ impl Reader<'_> {
             }
             "daemon_name" => self.rename(value),
             "config" | "yaml" => {}
-            _ if self.is_of_command(value) => {}
-            _ => _ = self.stated.options.insert(option.to_owned(), value.to_owned()),
+            _ if self.reject_substitution(value) => {}
+            _ => _ = self.parsed.options.insert(option.to_owned(), value.to_owned()),
         }
     }
 
-    /// Gives the daemon its name. A variable is none.
+    /// Sets the daemon's name, unless the name contains a variable.
     fn rename(&mut self, name: &str) {
         if !name.contains('$') {
-            self.stated.name = as_name(name);
+            self.parsed.name = as_name(name);
         }
     }
 
-    /// Reads a command that does what an option does; `false` if it is none.
-    pub(super) fn read_setting(&mut self, command: &Given<'_>) -> bool {
+    /// Parses a command that is equivalent to an option. Returns `false` for any other command.
+    pub(super) fn read_setting(&mut self, command: &TrackedCommand<'_>) -> bool {
         let (option, attribute) = match command.verb {
             Verb::Banner => ("banner", "mode"),
             Verb::DaemonName => ("daemon_name", "name"),
@@ -111,21 +116,21 @@ impl Reader<'_> {
             Verb::WorkerThreads => ("worker_threads", "num"),
             Verb::LogLevel if command.get("name").is_some() => {
                 let [log, level] = ["name", "level"].map(|each| command.get(each).unwrap_or_default());
-                let levels = self.stated.options.entry("log_levels".to_owned()).or_default();
+                let levels = self.parsed.options.entry("log_levels".to_owned()).or_default();
                 *levels = format!("{levels} {log}={level}").trim_start().to_owned();
                 return true;
             }
             Verb::MetricSetsDefaultAuthz | Verb::StorageThreads | Verb::StorageQueue => {
                 let words: Vec<String> =
-                    command.others().iter().map(|(option, value)| format!("{option}={value}")).collect();
-                self.stated.options.insert(command.verb.to_string(), words.join(" "));
+                    command.take_unread().iter().map(|(option, value)| format!("{option}={value}")).collect();
+                self.parsed.options.insert(command.verb.to_string(), words.join(" "));
                 return true;
             }
             _ => return false,
         };
         match command.get(attribute) {
             Some(name) if command.verb == Verb::DaemonName => self.rename(name),
-            Some(value) => _ = self.stated.options.insert(option.to_owned(), value.to_owned()),
+            Some(value) => _ = self.parsed.options.insert(option.to_owned(), value.to_owned()),
             None => {}
         }
         true

@@ -1,18 +1,18 @@
-//! Reads `load`, `config` and `start`.
+//! Parses the plugin commands `load`, `config` and `start`.
 
 use super::Reader;
-use super::given::Given;
+use super::tracked_command::TrackedCommand;
 use crate::ldmsd::Verb;
 use crate::notation::{Interval, Name};
 
-/// An option of a plugin, and its value; a keyword has none.
+/// The name and value of a plugin option. A keyword has no value.
 pub(in crate::import) type PluginOption = (String, Option<String>);
 
-/// The options that name a stream or what its messages are marked with.
+/// The options that name a stream or a message tag.
 const STREAMS: [&str; 5] = ["stream", "streams", "tag", "msg_tag", "message_tag"];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::import) struct StatedPlugin {
+pub(in crate::import) struct ParsedPlugin {
     pub(in crate::import) instance: Name,
     pub(in crate::import) library: String,
     /// The options of each `config`.
@@ -22,8 +22,8 @@ pub(in crate::import) struct StatedPlugin {
     pub(in crate::import) exclusive_thread: bool,
 }
 
-impl StatedPlugin {
-    /// Whether it stores for policies, as far as it can be told without them. Others store what a stream brings.
+impl ParsedPlugin {
+    /// Returns whether the plugin looks like a store for storage policies, as opposed to a sampler or a stream store.
     pub(in crate::import) fn is_store(&self) -> bool {
         let is_stream = |(option, _): &PluginOption| STREAMS.contains(&option.as_str());
         self.interval.is_none() && self.library.starts_with("store_") && !self.configs.iter().flatten().any(is_stream)
@@ -31,7 +31,7 @@ impl StatedPlugin {
 }
 
 impl Reader<'_> {
-    pub(super) fn read_plugin(&mut self, command: &Given<'_>) {
+    pub(super) fn read_plugin(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         if command.verb == Verb::Load {
             let library = command.owned("plugin").unwrap_or_else(|| name.clone());
@@ -51,18 +51,23 @@ impl Reader<'_> {
         let interval = self.time(command, "interval");
         let offset = self.time(command, "offset");
         let plugin = self.plugin(&name);
-        (plugin.interval, plugin.offset) = (interval, offset);
-        // As ldmsd reads it: anything but a number is no.
+        plugin.interval = interval;
+        plugin.offset = offset;
+        // Like ldmsd, treat anything but a nonzero number as false.
         let number = command.get("exclusive_thread").and_then(|text| text.parse::<i64>().ok());
         plugin.exclusive_thread = number.is_some_and(|number| number != 0);
     }
 
-    /// The instance of a name. `config` without `load` happens where another file loads the plugin.
-    fn plugin(&mut self, name: &str) -> &mut StatedPlugin {
-        let plugins = &mut self.stated.plugins;
+    /// Returns the named plugin instance, and creates it if necessary. A file may configure a plugin that another file
+    /// loads.
+    fn plugin(&mut self, name: &str) -> &mut ParsedPlugin {
+        let plugins = &mut self.parsed.plugins;
         let index = plugins.iter().position(|plugin| plugin.instance.as_str() == name).unwrap_or_else(|| {
-            let (instance, library) = (Name::from(name), name.to_owned());
-            plugins.push(StatedPlugin { instance, library, ..StatedPlugin::default() });
+            plugins.push(ParsedPlugin {
+                instance: Name::from(name),
+                library: name.to_owned(),
+                ..ParsedPlugin::default()
+            });
             plugins.len() - 1
         });
         &mut plugins[index]

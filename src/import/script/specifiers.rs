@@ -1,16 +1,16 @@
-//! What stands for the specifiers of a systemd unit, such as `%i`: a part of the unit's name. For a template, and for the
-//! name of a host, it is what the files are called that the unit reads.
+//! Expands the specifiers of a systemd unit, such as `%i`. Most are parts of the unit's name. The instances of a
+//! template and the host names are inferred from the names of the files that the unit reads.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
-use super::ConfigurationFile;
+use crate::import::ConfigurationFile;
 use crate::notation::shell::expression;
 
-/// A path whose last part is another one for each instance or host.
-static OPEN: LazyLock<Regex> = LazyLock::new(|| {
+/// Matches a path whose file name depends on the instance or host.
+static VARIABLE_PATH: LazyLock<Regex> = LazyLock::new(|| {
     expression(
         r#"(?m)^\s*(?:Environment|EnvironmentFile|ExecStart)\s*=.*?([^\s"'=:-][^\s"'=]*/[^\s"'/%]*%([iIHl])[^\s"'/]*)"#,
     )
@@ -18,8 +18,8 @@ static OPEN: LazyLock<Regex> = LazyLock::new(|| {
 
 static SPECIFIER: LazyLock<Regex> = LazyLock::new(|| expression("%([A-Za-z%])"));
 
-/// The texts that a unit has with these values: one, or one for each instance or host that has a file.
-pub(super) fn filled(path: &str, text: &str, find: &dyn Fn(&str) -> Vec<ConfigurationFile>) -> Vec<String> {
+/// Returns the unit with its specifiers expanded: one text, or one for each instance or host that has a file.
+pub(super) fn expand(path: &str, text: &str, find: &dyn Fn(&str) -> Vec<ConfigurationFile>) -> Vec<String> {
     let name = path.rsplit('/').next().unwrap_or_default();
     let Some(stem) = name.strip_suffix(".service") else { return vec![text.to_owned()] };
     let (prefix, instance) = stem.split_once('@').unwrap_or((stem, ""));
@@ -29,14 +29,14 @@ pub(super) fn filled(path: &str, text: &str, find: &dyn Fn(&str) -> Vec<Configur
         values.extend([("i", instance), ("I", instance)]);
     }
     let text = fill(text, &values);
-    let instances = OPEN.captures_iter(&text).find_map(|open| {
+    let instances = VARIABLE_PATH.captures_iter(&text).find_map(|open| {
         let specifier = open.get(2)?.as_str();
         let (before, after) = open[1].split_once(&format!("%{specifier}"))?;
-        let (folder, begins) = before.rsplit_once('/').unwrap_or(("", before));
-        let fitting = find(&format!("{folder}/{begins}*{after}"));
-        let names = fitting.iter().filter_map(|file| {
+        let (directory, name_prefix) = before.rsplit_once('/').unwrap_or(("", before));
+        let matching = find(&format!("{directory}/{name_prefix}*{after}"));
+        let names = matching.iter().filter_map(|file| {
             let name = file.path.rsplit('/').next()?;
-            name.strip_prefix(begins)?.strip_suffix(after)
+            name.strip_prefix(name_prefix)?.strip_suffix(after)
         });
         let texts: Vec<String> = names.map(|name| fill(&text, &BTreeMap::from([(specifier, name)]))).collect();
         Some(texts).filter(|texts| !texts.is_empty())

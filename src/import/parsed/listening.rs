@@ -1,29 +1,29 @@
-//! Reads where a daemon listens, and how it authenticates.
+//! Parses a daemon's listening endpoints and authentication domains.
 
 use std::collections::BTreeMap;
 
 use super::Reader;
-use super::given::Given;
+use super::tracked_command::TrackedCommand;
 use crate::cluster::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
 
 impl Reader<'_> {
-    /// Reads `auth_add`, `default_auth` and `listen`.
-    pub(super) fn read_listening(&mut self, command: &Given<'_>) {
+    /// Parses `auth_add`, `default_auth` and `listen`.
+    pub(super) fn read_listening(&mut self, command: &TrackedCommand<'_>) {
         let options = pairs(command.get("string").unwrap_or_default());
         match command.verb {
             Verb::AuthAdd => {
                 let Some(name) = self.name(command) else { return };
                 let plugin = command.owned("plugin").unwrap_or_else(|| name.clone());
-                self.stated.domains.insert(name.clone(), AuthDomain { name: name.into(), plugin, options });
+                self.parsed.domains.insert(name.clone(), AuthDomain { name: name.into(), plugin, options });
             }
             Verb::DefaultAuth => {
                 let plugin = command.owned("plugin").unwrap_or_else(|| "none".to_owned());
-                self.stated.default_auth = AuthDomain { name: plugin.as_str().into(), plugin, options };
+                self.parsed.default_auth = AuthDomain { name: plugin.as_str().into(), plugin, options };
             }
             _ => {
-                // A plugin with its options may stand in place of a domain.
-                let auth = self.stated.domain(command.get("auth"));
+                // A plugin and its options are accepted instead of a domain.
+                let auth = self.parsed.domain(command.get("auth"));
                 let auth = if options.is_empty() { auth } else { AuthDomain { options, ..auth } };
                 let xprt = command.get("xprt").unwrap_or("sock");
                 let address = (xprt, command.get("port").unwrap_or_default(), command.owned("host"));
@@ -33,21 +33,21 @@ impl Reader<'_> {
         }
     }
 
-    /// Adds an address: a transport, a port and perhaps a host.
+    /// Adds a listening endpoint from a transport, a port and an optional host.
     pub(super) fn add_listen(&mut self, (xprt, port, host): (&str, &str, Option<String>), endpoint: Endpoint) {
         let Ok(port) = port.parse::<u16>() else {
             self.omit(format!("cannot determine a port number from `{port}`"));
             return;
         };
         let host = host.filter(|host| !["0.0.0.0", "*", ""].contains(&host.as_str()) && !host.contains("${"));
-        let host = host.filter(|host| !self.is_of_command(host));
+        let host = host.filter(|host| !self.reject_substitution(host));
         let xprt = if xprt.contains("${") { "sock" } else { xprt };
         let bind_all = host.is_none();
-        self.stated.listens.push(Endpoint { xprt: xprt.to_owned(), port, host, bind_all, ..endpoint });
+        self.parsed.listens.push(Endpoint { xprt: xprt.to_owned(), port, host, bind_all, ..endpoint });
     }
 }
 
-/// The `name=value` words of a text.
+/// Returns the `name=value` pairs in a text.
 pub(super) fn pairs(text: &str) -> BTreeMap<String, String> {
     let words = text.split_whitespace().filter_map(|word| word.split_once('='));
     words.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()

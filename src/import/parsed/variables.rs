@@ -1,4 +1,4 @@
-//! Puts the values of variables in place of `${NAME}`.
+//! Expands `${NAME}` variables in configuration commands.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -8,8 +8,8 @@ use regex::{Captures, Regex};
 use crate::import::limits::{Limit, MAX_EXPANSION_BYTES};
 use crate::notation::shell::expression;
 
-/// How deeply variables may refer to each other.
-const MOST_REFERENCES: usize = 8;
+/// The maximum depth of variables that refer to other variables.
+const MAX_REFERENCE_DEPTH: usize = 8;
 
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| expression(r"\$\{([^}]*)\}"));
 
@@ -28,10 +28,10 @@ impl Expander {
         self.used_bytes = self.used_bytes.saturating_sub(EXPANSION_FACTOR * bytes);
     }
 
-    /// The text with the values of the variables that are known. The environment of the daemon has the others.
+    /// Substitutes the known variables. Unknown variables are kept, because the daemon's environment may define them.
     pub(super) fn expand(&mut self, text: &str, known: &BTreeMap<String, String>) -> Result<String, Limit> {
         let mut text = text.to_owned();
-        for _ in 0..MOST_REFERENCES {
+        for _ in 0..MAX_REFERENCE_DEPTH {
             let added: usize = names_in(&text).filter_map(|name| known.get(name)).map(|value| value.len().max(1)).sum();
             if added == 0 {
                 break;
@@ -47,7 +47,7 @@ impl Expander {
     }
 }
 
-/// The variables that a text refers to.
+/// Returns the names of the variables that a text refers to.
 pub(super) fn names_in(text: &str) -> impl Iterator<Item = &str> {
     VARIABLE.find_iter(text).map(|found| &text[found.start() + 2..found.end() - 1])
 }

@@ -1,12 +1,12 @@
-//! Reads updaters and storage policies: which sets are fetched, and what is stored of them.
+//! Parses updaters and storage policies, which determine the sets that are fetched and stored.
 
 use super::Reader;
-use super::given::Given;
+use super::tracked_command::TrackedCommand;
 use crate::cluster::{MatchField, SetMatch, StoragePolicy, Updater, UpdaterMode};
 use crate::ldmsd::Verb;
 
 impl Reader<'_> {
-    pub(super) fn read_updater(&mut self, command: &Given<'_>) {
+    pub(super) fn read_updater(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         if command.get("interval").is_none() {
             return self.omit(format!("updater `{name}` has no `interval`"));
@@ -18,14 +18,14 @@ impl Reader<'_> {
             _ => UpdaterMode::Pull,
         };
         let Some(updater) = self.record::<Updater>(command) else { return };
-        self.stated.updaters.push(Updater { name: name.into(), mode, producers: Vec::new(), ..updater });
-        self.updaters.push(self.place.clone());
+        self.parsed.updaters.push(Updater { name: name.into(), mode, producers: Vec::new(), ..updater });
+        self.updaters.push(self.location.clone());
     }
 
-    /// Reads which producers or sets an updater fetches.
-    pub(super) fn read_selection(&mut self, command: &Given<'_>) {
+    /// Parses `updtr_prdcr_add` and `updtr_match_add`, which select the producers and sets of an updater.
+    pub(super) fn read_updater_selection(&mut self, command: &TrackedCommand<'_>) {
         let name = self.name(command).unwrap_or_default();
-        let updater = self.stated.updaters.iter_mut().find(|updater| updater.name.as_str() == name);
+        let updater = self.parsed.updaters.iter_mut().find(|updater| updater.name.as_str() == name);
         let (Some(updater), Some(regex)) = (updater, command.owned("regex")) else {
             return self.omit(format!("this command requires `regex` and an earlier `updtr_add` for `{name}`"));
         };
@@ -40,18 +40,18 @@ impl Reader<'_> {
         updater.sets.push(SetMatch { regex, field });
     }
 
-    pub(super) fn read_policy(&mut self, command: &Given<'_>) {
+    pub(super) fn read_policy(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         let selects = command.get("schema").or(command.get("regex")).is_some();
-        let Some(plugin) = command.owned("plugin").filter(|_| selects) else {
+        let (Some(plugin), true) = (command.owned("plugin"), selects) else {
             return self.omit(format!("storage policy `{name}` requires `plugin`, and either `schema` or `regex`"));
         };
         let Some(policy) = self.record::<StoragePolicy>(command) else { return };
-        // ldmsd ignores the expression beside a schema.
-        let regex = policy.regex.filter(|_| policy.schema.is_none());
+        // ldmsd ignores `regex` if `schema` is specified.
+        let regex = if policy.schema.is_none() { policy.regex } else { None };
         let policy = StoragePolicy { name: super::as_name(&name), plugin: plugin.into(), regex, ..policy };
-        let Some(first) = self.stated.policies.iter().find(|other| other.name == policy.name) else {
-            return self.stated.policies.push(policy);
+        let Some(first) = self.parsed.policies.iter().find(|other| other.name == policy.name) else {
+            return self.parsed.policies.push(policy);
         };
         // ldmsd keeps the first policy of a name. An exact repetition loses nothing.
         let added = StoragePolicy { producers: Vec::new(), metrics: Vec::new(), ..first.clone() };
@@ -60,13 +60,15 @@ impl Reader<'_> {
         }
     }
 
-    /// Reads which producers and metrics a storage policy is for.
-    pub(super) fn read_stored(&mut self, command: &Given<'_>) {
+    /// Parses `strgp_prdcr_add` and `strgp_metric_add`, which select the producers and metrics of a storage policy.
+    pub(super) fn read_policy_selection(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.name(command) else { return };
         let name = super::as_name(&name);
-        let policy = self.stated.policies.iter_mut().find(|policy| policy.name == name);
-        let (regex, metric) = (command.owned("regex"), command.owned("metric"));
-        let Some(policy) = policy.filter(|_| regex.is_some() || metric.is_some()) else {
+        let policy = self.parsed.policies.iter_mut().find(|policy| policy.name == name);
+        let regex = command.owned("regex");
+        let metric = command.owned("metric");
+        let selects = regex.is_some() || metric.is_some();
+        let (Some(policy), true) = (policy, selects) else {
             return self
                 .omit(format!("this command requires `regex` or `metric`, and an earlier `strgp_add` for `{name}`"));
         };

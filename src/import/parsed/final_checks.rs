@@ -1,0 +1,98 @@
+//! Checks a daemon's configuration after all commands are parsed, and remarks where maestro will behave differently.
+
+use super::{ParsedDaemon, ParsedPlugin, Reader, variables};
+use crate::cluster::{Updater, UpdaterMode};
+use crate::ldmsd::Verb;
+
+/// Variables that need no definition: every shell has the first, and the second is zero if it is missing.
+const KNOWN_VARIABLES: [&str; 2] = ["HOSTNAME", "LDMS_COMPONENT_ID"];
+
+impl Reader<'_> {
+    pub(super) fn finish(&mut self) {
+        self.find_stores();
+        self.remark_on_unstarted_objects();
+        self.remark_on_missing_offsets();
+        self.remark_on_idle_stores();
+        self.remark_on_idle_updaters();
+        self.remark_on_undefined_variables();
+    }
+
+    /// Remarks on updaters that maestro will give an offset. Without one, ldmsd fetches while the samplers are
+    /// sampling.
+    fn remark_on_missing_offsets(&mut self) {
+        let lacks_offset = |updater: &Updater| updater.offset.is_none() && updater.mode == UpdaterMode::Pull;
+        if self.parsed.updaters.iter().any(lacks_offset) {
+            let text = "an updater has no `offset`. maestro will schedule the updater about 150 ms after its \
+                        producers are updated";
+            self.remarks.add(&self.parsed.location, text);
+        }
+    }
+
+    /// Resolves policies that name a plugin library instead of an instance, as `dump_cfg` writes them.
+    fn find_stores(&mut self) {
+        let ParsedDaemon { policies, plugins, .. } = &mut self.parsed;
+        for policy in policies {
+            let mut of_library = plugins.iter().filter(|plugin| plugin.library == *policy.plugin);
+            let is_instance = plugins.iter().any(|plugin| plugin.instance == policy.plugin);
+            if let (false, Some(only), None) = (is_instance, of_library.next(), of_library.next()) {
+                policy.plugin.clone_from(&only.instance);
+            }
+        }
+    }
+
+    /// Remarks on updaters and policies that are never started, because maestro starts everything. Producers are only
+    /// marked, because another aggregator may start them.
+    fn remark_on_unstarted_objects(&mut self) {
+        let Reader { parsed, remarks, started, .. } = self;
+        let is_started = |verb, name: &str| started.contains(&(verb, name.to_owned()));
+        for parsed in &mut parsed.producers {
+            parsed.is_started = is_started(Verb::PrdcrAdd, &parsed.producer.name);
+        }
+        let mut check = |verb, kind: &str, name: &str| {
+            if !is_started(verb, name) {
+                remarks.add(
+                    &parsed.location,
+                    format!("{kind} `{name}` is added but never started. maestro will start it"),
+                );
+            }
+        };
+        parsed.updaters.iter().for_each(|updater| check(Verb::UpdtrAdd, "updater", &updater.name));
+        parsed.policies.iter().for_each(|policy| check(Verb::StrgpAdd, "storage policy", &policy.name));
+    }
+
+    /// Remarks on stores that no policy uses, because the YAML cannot express them.
+    fn remark_on_idle_stores(&mut self) {
+        let Reader { parsed, remarks, .. } = self;
+        let is_used = |plugin: &ParsedPlugin| parsed.policies.iter().any(|policy| policy.plugin == plugin.instance);
+        for plugin in parsed.plugins.iter().filter(|plugin| plugin.is_store() && !is_used(plugin)) {
+            remarks.omit(&parsed.location, format!("no storage policy uses store plugin `{}`", plugin.instance));
+        }
+    }
+
+    /// Removes and reports updaters without producers, because the YAML nests updaters under their producers.
+    fn remark_on_idle_updaters(&mut self) {
+        let Reader { parsed, remarks, updaters, .. } = self;
+        if parsed.producers.is_empty() && parsed.listeners.is_empty() {
+            for (updater, location) in parsed.updaters.drain(..).zip(updaters) {
+                remarks.omit(location, format!("updater `{}` has no producers", updater.name));
+            }
+        }
+    }
+
+    /// Remarks on variables that the file does not define. They come from the environment that starts the daemon.
+    fn remark_on_undefined_variables(&mut self) {
+        let Reader { parsed, remarks, .. } = self;
+        let values = parsed.plugins.iter().flat_map(|plugin| &plugin.configs).flatten();
+        for (_, value) in values {
+            for name in value.iter().flat_map(|value| variables::names_in(value)) {
+                if !KNOWN_VARIABLES.contains(&name) && !parsed.environment.contains_key(name) {
+                    let text = format!(
+                        "`${{{name}}}` is not defined in this daemon's configuration. Keep the variable in the \
+                         environment that starts this ldmsd, or define it under `environment`"
+                    );
+                    remarks.add(&parsed.location, text);
+                }
+            }
+        }
+    }
+}
