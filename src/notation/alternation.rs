@@ -1,20 +1,22 @@
-//! Writes lists of names as regular expressions: POSIX extended ones, which nobody anchors but who writes them.
+//! Converts lists of names to POSIX extended regular expressions. ldmsd does not anchor expressions, so these have
+//! explicit anchors.
 
 use std::collections::BTreeMap;
 
 use super::regex::{MEANINGFUL, escape};
 
-/// Names in one alternation: some hundred keep both compiling and matching cheap in the daemon
+/// The maximum number of names in one alternation. A few hundred keep both compiling and matching cheap in the daemon
 /// ([`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::scale`]).
 pub const NAMES_IN_ONE: usize = 250;
 
-/// Anchored expressions that together match exactly `names`: `^(a|b|c)$`, some hundred names in each.
+/// Returns anchored expressions such as `^(a|b|c)$` that together match exactly `names`. Each has at most
+/// [`NAMES_IN_ONE`] names.
 pub fn alternations<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let names: Vec<&str> = names.into_iter().collect();
     names.chunks(NAMES_IN_ONE).map(|chunk| alternation(chunk.iter().copied())).collect()
 }
 
-/// One anchored expression that matches exactly `names`.
+/// Returns one anchored expression that matches exactly `names`.
 pub fn alternation<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     anchored(&names.into_iter().map(escape).collect::<Vec<_>>())
 }
@@ -26,8 +28,8 @@ fn anchored(expressions: &[String]) -> String {
     }
 }
 
-/// Anchored expressions that match all `names` and none of the `others`. Where the names differ in their numbers only,
-/// and no other name is like them, `^node-[0-9]+$` stands for thousands.
+/// Returns anchored expressions that match all `names` and none of the `others`. If the names differ only in their
+/// numbers and no other name has the same form, `^node-[0-9]+$` replaces thousands of names.
 pub fn telling_apart(names: &[String], others: &[String]) -> Vec<String> {
     let exact = alternations(names.iter().map(String::as_str));
     let patterns: Vec<String> = patterns(names).chunks(NAMES_IN_ONE).map(anchored).collect();
@@ -37,7 +39,7 @@ pub fn telling_apart(names: &[String], others: &[String]) -> Vec<String> {
     if length(&patterns) < length(&exact) && matches_none() { patterns } else { exact }
 }
 
-/// Patterns that match the names, with `[0-9]+` wherever names that are alike otherwise have different numbers.
+/// Returns patterns that match the names, with `[0-9]+` wherever otherwise equal names have different numbers.
 fn patterns(names: &[String]) -> Vec<String> {
     let is_number = |run: &str| run.starts_with(|first: char| first.is_ascii_digit());
     let mut alike: BTreeMap<Vec<&str>, Vec<Option<&str>>> = BTreeMap::new();
@@ -53,13 +55,13 @@ fn patterns(names: &[String]) -> Vec<String> {
     alike.values().map(|pattern| pattern.iter().map(|run| run.map_or_else(number, escape)).collect()).collect()
 }
 
-/// A name cut into its numbers and what is between them.
+/// Splits a name into runs of digits and runs of other characters.
 fn runs(name: &str) -> Vec<&str> {
     let runs = name.as_bytes().chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit());
     runs.filter_map(|run| std::str::from_utf8(run).ok()).collect()
 }
 
-/// The names that an expression of [`alternations`] matches; no names for any other expression.
+/// Returns the names that an expression from [`alternations`] matches, or no names for any other expression.
 pub fn names_in(expression: &str) -> Vec<String> {
     let Some(inner) = expression.strip_prefix('^').and_then(|rest| rest.strip_suffix('$')) else { return Vec::new() };
     let inner = inner.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(inner);
@@ -96,20 +98,20 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_that_names_nothing_names_nothing() {
+    fn other_expressions_yield_no_names() {
         for expression in [".*", "^node", "^a.*$", "^$", "^(a|b", "^a(b|c)$"] {
             assert_eq!(names_in(expression), [""; 0], "{expression}");
         }
     }
 
     #[test]
-    fn long_lists_are_cut() {
+    fn long_lists_are_split() {
         let names: Vec<String> = (0..600).map(|number| format!("p{number}")).collect();
         assert_eq!(alternations(names.iter().map(String::as_str)).len(), 3);
     }
 
     #[test]
-    fn names_that_differ_in_their_numbers_are_told_by_a_short_expression() {
+    fn numbered_names_get_a_short_expression() {
         let nodes: Vec<String> = (1..=5000).map(|number| format!("node-{number}-411")).collect();
         let others = ["gateway-1-411", "node-1-412"].map(str::to_owned);
         assert_eq!(telling_apart(&nodes, &others), ["^node-[0-9]+-411$"]);
@@ -119,10 +121,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn names_are_told_from_all_others(
+        fn expressions_exclude_all_other_names(
             all in proptest::collection::btree_map("[ab.ä-]{0,2}[0-2]{0,2}[a.]?[01]?", any::<bool>(), 1..20),
         ) {
-            let of = |meant| all.iter().filter(move |(_, is)| **is == meant).map(|(name, _)| name.clone());
+            let of = |selected| all.iter().filter(move |(_, is)| **is == selected).map(|(name, _)| name.clone());
             let (names, others): (Vec<String>, Vec<String>) = (of(true).collect(), of(false).collect());
             let expressions = telling_apart(&names, &others);
             let set = regex::RegexSet::new(expressions).unwrap();
@@ -130,7 +132,7 @@ mod tests {
         }
 
         #[test]
-        fn an_alternation_matches_its_names_and_nothing_else(
+        fn alternation_matches_exactly_its_names(
             names in proptest::collection::btree_set("[a-c.*+|$^()\\[\\]{}?\\\\]{1,5}", 1..12),
             other in "[a-c.*+|]{1,5}",
         ) {

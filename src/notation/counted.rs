@@ -1,18 +1,18 @@
-//! Writes names as their number and a hostlist: `{"count": 3, "names": "orion-[1-3]"}`. Thirty thousand nodes take no more
-//! space than three, and an operator can read them.
+//! A serde adapter that writes a set of names as a count and a hostlist: `{"count": 3, "names": "orion-[1-3]"}`. This
+//! is readable, and 30,000 consecutive nodes take hardly more space than three.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::{Name, NameSet, hostlist};
 
 #[derive(Serialize, Deserialize)]
-struct Written {
+struct CountedHostlist {
     count: usize,
     names: String,
 }
 
 pub fn serialize<S: Serializer>(names: &NameSet, serializer: S) -> Result<S::Ok, S::Error> {
-    Written { count: names.len(), names: names.folded() }.serialize(serializer)
+    CountedHostlist { count: names.len(), names: names.folded() }.serialize(serializer)
 }
 
 pub fn is_empty(names: &NameSet) -> bool {
@@ -20,7 +20,7 @@ pub fn is_empty(names: &NameSet) -> bool {
 }
 
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<NameSet, D::Error> {
-    let Written { names, .. } = Written::deserialize(deserializer)?;
+    let CountedHostlist { names, .. } = CountedHostlist::deserialize(deserializer)?;
     if names.is_empty() {
         return Ok(NameSet::default());
     }

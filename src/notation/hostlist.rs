@@ -1,39 +1,39 @@
-//! Hostlists: `sampler-[1-8]`, `node-[01-10]-[10001-10002]`, `a[1-3,5],b`.
+//! Expands and folds hostlists such as `sampler-[1-8]`, `node-[01-10]-[10001-10002]` and `a[1-3,5],b`.
 //!
-//! A hostlist names many things in one word. Brackets hold numbers and ranges of numbers; where a word has several
-//! brackets, the last one varies fastest. Commas, inside brackets or outside, list alternatives. The names stay in the
-//! order of writing and are never sorted, and nothing is dropped: `a,a` is two names.
+//! Brackets hold numbers and ranges of numbers. If a word has several brackets, the last one varies fastest. Commas,
+//! inside or outside brackets, separate alternatives. Names keep their written order, and duplicates are kept: `a,a` is
+//! two names.
 
 use super::Mistake;
 
-/// The most names that one hostlist may stand for.
+/// The maximum number of names in one hostlist.
 pub const MAX_NAMES: u64 = 1_000_000;
 
-/// The most memory that the names of all hostlists of one document may take, with what is made of them. A cluster of
-/// 30 000 nodes with four daemons each, every daemon with four endpoints, stays below it.
+/// The maximum memory for the names of all hostlists in one document, including the objects built from them. A cluster
+/// of 30,000 nodes with four daemons each and four endpoints per daemon stays below this limit.
 pub const MAX_BYTES: usize = 768 << 20;
 
 /// The memory that a name takes in addition to its text.
 const NAME_BYTES: usize = 64;
 
-/// The names that a hostlist stands for, in the order of writing.
+/// Returns the names in a hostlist, in their written order.
 ///
 /// White space around names and numbers is ignored. A range that begins with a zero keeps its width: `[08-10]` is `08`,
 /// `09`, `10`.
 ///
 /// # Errors
 ///
-/// The first [`Mistake`]. The number of names is checked before any is made.
+/// Returns the first [`Mistake`]. The number of names is checked before any name is allocated.
 pub fn expand(text: &str) -> Result<Vec<String>, Mistake> {
     Hostlist::parse(text).map(|list| list.expand())
 }
 
-/// The number of names in a hostlist, even if it is above [`MAX_NAMES`]. `None` if the text is not a hostlist.
+/// Returns the number of names in a hostlist, even above [`MAX_NAMES`], or `None` if the text is not a hostlist.
 pub fn count(text: &str) -> Option<u64> {
     Some(parse_words(text).ok()?.iter().map(Word::count).fold(0, u64::saturating_add))
 }
 
-/// A hostlist that has been read, and whose names have not been made yet.
+/// A parsed hostlist that has not been expanded yet.
 pub struct Hostlist<'t> {
     words: Vec<Word<'t>>,
 }
@@ -49,7 +49,7 @@ impl<'t> Hostlist<'t> {
         self.words.iter().map(|word| usize::try_from(word.count()).unwrap_or(usize::MAX)).sum()
     }
 
-    /// Roughly how much memory the names will take.
+    /// Returns the approximate memory that the expanded names will take.
     pub fn bytes(&self) -> usize {
         self.words.iter().map(Word::bytes).sum()
     }
@@ -63,7 +63,7 @@ impl<'t> Hostlist<'t> {
     }
 }
 
-/// The shortest usual way to write names as a hostlist: runs of consecutive numbers become ranges.
+/// Formats names as a hostlist, in which runs of consecutive numbers become ranges.
 ///
 /// For names without commas, brackets and white space, [`expand`] gives the same names in the same order.
 pub fn fold<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
@@ -71,7 +71,7 @@ pub fn fold<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
     let mut words = Vec::new();
     let mut rest = names.as_slice();
     while let Some(first) = rest.first() {
-        let (word, length) = match Run::that_begins(rest) {
+        let (word, length) = match Run::at_start_of(rest) {
             Some((run, length)) => {
                 let Run { before, first, after } = &run;
                 (format!("{before}[{first}-{}]{after}", run.number(length - 1)), length)
@@ -84,7 +84,7 @@ pub fn fold<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
     words.join(",")
 }
 
-/// A word of a hostlist: text and brackets in turn.
+/// A comma-separated item of a hostlist: a sequence of text and brackets.
 struct Word<'t> {
     offset: usize,
     parts: Vec<Part<'t>>,
@@ -108,7 +108,7 @@ impl Range {
         (self.last - self.first).saturating_add(1)
     }
 
-    /// How many digits the longest number has.
+    /// Returns the number of digits of the longest number.
     fn digits(&self) -> usize {
         self.width.max(self.last.checked_ilog10().map_or(1, |log| log as usize + 1))
     }
@@ -124,7 +124,7 @@ impl Word<'_> {
         })
     }
 
-    /// Roughly how much memory the names take. All are counted as long as the longest.
+    /// Returns the approximate memory of the names, assuming that all are as long as the longest.
     fn bytes(&self) -> usize {
         let lengths = self.parts.iter().map(|part| match part {
             Part::Text(text) => text.len(),
@@ -229,7 +229,7 @@ fn parse_word(offset: usize, word: &str) -> Result<Word<'_>, Mistake> {
     Ok(Word { offset, parts })
 }
 
-/// The inside of a bracket.
+/// Parses the content of a pair of brackets.
 fn parse_ranges(offset: usize, text: &str) -> Result<Vec<Range>, Mistake> {
     let mut ranges = Vec::new();
     let mut start = 0;
@@ -262,7 +262,8 @@ fn parse_number(offset: usize, text: &str) -> Result<u64, Mistake> {
 }
 
 fn check_size(words: &[Word<'_>]) -> Result<(), Mistake> {
-    let (mut names, mut bytes) = (0_u64, 0_usize);
+    let mut names = 0_u64;
+    let mut bytes = 0_usize;
     for word in words {
         names = names.saturating_add(word.count());
         bytes = bytes.saturating_add(word.bytes());
@@ -273,7 +274,7 @@ fn check_size(words: &[Word<'_>]) -> Result<(), Mistake> {
     Ok(())
 }
 
-/// The text without surrounding white space, and where it begins.
+/// Trims white space. Returns the new offset and the trimmed text.
 fn trim(offset: usize, text: &str) -> (usize, &str) {
     let trimmed = text.trim_start();
     (offset + text.len() - trimmed.len(), trimmed.trim_end())
@@ -284,10 +285,10 @@ fn too_many(offset: usize) -> Mistake {
     Mistake::at(offset, message, "check the ranges, or split the list")
 }
 
-/// Longer numbers are taken for text: these can be counted on without leaving `u64`.
-pub(super) const MOST_DIGITS: usize = 18;
+/// Longer numbers are treated as text, so that incrementing a number cannot overflow a `u64`.
+pub(super) const MAX_DIGITS: usize = 18;
 
-/// Names that differ in one number, which counts up.
+/// A sequence of names that differ only in one consecutive number.
 pub(super) struct Run<'n> {
     pub(super) before: &'n str,
     pub(super) first: &'n str,
@@ -295,15 +296,15 @@ pub(super) struct Run<'n> {
 }
 
 impl<'n> Run<'n> {
-    /// The run that a list begins with, and how many of the names belong to it; `None` if the second one does not.
-    pub(super) fn that_begins<S: AsRef<str>>(names: &'n [S]) -> Option<(Run<'n>, usize)> {
+    /// Returns the run at the start of a list and its length, or `None` if the first two names do not form a run.
+    pub(super) fn at_start_of<S: AsRef<str>>(names: &'n [S]) -> Option<(Run<'n>, usize)> {
         let [name, next, ..] = names else { return None };
         let (name, next) = (name.as_ref(), next.as_ref());
         let common = name.bytes().zip(next.bytes()).take_while(|(a, b)| a == b).count();
         let is_digit = |byte: &&u8| byte.is_ascii_digit();
         let begin = common - name.as_bytes()[..common].iter().rev().take_while(is_digit).count();
         let digits = name.as_bytes()[begin..].iter().take_while(is_digit).count();
-        if !(1..=MOST_DIGITS).contains(&digits) {
+        if !(1..=MAX_DIGITS).contains(&digits) {
             return None;
         }
         // Digits are characters of one byte each, so both cuts fall between characters.
@@ -318,7 +319,7 @@ impl<'n> Run<'n> {
         format!("{}{}{}", self.before, self.number(index), self.after)
     }
 
-    /// The number of the name at `index`, as wide as the first one.
+    /// Returns the number of the name at `index`, padded to the width of the first number.
     pub(super) fn number(&self, index: usize) -> String {
         let number = self.first.parse::<u64>().unwrap_or(0) + index as u64;
         format!("{number:0width$}", width = self.first.len())
@@ -345,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn the_size_is_bounded_before_anything_is_made() {
+    fn size_is_checked_before_expansion() {
         assert_eq!(expand("n[1-1000000]").unwrap().len(), 1_000_000);
         for text in [
             "n[1-1000001]",
@@ -372,7 +373,7 @@ mod tests {
         assert_eq!(fold([""; 0]), "");
     }
 
-    /// One word as the naive model sees it: text and lists of numbers.
+    /// Generates one word for the naive model: each part as it is written, with its expansions.
     fn word() -> impl Strategy<Value = Vec<(String, Vec<String>)>> {
         let bracket = prop::collection::vec((0_u32..30, 0_u32..4, 1_usize..4), 1..3).prop_map(|ranges| {
             let pieces = ranges.iter().map(|(first, more, width)| format!("{first:0width$}-{}", first + more));
@@ -405,7 +406,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_folded_expands_again(names in prop::collection::vec("[ab]{0,1}-?[0-9]{1,3}", 1..12)) {
+        fn fold_and_expand_round_trip(names in prop::collection::vec("[ab]{0,1}-?[0-9]{1,3}", 1..12)) {
             prop_assert_eq!(expand(&fold(&names)).unwrap(), names);
         }
     }

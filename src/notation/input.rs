@@ -81,7 +81,7 @@ pub fn read(mut reader: impl Read, limit: SizeLimit) -> io::Result<Vec<u8>> {
     }
 }
 
-/// The text with a line feed for each line end: CRLF, or CR alone.
+/// Converts CRLF and lone CR line endings to LF.
 pub fn with_line_feeds(text: &str) -> Cow<'_, str> {
     if text.contains('\r') { Cow::Owned(text.replace("\r\n", "\n").replace('\r', "\n")) } else { Cow::Borrowed(text) }
 }
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_is_inclusive() {
+    fn limit_is_inclusive() {
         let limit = SizeLimit::SETTINGS;
         let input = |bytes: usize| io::repeat(b'x').take(bytes as u64);
         assert_eq!(read(input(limit.bytes()), limit).unwrap().len(), limit.bytes());

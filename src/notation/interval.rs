@@ -1,4 +1,4 @@
-//! Intervals and offsets: `1.0s`, `0ms`, `1.5S`, `20s`, a bare number of microseconds, or `${VAR}`.
+//! Parses intervals and offsets: `1.0s`, `0ms`, `1.5S`, `20s`, a bare number of microseconds, or `${VAR}`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,13 +19,13 @@ pub struct Interval {
 }
 
 impl Interval {
-    /// Reads an interval or offset: a decimal number, then a unit (`us`, `ms`, `s`, `m`, `h`, `d` in either case, or a
-    /// word that begins with `micro` or `milli`). Without a unit it counts microseconds. An offset may be negative.
+    /// Parses an interval or offset: a decimal number, then a unit (`us`, `ms`, `s`, `m`, `h`, `d` in either case, or a
+    /// word that begins with `micro` or `milli`). The default unit is microseconds. An offset may be negative.
     ///
     /// # Errors
     ///
-    /// A [`Mistake`] where the text is none of these. A text that contains `${VAR}` is accepted as it is, for the
-    /// daemon to read.
+    /// Returns a [`Mistake`] for any other text. A text that contains `${VAR}` is accepted unchecked, because the
+    /// daemon expands it.
     pub fn parse(text: &str) -> Result<Interval, Mistake> {
         let text = text.trim();
         let us = if text.contains("${") { None } else { Some(parse_us(text)?) };
@@ -36,7 +36,7 @@ impl Interval {
         Interval { text: us.to_string().into(), us: Some(us) }
     }
 
-    /// The value in microseconds; `None` for a text with `${VAR}`, which only the daemon can expand.
+    /// Returns the value in microseconds, or `None` for a text with `${VAR}`, which only the daemon can expand.
     pub fn us(&self) -> Option<i64> {
         self.us
     }
@@ -50,7 +50,8 @@ impl Interval {
         &self.text
     }
 
-    /// The text as it was written, but a bare number of microseconds in the largest unit that needs no fraction.
+    /// Returns the text as written, except that a bare number is converted to the largest of `s`, `ms` and `us` that
+    /// needs no fraction.
     pub fn in_units(&self) -> String {
         let Some(us) = self.us.filter(|us| us.to_string() == *self.text) else { return self.text.to_string() };
         match us {
@@ -62,7 +63,7 @@ impl Interval {
     }
 }
 
-/// As it is sent to ldmsd: the number of microseconds, or the text with its variable.
+/// Formats the interval as it is sent to ldmsd: the number of microseconds, or the text with its variable.
 impl fmt::Display for Interval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.us {
@@ -81,10 +82,10 @@ impl PartialEq for Interval {
 impl Eq for Interval {}
 
 fn parse_us(text: &str) -> Result<i64, Mistake> {
-    let mistake = |text: &str, what: &str| {
+    let error = |text: &str, problem: &str| {
         let help = "write a number with a unit (us, ms, s, m, h, d), such as `1.5s` or `100ms`; a number \
                     without a unit is in microseconds";
-        Mistake::at(0, format!("`{text}` {what}"), help)
+        Mistake::at(0, format!("`{text}` {problem}"), help)
     };
     let (negative, unsigned) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),
@@ -94,14 +95,13 @@ fn parse_us(text: &str) -> Result<i64, Mistake> {
     let (number, unit) = unsigned.split_at(end);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
-        return Err(mistake(text, "is not a duration"));
+        return Err(error(text, "is not a duration"));
     }
-    let unit_us = unit_us(unit.trim()).ok_or_else(|| mistake(unit.trim(), "is not a unit of time"))?;
+    let unit_us = unit_us(unit.trim()).ok_or_else(|| error(unit.trim(), "is not a unit of time"))?;
 
-    // In whole numbers, so that 0.1s is exactly 100 000 us.
-    // Beyond 64 bits of microseconds, some 290 000 years.
-    let too_long = || mistake(text, "is too long");
-    let too_fine = || mistake(text, "is not a whole number of microseconds");
+    // Integer arithmetic makes 0.1s exactly 100,000 us. The limit is an `i64` of microseconds, about 290,000 years.
+    let too_long = || error(text, "is too long");
+    let too_fine = || error(text, "is not a whole number of microseconds");
     let fraction = fraction.trim_end_matches('0');
     let digits: i128 = format!("0{whole}{fraction}").parse().map_err(|_| too_long())?;
     let scale = u32::try_from(fraction.len()).ok().and_then(|exponent| 10_i128.checked_pow(exponent));
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_number_is_shown_with_a_unit() {
+    fn bare_number_is_shown_with_a_unit() {
         for (text, shown) in [("1000000", "1s"), ("90000000", "90s"), ("1500000", "1500ms"), ("7", "7us"), ("0", "0s")]
         {
             assert_eq!(Interval::parse(text).unwrap().in_units(), shown);
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_is_left_to_the_daemon() {
+    fn variable_is_not_expanded() {
         let interval = Interval::parse("${SAMPLE_INTERVAL}s").unwrap();
         assert_eq!(interval.us(), None);
         assert_eq!(interval.to_string(), "${SAMPLE_INTERVAL}s");
@@ -181,7 +181,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_sent_reads_as_the_same(us in any::<i64>().prop_filter("has an opposite", |us| *us != i64::MIN)) {
+        fn display_and_parse_round_trip(us in any::<i64>().prop_filter("has an opposite", |us| *us != i64::MIN)) {
             let interval = Interval::from_us(us);
             prop_assert_eq!(Interval::parse(&interval.to_string()).unwrap(), interval);
         }

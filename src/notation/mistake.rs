@@ -1,8 +1,10 @@
-/// What is wrong with a text, and what to write instead.
+//! The error type of the parsers in this module.
+
+/// A syntax error in a value, with a suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Mistake {
-    /// The byte at which it begins.
+    /// The byte offset at which the error begins.
     pub offset: usize,
     pub message: String,
     pub help: String,

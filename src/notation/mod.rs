@@ -1,8 +1,8 @@
-//! Reads and prints the small notations of LDMS configurations: names, hostlists, intervals, permissions, portions,
-//! regular expressions, addresses, modes of updaters.
+//! Parses and formats the small notations of LDMS configurations: names, hostlists, intervals, permissions, weights,
+//! regular expressions, addresses and updater modes.
 //!
-//! Nothing here knows of LDMS daemons or of YAML; each module parses one notation and prints it back. `secrets` tells
-//! which options must not be printed, `time` has the types for points in time, and `backoff` computes retry delays.
+//! These modules do not depend on the rest of maestro. Some are general utilities: `secrets` identifies options that
+//! must not be printed, `time` has the types for points in time, and `backoff` computes retry delays.
 
 pub mod address;
 pub mod alternation;

@@ -1,4 +1,4 @@
-//! Names of daemons, endpoints, producers and the rest, in the order in which people count.
+//! Names of daemons, endpoints, producers and other objects, with natural sort order.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -7,23 +7,23 @@ use std::hash::{Hash, Hasher};
 use arcstr::ArcStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A name, cheap to clone, ordered as an operator counts: `node-2` comes before `node-10`.
+/// A name that is cheap to clone and sorts in natural order: `node-2` comes before `node-10`.
 ///
 /// Names that differ only in leading zeros (`node-1`, `node-01`) are different names; the shorter one comes first. The
 /// order is total and agrees with equality, so a name can be the key of a `BTreeMap`. Look names up there with a
 /// `Name`, not with a plain `str`, which is ordered differently.
 #[derive(Clone)]
 pub struct Name {
-    /// The first bytes of the [`sort_key`]. Names are compared by the million when a large cluster changes, and mostly
-    /// these decide: the text need not be fetched from memory.
+    /// The first bytes of the [`sort_key`]. A change to a large cluster causes millions of comparisons. These bytes
+    /// decide most of them without a pointer dereference.
     head: [u64; 2],
-    /// The sort key followed by the text, and before them a character whose number is the length of the key. Without a
-    /// key, the text is its own.
+    /// One character whose code point is the length of the sort key, then the key, then the text. If the key is empty,
+    /// the text serves as the key.
     key_and_text: ArcStr,
 }
 
 impl Name {
-    /// The name as part of a file's name. Slashes are escaped, and `%` as well, so that no two names get the same file.
+    /// Returns the name for use in a file name. `/` and `%` are escaped, so that different names get different files.
     pub fn file_stem(&self) -> String {
         self.replace('%', "%25").replace('/', "%2F")
     }
@@ -61,7 +61,7 @@ impl Default for Name {
 
 impl From<&str> for Name {
     fn from(text: &str) -> Name {
-        // No character stands for a few lengths beyond 50 000. Such a name goes without a key.
+        // Some lengths above 50,000 are not valid code points. A name with such a key length is stored without a key.
         let key = sort_key(text).and_then(|key| Some((char::from_u32(key.len().try_into().ok()?)?, key)));
         let (length, mut key) = key.unwrap_or_default();
         let head = head(if key.is_empty() { text } else { &key });
@@ -153,7 +153,7 @@ impl Ord for Name {
     }
 }
 
-/// The first bytes of a sort key, as numbers that are in the same order.
+/// Returns the first bytes of a sort key as integers that compare in the same order.
 fn head(key: &str) -> [u64; 2] {
     let mut bytes = [0; 16];
     let length = key.len().min(bytes.len());
@@ -162,15 +162,14 @@ fn head(key: &str) -> [u64; 2] {
     [parts[0], parts[1]].map(u64::from_be_bytes)
 }
 
-/// The text in a form whose bytes sort in counting order: each number is replaced by the count of its digits and then
-/// the digits, without leading zeros, so that the number with more digits is the greater one. `None` where the text
-/// contains no number.
+/// Returns a key whose byte order is the natural order of the text, or `None` if the text contains no number. Each
+/// number is replaced by its digit count and its digits without leading zeros, so a longer number sorts later.
 fn sort_key(text: &str) -> Option<String> {
-    /// The mark of a number. It is a digit, so that a number sorts where its first digit would.
+    /// The marker of a number. The marker is a digit, so that a number sorts where its first digit would.
     const NUMBER: char = '0';
-    /// The most digits that one byte counts. A larger byte would not be valid text.
-    const MOST: u8 = 127;
-    // The text will follow it.
+    /// The largest digit count in one byte. A larger byte would not be valid UTF-8.
+    const MAX_COUNT: u8 = 127;
+    // The caller appends the text, so reserve room for it.
     let mut key = String::with_capacity(2 * text.len() + 8);
     let mut rest = text;
     while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
@@ -180,9 +179,9 @@ fn sort_key(text: &str) -> Option<String> {
         key += before;
         key.push(NUMBER);
         let mut count = digits.len();
-        while count >= usize::from(MOST) {
-            key.push(char::from(MOST));
-            count -= usize::from(MOST);
+        while count >= usize::from(MAX_COUNT) {
+            key.push(char::from(MAX_COUNT));
+            count -= usize::from(MAX_COUNT);
         }
         key.extend(u8::try_from(count).map(char::from));
         key += digits;
@@ -197,7 +196,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn counts_as_people_do() {
+    fn names_sort_in_natural_order() {
         let mut names: Vec<Name> =
             ["node-10", "node-2", "node-1", "node-01", "node", "n1-b2", "n1-b10", "a"].map(Name::from).to_vec();
         names.sort();
@@ -205,9 +204,9 @@ mod tests {
         assert_eq!(sorted, ["a", "n1-b2", "n1-b10", "node", "node-1", "node-01", "node-2", "node-10"]);
     }
 
-    /// Some lengths of a sort key have no character that stands for them.
+    /// Some lengths of a sort key are not valid code points.
     #[test]
-    fn a_very_long_name_is_its_text_too() {
+    fn very_long_name_keeps_its_text() {
         for length in [126, 127, 128, 55_293, 55_294, 57_341, 57_342, 70_000] {
             let text = format!("{}7", "a".repeat(length));
             let (name, next) = (Name::from(&*text), Name::from(format!("{text}0")));
@@ -215,7 +214,7 @@ mod tests {
         }
     }
 
-    /// Runs of digits as numbers, everything else as text, taken apart before anything is compared.
+    /// Returns a reference sort key: runs of digits as numbers, and everything else as text.
     fn naive(text: &str) -> (Vec<(String, u64)>, usize, &str) {
         let mut runs: Vec<(String, u64)> = Vec::new();
         let mut rest = text;
@@ -236,7 +235,7 @@ mod tests {
             prop_assert_eq!(Name::from(&*a).cmp(&Name::from(&*b)), naive(&a).cmp(&naive(&b)));
         }
 
-        /// Also numbers of hundreds of digits.
+        /// Covers numbers with hundreds of digits.
         #[test]
         fn numbers_of_any_length_are_in_order(a in "[0-1]{1,400}", b in "[0-1]{1,400}") {
             let (digits_a, digits_b) = (a.trim_start_matches('0'), b.trim_start_matches('0'));
@@ -245,7 +244,7 @@ mod tests {
         }
 
         #[test]
-        fn a_name_is_its_text(a in "\\PC{0,8}", b in "(a-long-beginning-)?[a0-1]{0,3}", c in "(a-long-beginning-)?[a0-1]{0,3}") {
+        fn name_equals_its_text(a in "\\PC{0,8}", b in "(a-long-beginning-)?[a0-1]{0,3}", c in "(a-long-beginning-)?[a0-1]{0,3}") {
             prop_assert_eq!(Name::from(&*a).to_string(), a);
             let (name, other) = (Name::from(&*b), Name::from(&*c));
             prop_assert_eq!(name == other, b == c);

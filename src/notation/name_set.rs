@@ -1,33 +1,33 @@
-//! Sets of names, and their JSON, in which a run of numbered names takes little more space than one name.
+//! Sets of names, with a JSON form in which a run of numbered names takes little more space than one name.
 
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use super::hostlist::{self, MOST_DIGITS, Run};
+use super::hostlist::{self, MAX_DIGITS, Run};
 use super::{Name, excerpt};
 
-/// Names in counting order, thousands of which may be numbered consecutively.
+/// A set of names in natural order. Thousands of them may be numbered consecutively.
 ///
-/// Its JSON is a list. A text in the list is one name. An inner list such as `["node-","9","12","-10002"]` stands for
-/// the names `node-9-10002` to `node-12-10002`: it has the text before the number, the first number, the last number,
-/// and the text after it. Numbers with leading zeros keep their width.
+/// The JSON form is a list. A string in the list is one name. An inner list such as `["node-","9","12","-10002"]`
+/// represents the names `node-9-10002` to `node-12-10002`: it holds the prefix, the first number, the last number and
+/// the suffix. Numbers with leading zeros keep their width.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NameSet(BTreeSet<Name>);
 
-/// Fewer names than this are written one by one.
-const SHORTEST_RUN: usize = 3;
-/// Longer runs are refused: they are a mistake, or an attempt to exhaust the memory of the reader.
-const LONGEST_RUN: u64 = 10_000_000;
+/// Shorter runs are written as individual names.
+const MIN_RUN_LENGTH: usize = 3;
+/// Longer runs are rejected: they are an error, or an attempt to exhaust the reader's memory.
+const MAX_RUN_LENGTH: u64 = 10_000_000;
 
 impl NameSet {
-    /// The names as a hostlist, such as `node-[1-3]`.
+    /// Returns the names as a hostlist, such as `node-[1-3]`.
     pub fn folded(&self) -> String {
         hostlist::fold(&self.0)
     }
 
-    /// The beginning of the hostlist, for a line that people read.
+    /// Returns the hostlist, truncated for use in a message.
     pub fn excerpt(&self) -> String {
         excerpt(&self.folded())
     }
@@ -68,7 +68,7 @@ impl Serialize for NameSet {
         let mut items = Vec::new();
         let mut rest = names.as_slice();
         while let [first, others @ ..] = rest {
-            rest = match Run::that_begins(rest).filter(|(_, length)| *length >= SHORTEST_RUN) {
+            rest = match Run::at_start_of(rest).filter(|(_, length)| *length >= MIN_RUN_LENGTH) {
                 Some((run, length)) => {
                     let ends = [run.before, run.first, &run.number(length - 1), run.after];
                     items.push(Item::Run(ends.map(str::to_owned)));
@@ -112,13 +112,13 @@ enum Item {
     Run([String; 4]),
 }
 
-/// How many numbers there are from the first to the last, both written as by [`Run::number`].
+/// Returns the length of the run from `first` to `last`, both formatted as by [`Run::number`].
 fn run_length(first: &str, last: &str) -> Option<usize> {
     let number = |text: &str| {
-        let is_number = (1..=MOST_DIGITS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
-        text.parse::<u64>().ok().filter(|_| is_number)
+        let is_number = (1..=MAX_DIGITS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
+        if is_number { text.parse::<u64>().ok() } else { None }
     };
-    let more = number(last)?.checked_sub(number(first)?).filter(|more| *more < LONGEST_RUN)?;
+    let more = number(last)?.checked_sub(number(first)?).filter(|more| *more < MAX_RUN_LENGTH)?;
     usize::try_from(more + 1).ok()
 }
 
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_count_up_are_written_as_their_ends() {
+    fn consecutive_names_serialize_as_runs() {
         let names: Vec<String> = (8..=11).map(|number| format!("node-{number}-10002")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         assert_eq!(json(&names), r#"[["node-","8","11","-10002"]]"#);
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_run_is_refused() {
+    fn invalid_runs_are_rejected() {
         for text in [
             r#"[["n","3","1",""]]"#,
             r#"[["n","a","b",""]]"#,
@@ -168,14 +168,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn come_back_as_they_were(names in proptest::collection::btree_set("[a-b]?-?[0-9]{0,2}[-x]?[0-9]{0,4}(é|\\[1)?", 0..60)) {
+        fn json_round_trips(names in proptest::collection::btree_set("[a-b]?-?[0-9]{0,2}[-x]?[0-9]{0,4}(é|\\[1)?", 0..60)) {
             let set: NameSet = names.iter().map(|name| Name::from(name.as_str())).collect();
             let text = serde_json::to_string(&set).unwrap();
             prop_assert_eq!(serde_json::from_str::<NameSet>(&text).unwrap(), set, "{}", text);
         }
 
         #[test]
-        fn reading_anything_is_harmless(text in "\\[(\"[a-z0-9]{0,3}\"|\\[\"n\",\"[0-9]{0,4}\",\"[0-9]{0,4}\",\"\"\\]|,){0,5}\\]") {
+        fn deserialization_never_panics(text in "\\[(\"[a-z0-9]{0,3}\"|\\[\"n\",\"[0-9]{0,4}\",\"[0-9]{0,4}\",\"\"\\]|,){0,5}\\]") {
             let _ = serde_json::from_str::<NameSet>(&text);
         }
     }

@@ -1,10 +1,10 @@
-//! Permissions of LDMS objects: octal (`0777`, `0o640`) or as `ls` shows them (`rw-r-----`).
+//! Parses permissions of LDMS objects: octal (`0777`, `0o640`) or as `ls` shows them (`rw-r-----`).
 
 use std::fmt;
 
 use super::Mistake;
 
-/// Permission bits, printed as ldmsd reads them: octal with a leading zero (it takes `600` as decimal).
+/// Permission bits. They are printed in octal with a leading zero, because ldmsd reads `600` as decimal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Permission(pub u32);
 
@@ -15,12 +15,12 @@ impl fmt::Display for Permission {
 }
 
 impl Permission {
-    /// Reads octal digits (with or without `0` or `0o` before them) or the nine letters of `ls`, with or without its
-    /// file type before them; `+` is another way to write `w` (ldmsd_yaml_parser(8)).
+    /// Parses octal digits with an optional `0` or `0o` prefix, or the nine letters of `ls` with an optional leading
+    /// `-`. `+` is another way to write `w` (ldmsd_yaml_parser(8)).
     ///
     /// # Errors
     ///
-    /// A [`Mistake`] where the text is neither.
+    /// Returns a [`Mistake`] for any other text.
     pub fn parse(text: &str) -> Result<Permission, Mistake> {
         let trimmed = text.trim();
         parse_octal(trimmed).or_else(|| parse_letters(trimmed)).map(Permission).ok_or_else(|| {
@@ -85,7 +85,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_printed_reads_as_the_same(bits in 0_u32..=0o7777) {
+        fn display_and_parse_round_trip(bits in 0_u32..=0o7777) {
             prop_assert_eq!(Permission::parse(&Permission(bits).to_string()), Ok(Permission(bits)));
         }
     }

@@ -1,13 +1,13 @@
-//! Portions: how much somebody gets compared with an even share: `2`, `0.5`, `150%`.
+//! Parses the weight of an aggregator, which is its load relative to an even share: `2`, `0.5`, `150%`.
 
 use std::fmt;
 
 use super::Mistake;
 
-/// The largest portion. It also keeps sums of many portions small.
-const MOST_PERCENT: u32 = 10_000;
+/// The maximum weight. The limit also keeps sums of many weights small.
+const MAX_PERCENT: u32 = 10_000;
 
-/// A multiple of an even share, in percent. One hundred is an even share, and the default.
+/// A multiple of an even share, stored in percent. The default is 100%.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Portion {
     percent: u32,
@@ -19,7 +19,7 @@ impl Default for Portion {
     }
 }
 
-/// Printed as a multiple: `2`, `0.5`.
+/// Formats the weight as a multiple: `2`, `0.5`.
 impl fmt::Display for Portion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", f64::from(self.percent) / 100.0)
@@ -27,11 +27,11 @@ impl fmt::Display for Portion {
 }
 
 impl Portion {
-    /// Reads a multiple of an even share, or percents of it.
+    /// Parses a multiple or a percentage of an even share.
     ///
     /// # Errors
     ///
-    /// A [`Mistake`] where the text is neither, or out of range.
+    /// Returns a [`Mistake`] if the text is not a number or is out of range.
     pub fn parse(text: &str) -> Result<Portion, Mistake> {
         let trimmed = text.trim();
         let (number, unit) = match trimmed.strip_suffix('%') {
@@ -39,15 +39,15 @@ impl Portion {
             None => (trimmed, 100.0),
         };
         let percent = number.parse::<f64>().ok().map(|number| (number * unit).round());
-        let percent = percent.filter(|percent| (1.0..=f64::from(MOST_PERCENT)).contains(percent));
-        // It is a whole number within the bounds.
+        let percent = percent.filter(|percent| (1.0..=f64::from(MAX_PERCENT)).contains(percent));
+        // The cast is exact, because the value is rounded and in range.
         percent.map(|percent| Portion { percent: percent as u32 }).ok_or_else(|| {
             let help = "write 1 for the normal load, 2 for twice the load, or 0.5 or 50% for half";
             Mistake::at(0, format!("`{trimmed}` is not a number from 0.01 to 100"), help)
         })
     }
 
-    /// In percent of an even share.
+    /// Returns the weight in percent of an even share.
     pub fn percent(self) -> u32 {
         self.percent
     }
@@ -59,14 +59,14 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_multiple_and_percents_mean_the_same() {
+    fn multiples_and_percentages_are_equivalent() {
         for (text, percent) in [("1", 100), ("2", 200), ("0.5", 50), ("50%", 50), ("150 %", 150), ("1.25", 125)] {
             assert_eq!(Portion::parse(text).map(Portion::percent), Ok(percent), "{text}");
         }
     }
 
     #[test]
-    fn refuses_what_is_no_positive_number() {
+    fn invalid_weights_are_rejected() {
         for text in ["", "%", "0", "0.001", "-1", "101", "1e9", "inf", "NaN", "half", "1,5", "1/2"] {
             assert!(Portion::parse(text).is_err(), "{text}");
         }
@@ -74,7 +74,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_printed_reads_as_the_same(percent in 1..=MOST_PERCENT) {
+        fn display_and_parse_round_trip(percent in 1..=MAX_PERCENT) {
             prop_assert_eq!(Portion::parse(&Portion { percent }.to_string()), Ok(Portion { percent }));
         }
     }

@@ -1,27 +1,28 @@
-//! Makes texts fit for a log line that others have written: daemons, and whoever answers in their place.
+//! Escapes and truncates untrusted text, such as a daemon's response, for logs and terminals.
 
 use std::borrow::Cow;
 use std::fmt::Display;
 
-/// The most characters of a foreign text that an operator has to read.
-const MOST_CHARACTERS: usize = 300;
+/// The maximum number of characters in an excerpt.
+const MAX_EXCERPT_CHARS: usize = 300;
 
-/// The text with its control characters escaped, so that it stays on one line and does nothing to a terminal.
+/// Escapes control characters, so that the text stays on one line and cannot control a terminal.
 pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(char::is_control) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len() + 16);
     for character in text.chars() {
-        match character.is_control() {
-            true => out.extend(character.escape_default()),
-            false => out.push(character),
+        if character.is_control() {
+            out.extend(character.escape_default());
+        } else {
+            out.push(character);
         }
     }
     Cow::Owned(out)
 }
 
-/// A message of several lines with all control characters escaped, except line breaks and tabs.
+/// Escapes the control characters of a multi-line message, except line breaks and tabs.
 pub fn printable_lines(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -34,16 +35,16 @@ pub fn printable_lines(text: &str) -> String {
     out
 }
 
-/// The text as one word of a POSIX shell, for a command that a message offers for pasting.
+/// Quotes a text as one word of a POSIX shell, for a command that a message offers for pasting.
 pub fn shell_quoted(text: impl Display) -> String {
     let text = printable(&text.to_string()).into_owned();
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "+,-./:@_".contains(character);
     if !text.is_empty() && text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
-/// The beginning of a text, [`printable`]; an ellipsis at its end says that there was more.
+/// Returns the beginning of a text, made [`printable`]. An ellipsis marks a truncation.
 pub fn excerpt(text: &str) -> String {
-    match text.char_indices().nth(MOST_CHARACTERS) {
+    match text.char_indices().nth(MAX_EXCERPT_CHARS) {
         Some((end, _)) => printable(&text[..end]).into_owned() + "…",
         None => printable(text).into_owned(),
     }
@@ -54,13 +55,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_foreign_text_forges_no_line_and_does_nothing_to_a_terminal() {
+    fn control_characters_are_escaped() {
         assert_eq!(printable("no such plugin: é"), "no such plugin: é");
         assert_eq!(excerpt("no\n12:00:00 ERROR all is lost\u{1b}[2J"), r"no\n12:00:00 ERROR all is lost\u{1b}[2J");
     }
 
     #[test]
-    fn a_shell_reads_a_quoted_word_as_it_was_written() {
+    fn quoted_word_round_trips_through_a_shell() {
         for word in ["agg-1,agg-3", "n[1-4]", "a b", "it's", "$(echo x)", "`echo x`", "*", "~", "a;b", "\\", "#", ""] {
             let script = format!("printf '%s|' {}", shell_quoted(word));
             let printed = std::process::Command::new("sh").args(["-c", &script]).output().unwrap().stdout;
@@ -70,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_long_text_only_the_beginning_is_shown() {
+    fn long_text_is_truncated() {
         assert_eq!(excerpt(&"é".repeat(300)), "é".repeat(300));
         assert_eq!(excerpt(&"é".repeat(1_000_000)), "é".repeat(300) + "…");
     }

@@ -1,41 +1,41 @@
-//! Which options are secret, and texts without them. Whatever shows a configuration asks here: `maestro_ctrl --diff`,
-//! and the log.
+//! Identifies secret options and redacts their values. All code that shows a configuration uses this module, such as
+//! `maestro_ctrl --diff` and the log.
 
 pub const HIDDEN: &str = "(hidden)";
 
 /// The options of an authentication domain that are not secret; `conf` is the path of a file.
-const PUBLIC_OF_AUTH: [&str; 3] = ["name", "plugin", "conf"];
+const PUBLIC_AUTH_OPTIONS: [&str; 3] = ["name", "plugin", "conf"];
 
 /// The name of a secret contains one of these words.
 const SECRET_WORDS: [&str; 6] = ["password", "passwd", "secret", "token", "credential", "private_key"];
 
-/// Whether an option, an attribute or a variable of this name holds a secret.
+/// Returns whether an option, an attribute or a variable of this name holds a secret.
 pub fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
-/// Whether an option of an authentication domain holds a secret.
+/// Returns whether an option of an authentication domain holds a secret.
 pub fn is_secret_of_auth(option: &str) -> bool {
-    !PUBLIC_OF_AUTH.contains(&option)
+    !PUBLIC_AUTH_OPTIONS.contains(&option)
 }
 
-/// A line without the values of its secrets: `password=hunter2` loses `hunter2`. `is_secret` tells them by their names.
+/// Replaces the value of each secret `name=value` word with [`HIDDEN`]. `is_secret` identifies secrets by name.
 pub fn hide(line: &str, is_secret: fn(&str) -> bool) -> String {
     let mut shown = String::with_capacity(line.len());
-    // While the rest of a quoted secret value is skipped: the quote that ends it.
-    let mut until = None;
+    // The closing quote, while the rest of a quoted secret is being skipped.
+    let mut closing_quote = None;
     for word in line.split_inclusive(char::is_whitespace) {
         let (bare, space) = word.split_at(word.trim_end().len());
-        if let Some(quote) = until {
-            until = Some(quote).filter(|quote| !bare.ends_with(*quote));
+        if let Some(quote) = closing_quote {
+            closing_quote = Some(quote).filter(|quote| !bare.ends_with(*quote));
             continue;
         }
         match bare.split_once('=') {
             Some((name, value)) if is_secret(name) && !value.is_empty() => {
                 shown.extend([name, "=", HIDDEN, space]);
                 let quote = value.chars().next().filter(|first| ['"', '\''].contains(first));
-                until = quote.filter(|quote| value.len() == 1 || !value.ends_with(*quote));
+                closing_quote = quote.filter(|quote| value.len() == 1 || !value.ends_with(*quote));
             }
             _ => shown.push_str(word),
         }
@@ -43,7 +43,7 @@ pub fn hide(line: &str, is_secret: fn(&str) -> bool) -> String {
     shown
 }
 
-/// Whether a YAML gives a value to a secret, as `password: …` or `password=…`.
+/// Returns whether a YAML text assigns a value to a secret, as `password: …` or `password=…`.
 pub fn are_in(yaml: &str) -> bool {
     let has_secret = |line: &str| {
         line.match_indices([':', '=']).any(|(at, _)| {
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_loses_the_values_of_its_secrets_only() {
+    fn only_secret_values_are_hidden() {
         for (line, expected) in [
             ("host=h password=hunter2 db=d", "host=h password=(hidden) db=d"),
             ("a=b\tPassword='hunter 2' c=d", "a=b\tPassword=(hidden) c=d"),
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_in_a_yaml_are_noticed() {
+    fn secrets_in_yaml_are_detected() {
         for yaml in ["a: 1\n  password: hunter2", "config: [ { \"db_password\" : x } ]", "config: host=h token=x"] {
             assert!(are_in(yaml), "{yaml}");
         }

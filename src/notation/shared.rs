@@ -1,4 +1,4 @@
-//! Large values that take little memory: copies share them until one is changed, and maps have no empty room.
+//! Reduces the memory of large values: copy-on-write sharing, and collections without spare capacity.
 
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
@@ -7,9 +7,10 @@ use std::sync::Arc;
 use litemap::LiteMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A value that costs nothing to copy. Changing a copy makes it one of its own.
+/// A copy-on-write value. Clones share the value until one of them is modified.
 ///
-/// A cluster of tens of thousands of daemons is there in several versions, which differ in a few times and expressions.
+/// maestro holds several versions of a cluster with tens of thousands of daemons, which differ only in a few intervals
+/// and expressions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Shared<T>(Arc<T>);
 
@@ -69,10 +70,10 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Shared<T> {
     }
 }
 
-/// Collections that can do without free room, of which growing ones have plenty: a list takes room for four at once, and a
-/// map that grows in the order of its keys leaves nearly half free.
+/// A collection that can release its spare capacity. A growing `Vec` allocates at least four elements, and a `BTreeMap`
+/// that is filled in key order stays nearly half empty.
 pub trait Dense {
-    /// The same without free room.
+    /// Returns the collection without spare capacity.
     fn dense(self) -> Self;
 }
 
@@ -90,7 +91,7 @@ impl<K: Ord, V> Dense for LiteMap<K, V> {
 
 impl<T> Dense for Vec<T> {
     fn dense(self) -> Vec<T> {
-        // An allocator may keep half of the room when a list is only told to shrink.
+        // After `shrink_to_fit`, an allocator may keep up to half of the allocation, so the elements are moved instead.
         let mut dense = Vec::with_capacity(self.len());
         dense.extend(self);
         dense

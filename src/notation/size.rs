@@ -1,6 +1,6 @@
-//! Numbers of bytes with a unit, as `quota` and `rx_rate` have them.
+//! Parses sizes in bytes with a unit, as used by `quota` and `rx_rate`.
 
-/// The bytes of `512`, `64k`, `1.5M` or `2GB`; −1 is unlimited. `None` if the text is no size.
+/// Parses a size such as `512`, `64k`, `1.5M` or `2GB` into bytes. -1 means unlimited. Returns `None` for other text.
 pub fn parse(text: &str) -> Option<i64> {
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '-' && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
@@ -22,8 +22,8 @@ pub fn parse(text: &str) -> Option<i64> {
     }
 }
 
-/// A size as a plain number, which every command of ldmsd reads alike: some take `1M` for one byte. Any other text, such
-/// as a variable, stays as it is.
+/// Converts a size to a plain number, because some ldmsd commands read `1M` as one byte. Any other text, such as a
+/// variable, is returned unchanged.
 pub fn in_bytes(text: &str) -> String {
     parse(text).map_or_else(|| text.to_owned(), |bytes| bytes.to_string())
 }

@@ -1,22 +1,22 @@
-//! Spreads the values of a hostlist over several daemons: `[1-4]` gives each of four daemons a number of its own.
+//! Distributes the values of a hostlist over several daemons: `[1-4]` gives each of four daemons its own number.
 
 use super::hostlist::Hostlist;
 
-/// The values that a text stands for where several daemons share it.
+/// The result of distributing a text over several daemons.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Spread {
-    /// The text itself, for each of them.
+    /// Every daemon gets the text itself.
     Same,
-    /// A value for each of them, in their order.
+    /// One value for each daemon, in the order of the daemons.
     Each(Vec<String>),
-    /// So many values, which cannot be shared evenly.
+    /// The hostlist has this number of values, which does not divide the number of daemons.
     Uneven(usize),
 }
 
-/// Spreads a text over so many daemons. Only a hostlist with a range or a number in brackets is spread. If it has fewer
-/// values than there are daemons, each value serves a block of them, as hosts and ports do.
+/// Distributes a text over a number of daemons. Only a hostlist with brackets is distributed. If it has fewer values
+/// than there are daemons, each value applies to a block of daemons, as with hosts and ports.
 pub fn spread(text: &str, daemons: usize) -> Spread {
-    let list = Hostlist::parse(text).ok().filter(|_| text.contains('['));
+    let list = if text.contains('[') { Hostlist::parse(text).ok() } else { None };
     match list.map(|list| (list.count(), list)) {
         None => Spread::Same,
         Some((count, _)) if count == 0 || !daemons.is_multiple_of(count) => Spread::Uneven(count),
@@ -24,13 +24,13 @@ pub fn spread(text: &str, daemons: usize) -> Spread {
     }
 }
 
-/// Each item as many times as a block is long.
+/// Repeats each item `block` times.
 pub fn stretch<T: Clone>(items: &[T], block: usize) -> Vec<T> {
     items.iter().flat_map(|item| std::iter::repeat_n(item.clone(), block)).collect()
 }
 
-/// The text of a value without its digits, which is the same for all that count along with it. A text that no hostlist
-/// can hold stays as it is.
+/// Returns a value without its digits, which is equal for all values of a numbered series. A value that a hostlist
+/// cannot hold is returned unchanged.
 pub fn series(value: &str) -> String {
     let is_word = !value.contains(|c: char| c.is_whitespace() || "[],".contains(c));
     if is_word { value.replace(|c: char| c.is_ascii_digit(), "") } else { value.to_owned() }

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn an_optional_time_takes_no_extra_memory() {
+    fn optional_time_takes_no_extra_memory() {
         assert_eq!(size_of::<Option<MonoTime>>(), size_of::<u64>());
     }
 }

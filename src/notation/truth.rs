@@ -1,7 +1,9 @@
-//! Truth values, as people, YAML and the Python maestro write them.
+//! Parses and formats booleans as operators, YAML and the Python maestro write them.
 
+/// Parses a boolean, ignoring case.
+///
 /// # Errors
-/// Says what the text is not.
+/// Returns a message if the text is not a boolean.
 pub fn parse(text: &str) -> Result<bool, String> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" | "1" => Ok(true),
@@ -10,7 +12,7 @@ pub fn parse(text: &str) -> Result<bool, String> {
     }
 }
 
-/// As Python writes it.
+/// Formats a boolean as Python does.
 pub fn text(value: bool) -> &'static str {
     if value { "True" } else { "False" }
 }

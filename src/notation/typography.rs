@@ -1,4 +1,4 @@
-//! Characters that word processors, wikis and web pages put into text instead of the typed ones.
+//! Detects characters that word processors, wikis and web pages substitute for the typed ones.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Artifact {
@@ -23,7 +23,7 @@ impl Artifact {
         }
     }
 
-    /// The problem and the fix. Neither repeats the value, which may be a secret.
+    /// Returns the problem and the fix. Neither repeats the value, which may be a secret.
     pub fn describe(self, character: char) -> (String, &'static str) {
         let code = u32::from(character);
         let quote = format!("the typographic quote `{character}` does not quote text and becomes part of it");

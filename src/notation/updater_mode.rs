@@ -3,9 +3,9 @@
 /// How an updater fetches metric sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum UpdaterMode {
-    /// Periodically, by the updater's own interval.
+    /// Periodically, at the updater's own interval.
     Pull,
-    /// Periodically, by the hint of each set.
+    /// Periodically, according to the update hint of each set.
     Auto,
     /// The producer pushes on each update.
     Push,
@@ -14,7 +14,7 @@ pub enum UpdaterMode {
 }
 
 impl UpdaterMode {
-    /// The word of the YAML.
+    /// Returns the name of the mode in the YAML file.
     pub fn word(self) -> &'static str {
         match self {
             UpdaterMode::Pull => "pull",
@@ -24,7 +24,7 @@ impl UpdaterMode {
         }
     }
 
-    /// The value of the attribute `push` with which an ldmsd is told to fetch so; `None` where producers do not push.
+    /// Returns the value of ldmsd's `push` attribute for this mode, or `None` if producers do not push.
     pub fn push(self) -> Option<&'static str> {
         match self {
             UpdaterMode::Pull | UpdaterMode::Auto => None,

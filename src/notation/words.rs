@@ -1,16 +1,16 @@
-//! Words for people: times, and names that fit into a line.
+//! Formats durations, rates, counts and lists of names for messages.
 
 use std::fmt::Display;
 
 use super::{Name, NameSet, hostlist};
 
-/// The room for names in a line of the log.
+/// The maximum width of a list of names in a log line.
 pub const NAMES_WIDTH: usize = 60;
 
 /// The end of the year 9999 in milliseconds since the epoch: the latest time that RFC 3339 can express.
 pub const LATEST_MS: u64 = 253_402_300_799_999;
 
-/// How long something has lasted: `8 s`, `12 min`, `3 h`, `5 days`.
+/// Formats an elapsed time: `8 s`, `12 min`, `3 h`, `5 days`.
 pub fn lasting(ms: u64) -> String {
     let s = ms / 1_000;
     match s {
@@ -21,12 +21,12 @@ pub fn lasting(ms: u64) -> String {
     }
 }
 
-/// How old a sample is: to a tenth of a second while it is young.
+/// Formats the age of a sample. An age below 10 s has a resolution of a tenth of a second.
 pub fn age(ms: u64) -> String {
     if ms < 10_000 { format!("{}.{} s", ms / 1_000, ms % 1_000 / 100) } else { lasting(ms) }
 }
 
-/// `31.2 kB/s`
+/// Formats a data rate, such as `31.2 kB/s`.
 pub fn rate(bytes_per_s: f64) -> String {
     match bytes_per_s {
         ..1e3 => format!("{bytes_per_s:.0} B/s"),
@@ -35,18 +35,18 @@ pub fn rate(bytes_per_s: f64) -> String {
     }
 }
 
-/// `1 producer`, `2 producers`
+/// Formats a count with its noun: `1 producer`, `2 producers`.
 pub fn many<N: Display + PartialEq + From<u8>>(count: N, thing: &str) -> String {
     let is_one = count == N::from(1);
     format!("{count} {thing}{}", if is_one { "" } else { "s" })
 }
 
-/// The verb for so many.
+/// Returns "is" or "are" to agree with a count.
 pub fn are(count: usize) -> &'static str {
     if count == 1 { "is" } else { "are" }
 }
 
-/// A text that begins a sentence. Names of programs, daemons and files keep their letters.
+/// Capitalizes the first word of a sentence. Names of programs, daemons and files keep their case.
 pub fn capital(text: &str) -> String {
     let first = text.split_whitespace().next().unwrap_or_default().trim_end_matches([',', ';', ':']);
     if ["maestro", "etcd", "ldmsd"].contains(&first) || !first.chars().all(char::is_alphabetic) {
@@ -56,14 +56,14 @@ pub fn capital(text: &str) -> String {
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// The names as a hostlist, cut after a whole name if the list is longer than `width` characters. At least one name is
-/// there, and names that are left out are counted.
+/// Formats names as a hostlist, truncated after a whole name if it exceeds `width` characters. The result has at least
+/// one name, and ends with the number of omitted names.
 pub fn fitted(names: &NameSet, width: Option<usize>) -> String {
     let whole = names.folded();
     let names: Vec<&str> = names.iter().map(Name::as_str).collect();
     let Some(width) = width.filter(|width| whole.chars().count() > *width) else { return whole };
     let cut = |count: usize| format!("{} and {} more", hostlist::fold(&names[..count]), names.len() - count);
-    // More names seldom take less room, so the search may miss one or two.
+    // A longer list occasionally folds to a shorter text, so the binary search may miss a name or two.
     let (mut fits, mut too_many) = (1, names.len());
     while fits + 1 < too_many {
         let middle = fits.midpoint(too_many);
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_lists_are_cut_after_a_whole_name() {
+    fn long_lists_are_truncated_after_a_whole_name() {
         let names: NameSet = (1..=500).map(|number| Name::from(format!("orion-{}", number * 3))).collect();
         let text = fitted(&names, Some(40));
         assert!(text.chars().count() <= 40 && text.starts_with("orion-3,orion-6,"), "{text}");
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_told_in_the_unit_that_fits() {
+    fn durations_use_a_suitable_unit() {
         assert_eq!([8_000, 720_000, 10_800_000, 432_000_000].map(lasting), ["8 s", "12 min", "3 h", "5 days"]);
         assert_eq!([840, 59_000].map(age), ["0.8 s", "59 s"]);
     }
