@@ -8,8 +8,8 @@ use super::event::{ClusterEvent, join_sentences};
 use super::phrase::{Phrase, TOGETHER_MS, clock};
 use crate::notation::{Name, NameSet, counted};
 
-/// The affected daemons, grouped by the time at which the condition began for them. The time is in milliseconds since the
-/// epoch, and 0 if it is unknown.
+/// The affected daemons, grouped by the time at which the condition began for them. The time is in milliseconds since
+/// the epoch, and 0 if it is unknown.
 pub type Cases = Vec<(u64, NameSet)>;
 
 /// A current condition, as built from an entry of the [`catalog`](super::catalog). Its JSON is a public interface.

@@ -90,7 +90,8 @@ macro_rules! log_event {
 }
 
 impl ClusterEvent {
-    /// Returns the message on one line. Control characters are escaped, because a daemon may have supplied a part of it.
+    /// Returns the message on one line. Control characters are escaped, because a daemon may have supplied a part of
+    /// it.
     pub fn line(&self) -> String {
         join_sentences(&self.what, &self.doing)
     }

@@ -1,6 +1,7 @@
-//! Notes in the event log what is logged. So nothing that an operator is told can be missing there. But everybody can read
-//! the event log, and the log may quote files that hold secrets. What a message quotes, it has on further lines, or the
-//! whole message is for the log only.
+//! A `tracing` layer that copies log messages to the event log, so that the event log misses nothing.
+//!
+//! Everybody can read the event log, but a log message may quote a file that contains secrets. Such a message must put
+//! the quotation after its first line, or use the target [`LOG_ONLY`].
 
 use std::fmt;
 
@@ -25,7 +26,7 @@ impl<S: Subscriber> Layer<S> for Logged {
         }
         let mut fields = Fields(LoggedEvent::told(*event.metadata().level() <= Level::WARN, String::new()));
         event.record(&mut fields);
-        self.0.note(fields.0);
+        self.0.record(fields.0);
     }
 }
 
@@ -83,13 +84,13 @@ mod tests {
         };
         let event = event.of(&daemons).in_group(&"level-1".into());
         subscriber::with_default(tracing_subscriber::registry().with(Logged(facts.clone())), || event.log());
-        let noted = facts.own_since(Duration::MAX);
-        assert_eq!(noted.len(), 1);
-        assert_eq!(*noted[0], LoggedEvent { at_ms: noted[0].at_ms, ..LoggedEvent::from(&event) });
+        let recorded = facts.own_since(Duration::MAX);
+        assert_eq!(recorded.len(), 1);
+        assert_eq!(*recorded[0], LoggedEvent { at_ms: recorded[0].at_ms, ..LoggedEvent::from(&event) });
     }
 
     #[test]
-    fn what_a_message_quotes_stays_in_the_log() {
+    fn quoted_lines_are_not_copied_to_the_event_log() {
         let facts = Facts::default();
         subscriber::with_default(tracing_subscriber::registry().with(Logged(facts.clone())), || {
             warn!("agg-1 has ended; its log ends:\n    password hunter2");

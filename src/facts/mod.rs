@@ -4,22 +4,22 @@
 //! such as the start or the end of a condition. Both have a stable [`Code`], and both are declared in the [`catalog`],
 //! which holds their texts. The log, status, web UI, metrics and notifications are views of these two.
 
-mod asked;
 pub mod catalog;
 mod code;
 mod condition;
 mod details;
 mod event;
+mod event_filter;
 mod logged;
 mod logged_event;
 mod phrase;
 mod recent;
 mod table;
 
-pub use asked::{Asked, select};
 pub use code::Code;
 pub use condition::{Cases, Condition, ConditionId, Tone};
 pub use event::{ClusterEvent, Gap, LOG_ONLY, Measured, Moving};
+pub use event_filter::{Asked, select};
 pub use logged::Logged;
 pub use logged_event::LoggedEvent;
 pub(crate) use logged_event::{in_ms, now_ms};

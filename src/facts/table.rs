@@ -7,39 +7,39 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::asked::selected;
+use super::event_filter::predicate;
 use super::logged_event::now_ms;
-use super::recent::{Joint, Noted, Recent};
+use super::recent::{EntryRef, MergedEvent, RecentEvents};
 use super::{Asked, ClusterEvent, Condition, ConditionId, LoggedEvent};
 
-/// If the same happens to more daemons than this at about the same time, the log has one line for the rest.
-const TOLD_SINGLY: usize = 5;
-/// When this line comes.
-const ROUNDED_UP: Duration = Duration::from_secs(10);
-/// How long the events of other instances are waited for.
-const RENEWING: Duration = Duration::from_secs(2);
+/// The number of daemons that are logged individually for one merged event. One summary line covers the rest.
+const MAX_LOGGED_INDIVIDUALLY: usize = 5;
+/// The delay before the summary line is logged.
+const SUMMARY_DELAY: Duration = Duration::from_secs(10);
+/// How long a query waits for the events of other instances.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The facts that last, and the last events. All clones of this handle share them.
+/// A shared handle to the current conditions and the recent events.
 #[derive(Debug, Clone, Default)]
 pub struct Facts(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
     /// The conditions of the maestro process, which its parts raise and clear one at a time.
-    lasting: Mutex<BTreeMap<ConditionId, Condition>>,
+    in_process: Mutex<BTreeMap<ConditionId, Condition>>,
     /// The conditions of the cluster, which the controller replaces all at once.
     in_cluster: Mutex<BTreeMap<ConditionId, Condition>>,
-    recent: Mutex<Recent>,
-    /// The calls that people have had, as `status` writes them, and whether they are to be written.
-    told: Mutex<(Option<String>, bool)>,
-    /// Locked from the start of a notification until its delivery is recorded in `told`.
+    recent: Mutex<RecentEvents>,
+    /// The serialized notification state, and whether it has unwritten changes.
+    notification_state: Mutex<(Option<String>, bool)>,
+    /// Locked from the start of a notification until its delivery is recorded in `notification_state`.
     notifications: tokio::sync::Mutex<()>,
-    /// There is something that has not been written.
+    /// Signals that there is unwritten data.
     changed: Notify,
-    /// A client asks for what other instances have noted.
-    wanted: Notify,
-    /// Now it is known.
-    renewed: Notify,
+    /// Signals that a client is waiting for the events of other instances.
+    refresh_requested: Notify,
+    /// Signals that the attempt to read the events of other instances has finished.
+    refreshed: Notify,
 }
 
 /// Reporting.
@@ -48,7 +48,7 @@ impl Facts {
     pub fn raise(&self, condition: impl Into<Condition>) {
         let mut condition = condition.into();
         let event = condition.started();
-        let mut lasting = lock(&self.0.lasting);
+        let mut lasting = lock(&self.0.in_process);
         let current = lasting.get(&condition.id());
         let is_new = current.is_none();
         condition.since_ms = Some(current.and_then(|current| current.since_ms).unwrap_or_else(now_ms));
@@ -61,7 +61,7 @@ impl Facts {
 
     /// Ends a condition and logs its resolution. Does nothing if the condition is not current.
     pub fn clear(&self, id: impl Into<ConditionId>) {
-        let cleared = lock(&self.0.lasting).remove(&id.into());
+        let cleared = lock(&self.0.in_process).remove(&id.into());
         if let Some(condition) = cleared {
             self.emit(condition.resolved());
         }
@@ -69,7 +69,7 @@ impl Facts {
 
     /// Removes a condition without logging a resolution, because it no longer applies or another one replaces it.
     pub fn withdraw(&self, id: impl Into<ConditionId>) {
-        lock(&self.0.lasting).remove(&id.into());
+        lock(&self.0.in_process).remove(&id.into());
     }
 
     /// Replaces the conditions of the cluster, and logs those that are new.
@@ -85,14 +85,14 @@ impl Facts {
     /// Records and logs an event. The same event for thousands of daemons takes only a few lines of the log.
     pub fn emit(&self, event: impl Into<ClusterEvent>) {
         let event = event.into();
-        let noted = self.note(LoggedEvent::from(&event));
-        match noted.joined {
-            0..TOLD_SINGLY => event.log_only(),
-            TOLD_SINGLY => {
+        let recorded = self.record(LoggedEvent::from(&event));
+        match recorded.joined {
+            0..MAX_LOGGED_INDIVIDUALLY => event.log_only(),
+            MAX_LOGGED_INDIVIDUALLY => {
                 let facts = self.clone();
                 tokio::spawn(async move {
-                    sleep(ROUNDED_UP).await;
-                    let joined = lock(&facts.0.recent).again(noted);
+                    sleep(SUMMARY_DELAY).await;
+                    let joined = lock(&facts.0.recent).get(recorded);
                     if let Some(LoggedEvent { text, daemons, .. }) = joined {
                         let summary = ClusterEvent { what: text, doing: String::new(), quoted: Vec::new(), ..event };
                         summary.of(&daemons).log_only();
@@ -103,11 +103,11 @@ impl Facts {
         }
     }
 
-    /// Notes an event that is told elsewhere.
-    pub(super) fn note(&self, event: LoggedEvent) -> Noted {
-        let noted = lock(&self.0.recent).note(event);
+    /// Records an event without logging it.
+    pub(super) fn record(&self, event: LoggedEvent) -> EntryRef {
+        let recorded = lock(&self.0.recent).record(event);
         self.0.changed.notify_one();
-        noted
+        recorded
     }
 }
 
@@ -115,28 +115,28 @@ impl Facts {
 impl Facts {
     /// Returns a current condition of the maestro process.
     pub fn condition(&self, id: impl Into<ConditionId>) -> Option<Condition> {
-        lock(&self.0.lasting).get(&id.into()).cloned()
+        lock(&self.0.in_process).get(&id.into()).cloned()
     }
 
     /// Returns all current conditions, the oldest first.
     pub fn lasting(&self) -> Vec<Condition> {
-        let mut all: Vec<Condition> = lock(&self.0.lasting).values().cloned().collect();
+        let mut all: Vec<Condition> = lock(&self.0.in_process).values().cloned().collect();
         all.extend(lock(&self.0.in_cluster).values().cloned());
         all.sort_by_key(|condition| condition.since_ms);
         all
     }
 
-    /// The events since some time ago, the oldest first; with `asked`, only those that concern it.
-    pub fn since(&self, ago: Duration, asked: Option<&Asked>) -> Vec<LoggedEvent> {
-        // Looking through thousands of names takes a while. Meanwhile, events can be noted.
+    /// Returns the events that are at most `ago` old and match the filter, if there is one. The oldest comes first.
+    pub fn since(&self, ago: Duration, filter: Option<&Asked>) -> Vec<LoggedEvent> {
+        // Matching thousands of names is slow, so release the lock first.
         let all = lock(&self.0.recent).all();
-        let is_selected = selected(ago, asked);
-        all.iter().filter(|noted| is_selected(&noted.event)).map(Joint::told).collect()
+        let is_selected = predicate(ago, filter);
+        all.iter().filter(|recorded| is_selected(&recorded.event)).map(MergedEvent::to_event).collect()
     }
 
-    /// The events that this instance has noted itself since some time ago.
+    /// Returns the events of this instance that are at most `ago` old.
     pub fn own_since(&self, ago: Duration) -> Vec<Arc<LoggedEvent>> {
-        let is_selected = selected(ago, None);
+        let is_selected = predicate(ago, None);
         lock(&self.0.recent).own().filter(|event| is_selected(event)).cloned().collect()
     }
 
@@ -145,42 +145,42 @@ impl Facts {
         self.0.changed.notified().await;
     }
 
-    /// Has the events of other instances read anew, and waits for them, but not for long.
+    /// Requests a new read of the events of other instances, and waits for it for at most [`REFRESH_TIMEOUT`].
     pub async fn renew(&self) {
-        let renewed = self.0.renewed.notified();
-        self.0.wanted.notify_one();
-        // If it takes longer, what was known of them before has to do.
-        let _ = timeout(RENEWING, renewed).await;
+        let refreshed = self.0.refreshed.notified();
+        self.0.refresh_requested.notify_one();
+        // After a timeout, the cached events are used.
+        let _ = timeout(REFRESH_TIMEOUT, refreshed).await;
     }
 
-    /// Resolves when the events of other instances are to be read anew.
-    pub async fn wanted(&self) {
-        self.0.wanted.notified().await;
+    /// Resolves when a new read of the events of other instances is requested.
+    pub async fn refresh_requested(&self) {
+        self.0.refresh_requested.notified().await;
     }
 
-    /// Takes in what other instances have noted; `None` if it could not be read.
-    pub fn take_others(&self, others: Option<Vec<LoggedEvent>>) {
+    /// Replaces the cached events of other instances, and wakes the waiting clients. `None` means that the read failed.
+    pub fn set_peer_events(&self, others: Option<Vec<LoggedEvent>>) {
         if let Some(others) = others {
-            lock(&self.0.recent).take_others(others);
+            lock(&self.0.recent).set_peer_events(others);
         }
-        self.0.renewed.notify_waiters();
+        self.0.refreshed.notify_waiters();
     }
 
-    /// The events that are new or have changed since the last call, each with its number.
+    /// Returns the events that are new or have changed since the last call, each with its key number.
     pub fn take_unwritten(&self) -> Vec<(u16, LoggedEvent)> {
         let unwritten = lock(&self.0.recent).take_unwritten();
-        unwritten.into_iter().map(|(number, event)| (number, event.told())).collect()
+        unwritten.into_iter().map(|(number, event)| (number, event.to_event())).collect()
     }
 
-    /// The events of these numbers could not be written.
-    pub fn not_written(&self, numbers: &BTreeSet<u16>) {
-        lock(&self.0.recent).not_written(numbers);
+    /// Marks the events with these key numbers as unwritten, after a failed write.
+    pub fn mark_unwritten(&self, numbers: &BTreeSet<u16>) {
+        lock(&self.0.recent).mark_unwritten(numbers);
         self.0.changed.notify_one();
     }
 
-    /// The calls that people have had, as `status` writes them.
+    /// Returns the serialized notification state.
     pub fn told(&self) -> Option<String> {
-        lock(&self.0.told).0.clone()
+        lock(&self.0.notification_state).0.clone()
     }
 
     /// Waits for the notification in progress, if any. No other notification starts while the guard exists.
@@ -188,32 +188,34 @@ impl Facts {
         self.0.notifications.lock().await
     }
 
-    pub fn recall_told(&self, told: String) {
-        *lock(&self.0.told) = (Some(told), false);
+    /// Sets the notification state that was read from the checkpoint.
+    pub fn load_notification_state(&self, notification_state: String) {
+        *lock(&self.0.notification_state) = (Some(notification_state), false);
     }
 
-    pub fn note_told(&self, told: String) {
-        let mut known = lock(&self.0.told);
-        if known.0.as_ref() != Some(&told) {
-            *known = (Some(told), true);
+    /// Sets the notification state, and schedules a write if it has changed.
+    pub fn note_told(&self, notification_state: String) {
+        let mut known = lock(&self.0.notification_state);
+        if known.0.as_ref() != Some(&notification_state) {
+            *known = (Some(notification_state), true);
             self.0.changed.notify_one();
         }
     }
 
-    /// The same, if it has not been written.
-    pub fn take_told(&self) -> Option<String> {
-        let mut known = lock(&self.0.told);
+    /// Returns the notification state if it has unwritten changes, and marks it as written.
+    pub fn take_unwritten_notification_state(&self) -> Option<String> {
+        let mut known = lock(&self.0.notification_state);
         std::mem::take(&mut known.1).then(|| known.0.clone()).flatten()
     }
 
-    /// Takes in what is written, by numbers, in place of what was written before.
-    pub fn recall(&self, written: BTreeMap<u16, LoggedEvent>) {
-        lock(&self.0.recent).recall(written);
+    /// Replaces the written events with the stored ones, given by key number. Unwritten events are kept.
+    pub fn load_events(&self, written: BTreeMap<u16, LoggedEvent>) {
+        lock(&self.0.recent).load(written);
     }
 }
 
 fn lock<T>(part: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Even a thread that panicked while it held the lock has left only whole facts behind.
+    // A thread that panics while holding the lock leaves only complete entries behind.
     part.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -1,5 +1,5 @@
-//! Has each daemon go on as before until it answers as a new configuration says: one wrong digit in `ports` would end all
-//! collection. The rest of the configuration is in force at once.
+//! Keeps using a daemon's previous endpoint until the daemon responds at its newly configured one. Otherwise one wrong
+//! digit in `ports` would stop all collection. The rest of a new configuration applies immediately.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -18,107 +18,114 @@ use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions};
 use crate::notation::Name;
 
-/// How long a daemon may take to accept maestro.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
-/// The longest search, and the pause after it.
-const LONGEST_SEARCH: Duration = Duration::from_secs(3);
-const PAUSE: Duration = Duration::from_secs(1);
-const CALLED_AT_ONCE: usize = 250;
+/// How long a daemon may take to accept a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time limit for one round of probes.
+const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
+/// The delay between two rounds of probes.
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_CONCURRENT_PROBES: usize = 250;
 
 #[derive(Debug, Default)]
-pub(super) struct Addresses {
+pub(super) struct AddressChanges {
     facts: Facts,
-    /// The addresses that the checkpoint has, `host:port`, until there is a configuration.
-    noted: BTreeMap<Name, String>,
+    /// The `host:port` of each daemon according to the checkpoint. Used only for the first configuration.
+    checkpointed: BTreeMap<Name, String>,
     configured: Arc<Cluster>,
-    /// The daemons that do not answer as they are configured, with how they did before.
-    former: BTreeMap<Name, Endpoint>,
-    /// It ends with those of them that do.
-    search: Task<Vec<Name>>,
-    /// The configuration waits for the first search.
-    is_new: bool,
+    /// The previous endpoints of the daemons that do not respond at their configured ones yet.
+    previous: BTreeMap<Name, Endpoint>,
+    /// The current round of probes. Yields the daemons that responded at their configured endpoints.
+    probing: Task<Vec<Name>>,
+    /// Whether the configuration is waiting for its first round of probes.
+    awaits_first_round: bool,
 }
 
-impl Addresses {
-    pub(super) fn new(facts: Facts) -> Addresses {
-        Addresses { facts, ..Addresses::default() }
+impl AddressChanges {
+    pub(super) fn new(facts: Facts) -> AddressChanges {
+        AddressChanges { facts, ..AddressChanges::default() }
     }
 
-    pub(super) fn recall(&mut self, entries: &CheckpointEntries) {
-        self.noted = entries.daemons.iter().map(|(name, record)| (name.clone(), record.address.clone())).collect();
+    pub(super) fn load_checkpoint(&mut self, entries: &CheckpointEntries) {
+        self.checkpointed =
+            entries.daemons.iter().map(|(name, record)| (name.clone(), record.address.clone())).collect();
     }
 
-    /// Takes in a configuration. Returns what is in force from now on; `None` if [`Addresses::next`] will tell.
+    /// Sets a new configuration. Returns it if it applies immediately, or `None` if [`AddressChanges::next`] will
+    /// return it after probing.
     pub(super) fn configure(&mut self, cluster: Arc<Cluster>) -> Option<Arc<Cluster>> {
         let before = std::mem::replace(&mut self.configured, cluster);
-        let (noted, former) = (std::mem::take(&mut self.noted), std::mem::take(&mut self.former));
+        let checkpointed = std::mem::take(&mut self.checkpointed);
+        let previous = std::mem::take(&mut self.previous);
         let daemons = &self.configured.daemons;
         let known = |(name, daemon): (&Name, &Daemon)| {
             let control = daemon.control_endpoint()?;
-            let as_noted = || {
-                let (host, port) = noted.get(name)?.rsplit_once(':')?;
+            let from_checkpoint = || {
+                let (host, port) = checkpointed.get(name)?.rsplit_once(':')?;
                 Some(Endpoint { host: Some(host.to_owned()), port: port.parse().ok()?, ..control.clone() })
             };
-            let as_configured = || with_host(before.daemons.get(name)?);
-            let known = former.get(name).cloned().or_else(as_noted).or_else(as_configured)?;
+            let as_configured = || control_endpoint_with_host(before.daemons.get(name)?);
+            let known = previous.get(name).cloned().or_else(from_checkpoint).or_else(as_configured)?;
             let is_same = known.host.as_deref() == Some(daemon.host_of(control))
                 && (known.port, &known.auth) == (control.port, &control.auth);
             (!is_same).then(|| (name.clone(), known))
         };
-        self.former = daemons.iter().filter_map(known).collect();
-        if !self.former.is_empty() {
+        self.previous = daemons.iter().filter_map(known).collect();
+        if !self.previous.is_empty() {
             // Another daemon may have the address now.
             let taken: HashSet<(&str, u16)> = daemons
                 .iter()
                 .filter_map(|(name, daemon)| Some((name, daemon.address()?)))
-                .filter(|(name, _)| !self.former.contains_key(*name))
+                .filter(|(name, _)| !self.previous.contains_key(*name))
                 .map(|(_, (host, port, _))| (host, port))
                 .collect();
-            self.former.retain(|_, known| !taken.contains(&(known.host.as_deref().unwrap_or_default(), known.port)));
+            self.previous.retain(|_, known| !taken.contains(&(known.host.as_deref().unwrap_or_default(), known.port)));
         }
-        self.is_new = !self.former.is_empty();
-        self.look_again_after(Duration::ZERO);
-        if self.is_new {
+        self.awaits_first_round = !self.previous.is_empty();
+        self.schedule_probes(Duration::ZERO);
+        if self.awaits_first_round {
             return None;
         }
-        self.tell();
+        self.report_pending();
         Some(Arc::clone(&self.configured))
     }
 
-    /// The configuration in force, after the first search and whenever daemons have been found as they are configured.
+    /// Returns the configuration to apply, after the first round of probes and whenever more daemons respond at their
+    /// configured endpoints.
     pub(super) async fn next(&mut self) -> Arc<Cluster> {
         loop {
-            let found = self.search.result().await;
-            self.former.retain(|name, _| !found.contains(name));
-            self.look_again_after(PAUSE);
-            if std::mem::take(&mut self.is_new) || !found.is_empty() {
-                self.tell();
-                return match self.former.is_empty() {
-                    true => Arc::clone(&self.configured),
-                    false => Arc::new(self.configured.with_some_as_before(&self.former)),
+            let found = self.probing.result().await;
+            self.previous.retain(|name, _| !found.contains(name));
+            self.schedule_probes(ROUND_INTERVAL);
+            if std::mem::take(&mut self.awaits_first_round) || !found.is_empty() {
+                self.report_pending();
+                return if self.previous.is_empty() {
+                    Arc::clone(&self.configured)
+                } else {
+                    Arc::new(self.configured.with_some_as_before(&self.previous))
                 };
             }
         }
     }
 
-    fn look_again_after(&mut self, pause: Duration) {
-        // In another order each time: there may be no time for the last ones.
-        let wanted: HashMap<Name, Endpoint> = self
-            .former
+    fn schedule_probes(&mut self, pause: Duration) {
+        // The hash map changes the order in each round, because a round may time out before the last daemons.
+        let targets: HashMap<Name, Endpoint> = self
+            .previous
             .keys()
-            .filter_map(|name| Some((name.clone(), with_host(self.configured.daemons.get(name)?)?)))
+            .filter_map(|name| Some((name.clone(), control_endpoint_with_host(self.configured.daemons.get(name)?)?)))
             .collect();
-        self.search = match wanted.is_empty() {
-            true => Task::default(),
-            false => Task::start(async move {
+        self.probing = if targets.is_empty() {
+            Task::default()
+        } else {
+            Task::start(async move {
                 sleep(pause).await;
-                answering(wanted).await
-            }),
+                probe_all(targets).await
+            })
         };
     }
 
-    fn tell(&self) {
-        let names = || self.former.keys();
+    fn report_pending(&self) {
+        let names = || self.previous.keys();
         let Some((host, port, _)) = names().find_map(|name| self.configured.daemons.get(name)?.address()) else {
             return self.facts.clear(AddressChangePending::CODE);
         };
@@ -129,33 +136,35 @@ impl Addresses {
     }
 }
 
-/// The endpoint over which maestro reaches a daemon.
-fn with_host(daemon: &Daemon) -> Option<Endpoint> {
+/// Returns the control endpoint of a daemon, with its host filled in.
+fn control_endpoint_with_host(daemon: &Daemon) -> Option<Endpoint> {
     let endpoint = daemon.control_endpoint()?;
     Some(Endpoint { host: Some(daemon.host_of(endpoint).to_owned()), ..endpoint.clone() })
 }
 
-/// The daemons that accept maestro.
-async fn answering(wanted: HashMap<Name, Endpoint>) -> Vec<Name> {
-    let (until, free) = (Instant::now() + LONGEST_SEARCH, Arc::new(Semaphore::new(CALLED_AT_ONCE)));
-    let mut calls: JoinSet<Option<Name>> = JoinSet::new();
-    for (name, endpoint) in wanted {
-        let free = Arc::clone(&free);
-        calls.spawn(async move {
-            let _turn = free.acquire().await.ok()?;
-            accepts(endpoint).await.then_some(name)
+/// Probes the endpoints, and returns the daemons that accept a connection.
+async fn probe_all(targets: HashMap<Name, Endpoint>) -> Vec<Name> {
+    let deadline = Instant::now() + ROUND_TIMEOUT;
+    let permits = Arc::new(Semaphore::new(MAX_CONCURRENT_PROBES));
+    let mut probes: JoinSet<Option<Name>> = JoinSet::new();
+    for (name, endpoint) in targets {
+        let permits = Arc::clone(&permits);
+        probes.spawn(async move {
+            let _permit = permits.acquire().await.ok()?;
+            probe(endpoint).await.then_some(name)
         });
     }
     let mut found = Vec::new();
-    while let Ok(Some(call)) = timeout_at(until, calls.join_next()).await {
-        found.extend(call.ok().flatten());
+    while let Ok(Some(result)) = timeout_at(deadline, probes.join_next()).await {
+        found.extend(result.ok().flatten());
     }
     found
 }
 
-async fn accepts(Endpoint { host, port, auth, .. }: Endpoint) -> bool {
+async fn probe(Endpoint { host, port, auth, .. }: Endpoint) -> bool {
     let Ok(method) = AuthMethod::from_options(&auth.plugin, &auth.options) else { return false };
     let options = ConnectOptions::new(host.unwrap_or_default(), port, Auth { domain: auth.name.to_string(), method });
-    let (connect_timeout, reach_timeout) = (ANSWERS_WITHIN, ANSWERS_WITHIN);
-    Client::connect(ConnectOptions { connect_timeout, reach_timeout, ..options }).await.is_ok()
+    Client::connect(ConnectOptions { connect_timeout: CONNECT_TIMEOUT, reach_timeout: CONNECT_TIMEOUT, ..options })
+        .await
+        .is_ok()
 }

@@ -1,4 +1,4 @@
-//! Tells operators what a configuration that has been taken changes on the daemons, in the words of `maestro_ctrl --diff`.
+//! Reports the effects of a new configuration on the daemons, with the same texts as `maestro_ctrl --diff`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,21 +10,26 @@ use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::Name;
 use crate::placement::Situation;
 
-/// More lines than this are not read. The worst come first.
-const MOST_TOLD: usize = 20;
+/// Operators would not read a longer list. The most severe effects come first.
+const MAX_REPORTED_EFFECTS: usize = 20;
 
-/// Compares two configurations in the background: with ten thousand daemons, that takes some tenths of a second.
-/// `placement` says who collected what when the change came.
-pub(super) fn tell(before: Arc<Cluster>, after: Arc<Cluster>, placement: BTreeMap<Name, Situation>, facts: Facts) {
+/// Compares two configurations and emits the effects as events. Runs in the background, because the comparison takes
+/// some tenths of a second with 10,000 daemons. `placement` is the assignment of producers at the time of the change.
+pub(super) fn report_effects(
+    before: Arc<Cluster>,
+    after: Arc<Cluster>,
+    placement: BTreeMap<Name, Situation>,
+    facts: Facts,
+) {
     tokio::task::spawn_blocking(move || {
-        let mut all = consequences((*before).clone(), (*after).clone(), Some(&placement));
-        let left_out = all.len().saturating_sub(MOST_TOLD);
-        all.truncate(MOST_TOLD);
-        for (loss, line) in all {
+        let mut effects = consequences((*before).clone(), (*after).clone(), Some(&placement));
+        let omitted = effects.len().saturating_sub(MAX_REPORTED_EFFECTS);
+        effects.truncate(MAX_REPORTED_EFFECTS);
+        for (loss, line) in effects {
             facts.emit(ConfigChangeEffect { description: line, loses_data: loss == Loss::Data });
         }
-        if left_out > 0 {
-            facts.emit(ConfigChangesOmitted { count: left_out });
+        if omitted > 0 {
+            facts.emit(ConfigChangesOmitted { count: omitted });
         }
     });
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::checkpoint_writer::{COLLECTING, Pages, understood};
-use super::event_log_writer::told;
+use super::checkpoint_writer::{BATCH_DELAY, WriteQueue, parse_entries};
+use super::event_log_writer::take_notification_entry;
 use super::{CheckpointWriter, ExemptionStore, Update};
 use crate::cluster::ExemptionMap;
 use crate::controller::CheckpointEntries;
@@ -18,11 +18,11 @@ use crate::facts::catalog::host::CheckpointWriteFailed;
 use crate::notation::Name;
 use crate::store::{LocalCopies, StateKey, StateKind};
 
-/// How much longer changes are collected for each entry of the file. A write replaces all of it, some 400 bytes for a
-/// daemon: so that is never more than 2 MB a second.
-const FOR_EACH: Duration = Duration::from_micros(200);
+/// The additional batching delay per entry in the file. Each write replaces the whole file, at about 400 bytes per
+/// daemon, so this limits writes to 2 MB/s.
+const BATCH_DELAY_PER_ENTRY: Duration = Duration::from_micros(200);
 
-/// Reads the checkpoint that an earlier maestro has left among the copies, and begins to write there.
+/// Reads the checkpoint of the previous run from the state directory, and starts a writer for it.
 pub(super) fn open(
     copies: Option<LocalCopies>,
     cluster: String,
@@ -31,8 +31,8 @@ pub(super) fn open(
     let Some(copies) = copies else { return (CheckpointEntries::default(), CheckpointWriter::none()) };
     report_damage(&copies, &cluster, &facts);
     let mut written = copies.read_checkpoint(&cluster);
-    let entries = understood(&mut written);
-    (entries, CheckpointWriter::by(|pages| write_behind(copies, cluster, written, pages, facts)))
+    let entries = parse_entries(&mut written);
+    (entries, CheckpointWriter::spawn(|queue| write_behind(copies, cluster, written, queue, facts)))
 }
 
 fn report_damage(copies: &LocalCopies, cluster: &str, facts: &Facts) {
@@ -54,37 +54,40 @@ async fn write_behind(
     copies: LocalCopies,
     cluster: String,
     written: BTreeMap<StateKey, String>,
-    pages: Arc<Pages>,
+    queue: Arc<WriteQueue>,
     facts: Facts,
 ) {
     let mut entries = Arc::new(written);
-    let (mut is_closing, mut is_written) = (false, true);
+    let mut is_closing = false;
+    let mut is_written = true;
     let exemptions = ExemptionStore::Files { copies: copies.clone(), cluster: cluster.clone() };
     let mut ended = BTreeSet::new();
     while !is_closing {
-        let collecting = COLLECTING + FOR_EACH * u32::try_from(entries.len()).unwrap_or(u32::MAX);
+        let batch_delay = BATCH_DELAY + BATCH_DELAY_PER_ENTRY * u32::try_from(entries.len()).unwrap_or(u32::MAX);
         tokio::select! {
-            () = pages.closing.notified() => is_closing = true,
+            () = queue.closing.notified() => is_closing = true,
             () = async {
-                tokio::select! { () = pages.added.notified() => {}, () = facts.changed() => {} }
-                sleep(collecting).await;
+                tokio::select! { () = queue.added.notified() => {}, () = facts.changed() => {} }
+                sleep(batch_delay).await;
             } => {}
         }
         let current = Arc::make_mut(&mut entries);
-        let told = told(&facts);
-        if is_written && ended.is_empty() && told.is_none() && pages.is_empty() && !is_closing {
+        let notification_entry = take_notification_entry(&facts);
+        if is_written && ended.is_empty() && notification_entry.is_none() && queue.is_empty() && !is_closing {
             continue;
         }
-        let mut taken = pages.take();
+        let mut taken = queue.take();
         let drains = taken.extract_if(.., |key, _| key.kind == StateKind::Drained);
         ended.extend(drains.map(|(key, _)| Name::from(key.name)));
-        for (key, text) in taken.into_iter().chain(told) {
+        for (key, text) in taken.into_iter().chain(notification_entry) {
             match text {
                 Some(text) => drop(current.insert(key, text)),
                 None => drop(current.remove(&key)),
             }
         }
-        let (to, name, entries) = (copies.clone(), cluster.clone(), Arc::clone(&entries));
+        let to = copies.clone();
+        let name = cluster.clone();
+        let entries = Arc::clone(&entries);
         if end_drains(&exemptions, &ended).await {
             ended.clear();
         }
@@ -92,8 +95,8 @@ async fn write_behind(
         let Ok(outcome) = writing.await else { return };
         is_written = outcome.is_ok();
         if !is_written || !ended.is_empty() {
-            // It is tried again, also if nothing more is added.
-            pages.added.notify_one();
+            // Retry even if no further entry is added.
+            queue.added.notify_one();
         }
         match outcome {
             Ok(()) => facts.clear(CheckpointWriteFailed::CODE),

@@ -1,4 +1,4 @@
-//! Follows the configuration in etcd. Whatever happens to etcd later, the configuration in force stays.
+//! Watches the configuration in etcd. The active configuration stays in use if etcd fails or loses it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,9 +10,9 @@ use tracing::debug;
 
 use super::config_copy::ConfigCopy;
 use super::exemption_watcher::ExemptionWatcher;
-use super::large_removals::Gate;
-use super::source::{NoCluster, SourceFacts, load};
-use super::space::tell_of_space;
+use super::large_removals::RemovalGuard;
+use super::source::{NoCluster, SourceConditions, load};
+use super::space::report_full_etcd;
 use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, in_force};
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
@@ -26,40 +26,39 @@ use crate::store::{
     EtcdStore, LocalCopies, Lost, Snapshot, StateKind, StoreError, WatchEvent, layout, read_exemptions,
 };
 
-/// The pause between two attempts to reach etcd.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The delay between two attempts to reach etcd.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The pause after which a configuration is read again that somebody has to load anew.
-const LONG_PAUSE: Duration = Duration::from_secs(5);
+/// The retry delay for a configuration that an operator has to load again.
+const UNREADABLE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// A cluster whose configuration is in etcd.
 #[derive(Debug, Clone)]
 pub struct EtcdSource {
-    /// The etcd.
     pub store: EtcdStore,
-    /// The name of the cluster; `None` for the only one there.
+    /// The name of the cluster; `None` selects the only cluster in etcd.
     pub prefix: Option<String>,
-    /// How many percent a new configuration may remove from the one in force.
+    /// The percentage of the active configuration that a new one may remove.
     pub max_removed: u8,
-    /// Where copies of the configuration are kept, on this host; `None` for nowhere.
+    /// The state directory, which keeps a copy of the configuration; `None` if there is none.
     pub copies: Option<LocalCopies>,
     pub host: Name,
     /// Keeps the event log next to the configuration.
     pub event_log: EventLogWriter,
-    /// The copy of the configuration, if maestro has begun with that.
+    /// The local copy of the configuration, if maestro has started from it.
     pub at_work: Option<Arc<Cluster>>,
 }
 
 impl EtcdSource {
-    /// Follows the configuration.
+    /// Reads the configuration and starts watching it.
     ///
     /// # Errors
-    /// etcd cannot be reached, holds no such cluster, or holds several where none was named; the text says what to do.
+    /// etcd is unreachable, has no such cluster, or has several and none was named. The message includes the fix.
     pub async fn follow(&self) -> anyhow::Result<Source> {
         let (prefix, snapshot) = load(&self.store, self.prefix.clone()).await?;
         let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
         let mut reader = layout::Reader::default();
-        let present = reader.read(&snapshot.tree, None).with_context(|| origin.to_string())?;
+        let current = reader.read(&snapshot.tree, None).with_context(|| origin.to_string())?;
         let (entries, checkpoint_writer) =
             match CheckpointWriter::open(&self.store, &prefix, self.event_log.clone()).await {
                 Ok(opened) => opened,
@@ -78,36 +77,45 @@ impl EtcdSource {
                 Exemptions::default()
             }
         };
-        let (copies, at_work) = (self.copies.as_ref(), self.at_work.clone());
-        let former = in_force::former(&self.store, &prefix, snapshot.revision, copies, at_work.clone()).await;
-        let former = former.unwrap_or_else(|error| {
+        let copies = self.copies.as_ref();
+        let at_work = self.at_work.clone();
+        let last_active = in_force::former(&self.store, &prefix, snapshot.revision, copies, at_work.clone()).await;
+        let last_active = last_active.unwrap_or_else(|error| {
             debug!("cannot read which configuration was active last: {error}");
             at_work.clone()
         });
 
-        let previous = at_work.clone().or_else(|| former.clone());
-        let gate = Gate::new(origin, self.max_removed, former.unwrap_or_else(|| Arc::clone(&present)));
-        let (note, facts) = (checkpoint_writer.configuration_note(), &self.event_log.facts);
+        let previous = at_work.clone().or_else(|| last_active.clone());
+        let guard = RemovalGuard::new(origin, self.max_removed, last_active.unwrap_or_else(|| Arc::clone(&current)));
+        let record = checkpoint_writer.active_config_recorder();
+        let facts = &self.event_log.facts;
         let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), facts.clone(), true);
-        let keeper = in_force::keep(copy, note);
-        let mut follower =
-            Follower { store: self.store.clone(), prefix: prefix.clone(), gate, reader, is_troubled: false, keeper };
+        let recorder = in_force::spawn_recorder(copy, record);
+        let mut follower = ConfigFollower {
+            store: self.store.clone(),
+            prefix: prefix.clone(),
+            guard,
+            reader,
+            is_unusable: false,
+            recorder,
+        };
         let mut watch = self.store.watch(&prefix, Some(snapshot.clone()))?;
-        tokio::spawn(tell_of_space(self.store.clone(), facts.clone()));
+        tokio::spawn(report_full_etcd(self.store.clone(), facts.clone()));
         let (events, configurations) = mpsc::channel(1);
         let exemptions = ExemptionWatcher::of_etcd(exemption_store, exemptions, self.copies.clone(), facts.clone());
         let configurations = exemptions.attach(previous, configurations);
         tokio::spawn(async move {
             let revision = snapshot.revision;
-            let held_back =
-                follower.take(snapshot, present).await.filter(|event| matches!(event, ConfigEvent::NotTaken(_)));
-            let in_force = follower.gate.in_force();
-            // The checkpoint does not know what was made for the configuration at work. The controller does if it sees
-            // that configuration change.
-            let at_work = at_work.filter(|at_work| at_work != in_force);
+            let held_back = follower
+                .on_configuration(snapshot, current)
+                .await
+                .filter(|event| matches!(event, ConfigEvent::NotApplied(_)));
+            let active = follower.guard.active();
+            // The checkpoint does not cover the objects created for the local copy. Sending the copy first lets the
+            // controller see the change from it to the active configuration.
+            let at_work = at_work.filter(|at_work| at_work != active);
             let revision = held_back.is_none().then_some(revision);
-            let configurations =
-                at_work.into_iter().map(|cluster| (cluster, None)).chain([(in_force.clone(), revision)]);
+            let configurations = at_work.into_iter().map(|cluster| (cluster, None)).chain([(active.clone(), revision)]);
             let configurations = configurations.map(|(cluster, revision)| ConfigEvent::Changed { cluster, revision });
             let first = [ConfigEvent::CheckpointRead(entries)];
             for event in first.into_iter().chain(configurations).chain(held_back) {
@@ -115,8 +123,8 @@ impl EtcdSource {
                     return;
                 }
             }
-            while let Some(news) = watch.recv().await {
-                if let Some(event) = follower.hear(news).await
+            while let Some(watch_event) = watch.recv().await {
+                if let Some(event) = follower.on_watch_event(watch_event).await
                     && events.send(event).await.is_err()
                 {
                     return;
@@ -126,13 +134,18 @@ impl EtcdSource {
         Ok(Source { cluster: prefix, configurations, checkpoint_writer })
     }
 
-    /// The copy of the configuration, if an `error` of [`EtcdSource::follow`] is one that passes without a restart: etcd does
-    /// not answer, or the cluster has to be loaded again. Nothing new comes from there, but pauses and drains end in time.
+    /// Returns a source that serves the local copy, if an `error` of [`EtcdSource::follow`] can clear without a
+    /// restart: etcd is unreachable, or the cluster has to be loaded again. The configuration of that source never
+    /// changes, but its drains and pauses still expire.
     pub fn begin_with_copy(&mut self, error: &anyhow::Error) -> Option<Source> {
-        let copies = self.copies.clone().filter(|_| is_outage(error) || needs_load(error))?;
+        if !is_outage(error) && !needs_load(error) {
+            return None;
+        }
+        let copies = self.copies.clone()?;
         let prefix = self.prefix.clone().or_else(|| copies.only_cluster())?;
         let cluster = Arc::new(layout::read(&copies.read(&prefix)?).ok()?);
-        (self.prefix, self.at_work) = (Some(prefix.clone()), Some(Arc::clone(&cluster)));
+        self.prefix = Some(prefix.clone());
+        self.at_work = Some(Arc::clone(&cluster));
         let reason = format!("{error:#}");
         let trouble = if is_outage(error) {
             ConfigEvent::EtcdUnreachable(EtcdUnreachable {
@@ -150,29 +163,29 @@ impl EtcdSource {
         Some(Source { cluster: prefix, configurations, checkpoint_writer: CheckpointWriter::none() })
     }
 
-    /// Follows the configuration as soon as etcd answers. While the copy is at work, nothing that etcd answers ends maestro, but
-    /// the operator is told.
+    /// Retries [`EtcdSource::follow`] until it succeeds. While maestro runs from the local copy, errors are reported to
+    /// the operator and are never fatal.
     ///
     /// # Errors
-    /// Without a copy, those of [`EtcdSource::follow`], but for an etcd that does not answer.
+    /// Without a local copy, any error of [`EtcdSource::follow`] other than an outage of etcd.
     pub async fn follow_in_time(&self) -> anyhow::Result<Source> {
-        let source_facts = SourceFacts(self.event_log.facts.clone());
-        let mut pause = PAUSE;
+        let source_conditions = SourceConditions(self.event_log.facts.clone());
+        let mut delay = RETRY_DELAY;
         loop {
-            sleep(pause).await;
+            sleep(delay).await;
             match (self.follow().await, &self.prefix) {
                 (Ok(source), _) => {
-                    source_facts.etcd_reachable();
+                    source_conditions.etcd_reachable();
                     if self.at_work.is_some() {
-                        source_facts.0.emit(ConfigSourceRestored {});
+                        source_conditions.0.emit(ConfigSourceRestored {});
                     }
                     return Ok(source);
                 }
-                (Err(error), _) if is_outage(&error) => pause = PAUSE,
+                (Err(error), _) if is_outage(&error) => delay = RETRY_DELAY,
                 (Err(error), Some(prefix)) if self.at_work.is_some() => {
-                    pause = LONG_PAUSE;
+                    delay = UNREADABLE_RETRY_DELAY;
                     let unreadable = StoredConfigUnreadable { prefix: prefix.clone(), reason: format!("{error:#}") };
-                    source_facts.unreadable(unreadable.into());
+                    source_conditions.unreadable(unreadable.into());
                 }
                 (Err(error), _) => return Err(error),
             }
@@ -187,42 +200,42 @@ async fn read_all_exemptions(store: &EtcdStore, prefix: &str) -> Result<Exemptio
     Ok(Exemptions { drained, paused })
 }
 
-/// Whether an error of [`EtcdSource::follow`] says that etcd does not answer.
+/// Returns whether an error of [`EtcdSource::follow`] means that etcd is unreachable.
 pub fn is_outage(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(StoreError::Unreachable { .. }))
 }
 
-/// Whether an error of [`EtcdSource::follow`] is over as soon as the cluster is loaded again.
+/// Returns whether loading the cluster again fixes an error of [`EtcdSource::follow`].
 fn needs_load(error: &anyhow::Error) -> bool {
     let is_damaged = matches!(error.downcast_ref(), Some(StoreError::HalfSaved { .. } | StoreError::NotText { .. }));
     is_damaged || error.is::<NoCluster>() || error.is::<LayoutError>()
 }
 
-/// Takes each configuration of etcd, or keeps the one in force.
-struct Follower {
+/// Decides for each configuration in etcd whether it replaces the active one.
+struct ConfigFollower {
     store: EtcdStore,
     prefix: String,
-    gate: Gate,
+    guard: RemovalGuard,
     reader: layout::Reader,
-    /// Whether the operator was last told that the configuration cannot be used.
-    is_troubled: bool,
-    /// Gets the configurations that are in force.
-    keeper: mpsc::UnboundedSender<Snapshot>,
+    /// Whether the configuration was last reported as unusable.
+    is_unusable: bool,
+    /// Receives each configuration that becomes active, and records it for the next run.
+    recorder: mpsc::UnboundedSender<Snapshot>,
 }
 
-impl Follower {
-    async fn hear(&mut self, news: WatchEvent) -> Option<ConfigEvent> {
-        match news {
+impl ConfigFollower {
+    async fn on_watch_event(&mut self, watch_event: WatchEvent) -> Option<ConfigEvent> {
+        match watch_event {
             WatchEvent::Changed { snapshot, sections } => match self.reader.read(&snapshot.tree, sections.as_ref()) {
                 Ok(cluster) => {
-                    let was_troubled = std::mem::take(&mut self.is_troubled);
-                    let over = was_troubled.then(|| self.gate.unchanged());
-                    self.take(snapshot, cluster).await.or(over)
+                    let was_unusable = std::mem::take(&mut self.is_unusable);
+                    let recovery = was_unusable.then(|| self.guard.unchanged());
+                    self.on_configuration(snapshot, cluster).await.or(recovery)
                 }
                 Err(error) => {
-                    self.is_troubled = true;
-                    self.gate.forget_held();
-                    Some(ConfigEvent::not_taken(StoredConfigInvalid {
+                    self.is_unusable = true;
+                    self.guard.forget_held();
+                    Some(ConfigEvent::not_applied(StoredConfigInvalid {
                         prefix: self.prefix.clone(),
                         error: error.to_string(),
                     }))
@@ -232,8 +245,8 @@ impl Follower {
                 Some(ConfigEvent::EtcdUnreachable(EtcdUnreachable { reason, fallback: Fallback::LastRead }))
             }
             WatchEvent::Lost(lost) => {
-                self.is_troubled = true;
-                self.gate.forget_held();
+                self.is_unusable = true;
+                self.guard.forget_held();
                 let reason = match lost {
                     Lost::All => NoCluster::of(&self.prefix, &[]).to_string(),
                     Lost::Part => StoreError::HalfSaved { prefix: self.prefix.clone() }.to_string(),
@@ -244,25 +257,25 @@ impl Follower {
         }
     }
 
-    async fn take(&mut self, snapshot: Snapshot, cluster: Arc<Cluster>) -> Option<ConfigEvent> {
-        if let Some(removal) = self.gate.too_much(&cluster) {
-            let allowed = self.allowed(snapshot.revision).await;
+    async fn on_configuration(&mut self, snapshot: Snapshot, cluster: Arc<Cluster>) -> Option<ConfigEvent> {
+        if let Some(removal) = self.guard.too_much(&cluster) {
+            let allowed = self.confirmed_removal(snapshot.revision).await;
             if allowed.is_none_or(|percent| removal.exceeds(percent)) {
-                return self.gate.hold_back(cluster, removal);
+                return self.guard.hold_back(cluster, removal);
             }
         }
         let revision = snapshot.revision;
-        // Only a maestro that ends can have closed the channel.
-        let _ = self.keeper.send(snapshot);
-        self.gate.let_through(cluster, Some(revision))
+        // The channel is closed only while maestro exits.
+        let _ = self.recorder.send(snapshot);
+        self.guard.activate(cluster, Some(revision))
     }
 
-    /// How many percent the configuration of a revision may remove, if the operator said so.
-    async fn allowed(&self, revision: i64) -> Option<u8> {
+    /// Returns the percentage that the configuration at `revision` may remove, if the operator has specified one.
+    async fn confirmed_removal(&self, revision: i64) -> Option<u8> {
         loop {
             match self.store.max_removed(&self.prefix, revision).await {
                 Ok(allowed) => return allowed,
-                Err(StoreError::Unreachable { .. }) => sleep(PAUSE).await,
+                Err(StoreError::Unreachable { .. }) => sleep(RETRY_DELAY).await,
                 Err(error) => {
                     debug!("cannot read whether the removal has been confirmed: {error}");
                     return None;

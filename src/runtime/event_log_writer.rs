@@ -1,7 +1,7 @@
-//! Keeps the event log in etcd, so that it outlives this maestro and can be read without one.
+//! Stores the event log in etcd, so that it survives a restart and can be read while maestro is stopped.
 //!
-//! Each event has a key of its own, so that a new one costs little. The keys are numbered and used again, so that
-//! there are never more than a maestro remembers. Each of several instances has its own.
+//! Each event has its own key, so adding one is cheap. The keys are numbered and reused, so etcd never holds more
+//! events than maestro keeps in memory. Each instance has its own set of keys.
 
 use std::time::Duration;
 
@@ -12,47 +12,51 @@ use super::source::cluster_name;
 use crate::facts::{Facts, LoggedEvent};
 use crate::store::{EtcdStore, State, StateChanges, StateKey, StateKind, StateStore, StoreError};
 
-/// The longest text of an event in etcd. A longer one is kept without names, which cannot be folded then.
-const TEXT_SIZE_BYTES: usize = 32 << 10;
+/// The maximum size of an event in etcd. A larger event, whose names do not fold into a hostlist, is stored without
+/// names.
+const MAX_EVENT_BYTES: usize = 32 << 10;
 
-/// How long etcd may take to tell what other instances have noted.
-const RENEWING: Duration = Duration::from_secs(1);
+/// The timeout for reading the events of other instances.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The event log of one instance, and where it is kept.
+/// Moves the event log of one instance to and from etcd.
 #[derive(Debug, Clone)]
 pub struct EventLogWriter {
-    /// The table that the events come from.
+    /// The source of the events.
     pub(super) facts: Facts,
     instance: String,
 }
 
 impl EventLogWriter {
-    /// The event log of the member `me`, or of the one maestro that manages the cluster alone.
+    /// Creates the writer for the member `me`, or for an instance without peers if `me` is `None`.
     pub fn of(facts: Facts, me: Option<&str>) -> EventLogWriter {
         EventLogWriter { facts, instance: me.unwrap_or("alone").to_owned() }
     }
 
-    /// Reads what other instances have noted.
-    pub(super) async fn renew(&self, state: &mut StateStore) {
-        let is_others = |(key, event): (StateKey, LoggedEvent)| (key.name != self.instance).then_some(event);
-        let read = timeout(RENEWING, state.read(StateKind::EventLog)).await.ok().and_then(Result::ok);
-        let told = timeout(RENEWING, state.read(StateKind::Told)).await.ok().and_then(Result::ok);
-        told.into_iter().flat_map(|told| told.entries.into_values()).for_each(|text| self.facts.recall_told(text));
-        self.facts.take_others(read.map(|read| understood(read).filter_map(is_others).collect()));
+    /// Reads the events of the other instances, and the notification state.
+    pub(super) async fn refresh_peer_events(&self, state: &mut StateStore) {
+        let of_peer = |(key, event): (StateKey, LoggedEvent)| (key.name != self.instance).then_some(event);
+        let read = timeout(READ_TIMEOUT, state.read(StateKind::EventLog)).await.ok().and_then(Result::ok);
+        let notifications = timeout(READ_TIMEOUT, state.read(StateKind::Told)).await.ok().and_then(Result::ok);
+        notifications
+            .into_iter()
+            .flat_map(|state| state.entries.into_values())
+            .for_each(|text| self.facts.load_notification_state(text));
+        self.facts.set_peer_events(read.map(|read| parse_events(read).filter_map(of_peer).collect()));
     }
 
-    /// Takes in what happened before this maestro began.
-    pub(super) async fn recall(&self, state: &mut StateStore) -> Result<(), StoreError> {
-        let own = understood(state.read(StateKind::EventLog).await?).filter(|(key, _)| key.name == self.instance);
-        self.facts.recall(own.filter_map(|(key, event)| Some((key.part?, event))).collect());
+    /// Loads the events that are stored under the name of this instance.
+    pub(super) async fn load(&self, state: &mut StateStore) -> Result<(), StoreError> {
+        let own = parse_events(state.read(StateKind::EventLog).await?).filter(|(key, _)| key.name == self.instance);
+        self.facts.load_events(own.filter_map(|(key, event)| Some((key.part?, event))).collect());
         Ok(())
     }
 
-    /// Adds what has happened since the last call.
-    pub(super) fn add_to(&self, changes: &mut StateChanges) {
-        changes.extend(told(&self.facts));
+    /// Adds the unwritten events and notification state to `changes`.
+    pub(super) fn add_unwritten(&self, changes: &mut StateChanges) {
+        changes.extend(take_notification_entry(&self.facts));
         for (number, event) in self.facts.take_unwritten() {
-            let text = serde_json::to_string(&event).ok().filter(|text| text.len() <= TEXT_SIZE_BYTES);
+            let text = serde_json::to_string(&event).ok().filter(|text| text.len() <= MAX_EVENT_BYTES);
             let short = || {
                 let LoggedEvent { at_ms, code, is_warning, is_resolved, text, group, .. } = event;
                 let short = LoggedEvent { at_ms, code, is_resolved, group, ..LoggedEvent::told(is_warning, text) };
@@ -63,33 +67,32 @@ impl EventLogWriter {
         }
     }
 
-    /// Takes back what could not be written.
-    pub(super) fn take_back(&self, changes: &mut StateChanges) {
+    /// Removes the events from `changes` after a failed write, and marks them as unwritten.
+    pub(super) fn mark_unwritten(&self, changes: &mut StateChanges) {
         let own = changes.extract_if(.., |key, _| key.kind == StateKind::EventLog);
-        self.facts.not_written(&own.filter_map(|(key, _)| key.part).collect());
+        self.facts.mark_unwritten(&own.filter_map(|(key, _)| key.part).collect());
     }
 }
 
-/// The calls that people have had, if they are to be written.
-pub(super) fn told(facts: &Facts) -> Option<(StateKey, Option<String>)> {
+/// Returns the entry for the notification state, if that state has changed since the last call.
+pub(super) fn take_notification_entry(facts: &Facts) -> Option<(StateKey, Option<String>)> {
     let key = StateKey { kind: StateKind::Told, name: "people".to_owned(), part: None };
-    Some((key, Some(facts.take_told()?)))
+    Some((key, Some(facts.take_unwritten_notification_state()?)))
 }
 
-/// Reads from etcd what has happened in a cluster, the oldest first, as all instances of maestro have noted it. Without
-/// a `prefix`, it is the only cluster there.
+/// Reads the events of all instances from etcd, oldest first. Without a `prefix`, uses the only cluster in etcd.
 ///
 /// # Errors
-/// etcd cannot be read, or holds several clusters where none was named; the text says what to do.
+/// etcd cannot be read, or has several clusters and none was named. The message includes the fix.
 pub async fn read_event_log(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<Vec<LoggedEvent>> {
     let prefix = cluster_name(store, prefix).await?;
     let state = store.state(&prefix)?.read(StateKind::EventLog).await?;
-    let mut events: Vec<LoggedEvent> = understood(state).map(|(_, event)| event).collect();
+    let mut events: Vec<LoggedEvent> = parse_events(state).map(|(_, event)| event).collect();
     events.sort_by_key(|event| event.at_ms);
     Ok(events)
 }
 
-fn understood(state: State) -> impl Iterator<Item = (StateKey, LoggedEvent)> {
+fn parse_events(state: State) -> impl Iterator<Item = (StateKey, LoggedEvent)> {
     state.entries.into_iter().filter_map(|(key, text)| match serde_json::from_str(&text) {
         Ok(event) => Some((key, event)),
         Err(error) => {

@@ -48,7 +48,7 @@ pub enum ExemptionStore {
     },
 }
 
-/// What [`ExemptionStore::update`] is to write.
+/// The changes for [`ExemptionStore::update`] to write.
 #[derive(Debug, Default)]
 pub struct Update {
     pub changes: ExemptionChanges,
@@ -59,7 +59,7 @@ pub struct Update {
 }
 
 impl ExemptionStore {
-    /// All drains or all pauses, including expired ones.
+    /// Returns all drains or all pauses, including expired ones.
     ///
     /// # Errors
     /// [`StoreError`] or [`UnreadableFile`](crate::store::UnreadableFile).
@@ -73,11 +73,12 @@ impl ExemptionStore {
         }
     }
 
-    /// Writes what `decide` makes of the stored entries, provided that no other process changes them in between.
-    /// After a conflict, `decide` is called again with the newer entries.
+    /// Writes the changes that `decide` derives from the stored entries, provided that no other process changes those
+    /// entries in between. After a conflict, `decide` is called again with the newer entries.
     ///
     /// # Errors
-    /// The error of `decide`, [`UnreadableFile`](crate::store::UnreadableFile), or etcd or the state directory rejects the write.
+    /// The error of `decide`, [`UnreadableFile`](crate::store::UnreadableFile), or etcd or the state directory rejects
+    /// the write.
     pub async fn update(
         &self,
         kind: StateKind,
@@ -156,7 +157,7 @@ async fn prune_history(state: &mut StateStore) -> Result<(), StoreError> {
     state.write(&oldest, None).await
 }
 
-/// The commands in the history of a cluster, oldest first.
+/// Returns the commands in the history of a cluster, oldest first.
 ///
 /// # Errors
 /// etcd cannot be read.

@@ -47,7 +47,7 @@ pub(super) struct ExemptionWatcher {
     cluster: Option<Arc<Cluster>>,
     /// The renames that the store does not reflect yet.
     renames: Renames,
-    /// What the controller has received.
+    /// The entries that were last sent to the controller.
     sent: Option<Exemptions>,
 }
 
@@ -136,11 +136,14 @@ impl ExemptionWatcher {
         }
     }
 
-    /// The entries that are in effect now, under the current names of their daemons.
+    /// Returns the entries that are in effect now, under the current names of their daemons.
     fn current(&self) -> Exemptions {
         let now_ms = now_ms();
         let Exemptions { drained, paused } = &self.stored;
-        Exemptions { drained: tidied(drained, &self.renames, now_ms), paused: tidied(paused, &self.renames, now_ms) }
+        Exemptions {
+            drained: effective(drained, &self.renames, now_ms),
+            paused: effective(paused, &self.renames, now_ms),
+        }
     }
 
     async fn send(
@@ -230,8 +233,8 @@ fn names_outside(exemptions: &Exemptions, cluster: &Cluster) -> NameSet {
     names.filter(|name| **name != *EVERY_DAEMON && !cluster.daemons.contains_key(*name)).cloned().collect()
 }
 
-/// The entries without those that have expired, under the new names of renamed daemons.
-fn tidied(entries: &ExemptionMap, renames: &Renames, now_ms: u64) -> ExemptionMap {
+/// Returns the unexpired entries, under the new names of renamed daemons.
+fn effective(entries: &ExemptionMap, renames: &Renames, now_ms: u64) -> ExemptionMap {
     let lasting = entries.iter().filter(|(_, exemption)| !exemption.is_over(now_ms));
     lasting.map(|(name, exemption)| (renames.get(name).unwrap_or(name).clone(), exemption.clone())).collect()
 }
@@ -240,10 +243,10 @@ fn tidied(entries: &ExemptionMap, renames: &Renames, now_ms: u64) -> ExemptionMa
 async fn clean_up(store: ExemptionStore, renames: Renames) {
     for kind in KINDS {
         let decide = |stored: &ExemptionMap| {
-            let wanted = tidied(stored, &renames, now_ms());
-            let removed = stored.keys().filter(|name| !wanted.contains_key(*name)).map(|name| (name.clone(), None));
+            let desired = effective(stored, &renames, now_ms());
+            let removed = stored.keys().filter(|name| !desired.contains_key(*name)).map(|name| (name.clone(), None));
             let mut changes: ExemptionChanges = removed.collect();
-            let moved = wanted.into_iter().filter(|(name, exemption)| stored.get(name) != Some(exemption));
+            let moved = desired.into_iter().filter(|(name, exemption)| stored.get(name) != Some(exemption));
             changes.extend(moved.map(|(name, exemption)| (name, Some(exemption))));
             Ok(Update { changes, ..Update::default() })
         };
@@ -280,7 +283,8 @@ fn readings(store: &ExemptionStore) -> mpsc::Receiver<Reading> {
 async fn poll_files(copies: LocalCopies, cluster: String, sender: mpsc::Sender<Reading>) {
     loop {
         sleep(POLL_INTERVAL).await;
-        let (copies, cluster) = (copies.clone(), cluster.clone());
+        let copies = copies.clone();
+        let cluster = cluster.clone();
         let Ok(readings) = spawn_blocking(move || read_files(&copies, &cluster)).await else { return };
         for reading in readings {
             if sender.send(reading).await.is_err() {

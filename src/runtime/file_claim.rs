@@ -1,4 +1,5 @@
-//! Keeps two maestros of one host from working on one file, where no etcd tells them of each other.
+//! Prevents two maestro processes on one host from managing the same configuration file. Without etcd, they have no
+//! other way to detect each other.
 
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -12,10 +13,11 @@ use tokio::time::sleep;
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::instances::{FileClaimFailed, FileInUse};
 
-/// The pause between two looks whether the other maestro has ended.
-const PAUSE: Duration = Duration::from_millis(500);
+/// The delay between two attempts to claim a file.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// A name that one process of this host can have, whoever runs it, and that is free as soon as the process ends.
+/// An exclusive claim on a file, held as an abstract Unix socket. The claim applies to all users of the host, and the
+/// kernel releases it when the process exits.
 #[derive(Debug)]
 pub struct FileClaim {
     _listener: UnixListener,
@@ -25,7 +27,7 @@ impl FileClaim {
     /// Claims a file.
     ///
     /// # Errors
-    /// The event that says why not, usually because another maestro has the file.
+    /// An event that describes the failure. Usually another process has claimed the file.
     pub fn on(path: &Path) -> Result<FileClaim, Box<ClusterEvent>> {
         let failed =
             |error: io::Error| Box::new(FileClaimFailed { path: path.to_owned(), error: error.to_string() }.into());
@@ -47,7 +49,7 @@ impl FileClaim {
         loop {
             match FileClaim::on(path) {
                 Ok(claim) => return claim,
-                Err(_) => sleep(PAUSE).await,
+                Err(_) => sleep(RETRY_DELAY).await,
             }
         }
     }

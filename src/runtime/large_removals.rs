@@ -1,5 +1,5 @@
-//! Holds back a new configuration that removes much of the cluster: most often a file was cut off or mistyped. The
-//! configuration in force stays until the operator has said that the new one is meant.
+//! Holds back a new configuration that removes much of the cluster, which usually means a truncated file or a typo. The
+//! active configuration stays in use until the operator confirms the new one.
 
 use std::sync::Arc;
 
@@ -7,63 +7,64 @@ use super::ConfigEvent;
 use crate::cluster::{Cluster, Removal};
 use crate::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
 
-/// Decides whether a new configuration takes the place of the one in force.
+/// Decides whether a new configuration replaces the active one.
 #[derive(Debug)]
-pub(super) struct Gate {
+pub(super) struct RemovalGuard {
     origin: ConfigOrigin,
-    /// How many percent a new configuration may remove.
+    /// The percentage of the cluster that a new configuration may remove.
     max_removed: u8,
-    in_force: Arc<Cluster>,
-    /// The configuration that the operator was told is held back.
+    active: Arc<Cluster>,
+    /// The configuration that has been reported as held back.
     held: Option<Arc<Cluster>>,
 }
 
-impl Gate {
-    pub(super) fn new(origin: ConfigOrigin, max_removed: u8, in_force: Arc<Cluster>) -> Gate {
-        Gate { origin, max_removed, in_force, held: None }
+impl RemovalGuard {
+    pub(super) fn new(origin: ConfigOrigin, max_removed: u8, active: Arc<Cluster>) -> RemovalGuard {
+        RemovalGuard { origin, max_removed, active, held: None }
     }
 
-    pub(super) fn in_force(&self) -> &Arc<Cluster> {
-        &self.in_force
+    pub(super) fn active(&self) -> &Arc<Cluster> {
+        &self.active
     }
 
-    /// Whether the operator was told that this configuration is held back.
-    pub(super) fn holds(&self, new: &Arc<Cluster>) -> bool {
+    /// Returns whether this configuration has been reported as held back.
+    pub(super) fn is_held(&self, new: &Arc<Cluster>) -> bool {
         self.held.as_ref() == Some(new)
     }
 
-    /// The operator has been told that the source has something else, which is of no use. If it has the held
-    /// configuration again, that is news.
+    /// Forgets the held configuration after the source was reported as unusable, so that it is reported again if it
+    /// returns.
     pub(super) fn forget_held(&mut self) {
         self.held = None;
     }
 
-    /// The removal that a new configuration means for the one in force, if that is too much.
+    /// Returns what a new configuration removes from the active one, if that exceeds the limit.
     pub(super) fn too_much(&self, new: &Cluster) -> Option<Removal> {
-        Some(Removal::between(&self.in_force, new)).filter(|removal| removal.exceeds(self.max_removed))
+        Some(Removal::between(&self.active, new)).filter(|removal| removal.exceeds(self.max_removed))
     }
 
-    /// Puts a new configuration in force. Returns the news, if it is any.
-    pub(super) fn let_through(&mut self, new: Arc<Cluster>, revision: Option<i64>) -> Option<ConfigEvent> {
+    /// Activates a new configuration. Returns an event if it differs from the active one, or if another one was held
+    /// back.
+    pub(super) fn activate(&mut self, new: Arc<Cluster>, revision: Option<i64>) -> Option<ConfigEvent> {
         let held = self.held.take();
-        if new == self.in_force {
+        if new == self.active {
             return held.map(|_| self.unchanged());
         }
-        self.in_force = Arc::clone(&new);
+        self.active = Arc::clone(&new);
         Some(ConfigEvent::Changed { cluster: new, revision })
     }
 
     /// Returns the event for a source that has the active configuration.
     pub(super) fn unchanged(&self) -> ConfigEvent {
-        ConfigEvent::AsBefore(self.origin.clone())
+        ConfigEvent::Unchanged(self.origin.clone())
     }
 
     /// Keeps the active configuration. Returns the event for operators, once for each new configuration.
     pub(super) fn hold_back(&mut self, new: Arc<Cluster>, removal: Removal) -> Option<ConfigEvent> {
-        if self.holds(&new) {
+        if self.is_held(&new) {
             return None;
         }
         self.held = Some(new);
-        Some(ConfigEvent::not_taken(ConfigHeldBack { origin: self.origin.clone(), removal, pid: std::process::id() }))
+        Some(ConfigEvent::not_applied(ConfigHeldBack { origin: self.origin.clone(), removal, pid: std::process::id() }))
     }
 }

@@ -43,8 +43,8 @@ fn path_of(name: &str) -> PathBuf {
     PathBuf::from(name.replace("%2F", "/").replace("%25", "%"))
 }
 
-/// The name of the files of the cluster's most recent run, unless that run used `name` or is still going on. maestro
-/// writes the copy of the configuration at every start, so the time of the copy orders the runs.
+/// Returns the file name of the cluster's most recent run, unless that run used `name` or is still running. maestro
+/// writes the copy of the configuration at every start, so the modification times of the copies order the runs.
 fn previous_run(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster) -> Option<String> {
     let written = |name: &str| fs::metadata(copies.path_of(name)).and_then(|metadata| metadata.modified()).ok();
     let is_same_cluster = |other: &String| {

@@ -1,4 +1,4 @@
-//! The limit of open files, and what the operator is told if it leaves no room for all connections.
+//! Raises the limit on open files, and reports when the limit prevents connections to daemons.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,32 +10,31 @@ use crate::facts::Facts;
 use crate::facts::catalog::host::ConnectionLimitReached;
 use crate::notation::Name;
 
-/// How many open files are kept for all that is no connection to a daemon: etcd, the status page, calls to munged,
-/// files.
+/// The file descriptors reserved for everything except daemon connections: etcd, the HTTP server, munged and files.
 pub(super) const RESERVE: usize = 128;
-/// The limit that is assumed if the system does not tell its own.
-const USUAL_LIMIT: usize = 1024;
-/// How often the number of waiting agents is looked at.
-const LOOK_PAUSE: Duration = Duration::from_secs(1);
-/// How many looks in a row have to see no waiting agent before the shortage is over. Samplers that come and go would
-/// otherwise begin and end it again and again.
-const LOOKS_WITHOUT: u32 = 60;
+/// The limit to assume if `getrlimit` fails.
+const DEFAULT_LIMIT: usize = 1024;
+/// How often the number of waiting agents is polled.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of consecutive polls without a waiting agent that ends a shortage. With fewer, flapping samplers would
+/// make the condition flap too.
+const POLLS_TO_CLEAR: u32 = 60;
 
-/// Raises the limit of open files as far as this process may, and returns it.
+/// Raises the soft limit on open files to the hard limit if possible, and returns the resulting limit.
 pub(super) fn raise_limit() -> usize {
-    let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else { return USUAL_LIMIT };
+    let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else { return DEFAULT_LIMIT };
     let is_raised = soft < hard && setrlimit(Resource::RLIMIT_NOFILE, hard, hard).is_ok();
     usize::try_from(if is_raised { hard } else { soft }).unwrap_or(usize::MAX)
 }
 
-/// Tells the operator when daemons are not connected because this `host` has no room, and when that is over. Never
-/// ends.
-pub(super) async fn tell_of_shortages(limiter: Arc<ConnectionLimiter>, limit: usize, host: Name, facts: Facts) {
+/// Raises a condition while daemons stay unconnected because this `host` has reached its connection limit. Never
+/// returns.
+pub(super) async fn report_shortages(limiter: Arc<ConnectionLimiter>, limit: usize, host: Name, facts: Facts) {
     let mut shortage = Shortage::default();
     loop {
-        tokio::time::sleep(LOOK_PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let waiting = limiter.waiting_agents();
-        match shortage.look(waiting > 0) {
+        match shortage.record(waiting > 0) {
             Some(true) => {
                 let error = limiter.shortage().map(|error| error.to_string());
                 facts.raise(ConnectionLimitReached { host: host.clone(), waiting, open_file_limit: limit, error });
@@ -46,21 +45,21 @@ pub(super) async fn tell_of_shortages(limiter: Arc<ConnectionLimiter>, limit: us
     }
 }
 
-/// Decides whether there is a shortage.
+/// Debounces the polls of waiting agents.
 #[derive(Debug, Default)]
 struct Shortage {
-    /// How many looks in a row were like the last one: with waiting agents, or without.
-    looks: u32,
+    /// The number of consecutive polls with the same result as the latest one.
+    polls: u32,
     is_short: bool,
 }
 
 impl Shortage {
-    /// Takes note of whether agents wait. Returns whether there is a shortage, if that is sure. A single look with
-    /// waiting agents tells nothing yet: they may be about to connect.
-    fn look(&mut self, is_short: bool) -> Option<bool> {
-        self.looks = if is_short == self.is_short { self.looks.saturating_add(1) } else { 1 };
+    /// Records whether agents are waiting. Returns whether there is a shortage, or `None` if that is still uncertain.
+    /// One poll with waiting agents is not enough, because they may be about to connect.
+    fn record(&mut self, is_short: bool) -> Option<bool> {
+        self.polls = if is_short == self.is_short { self.polls.saturating_add(1) } else { 1 };
         self.is_short = is_short;
-        (self.looks >= if is_short { 2 } else { LOOKS_WITHOUT }).then_some(is_short)
+        (self.polls >= if is_short { 2 } else { POLLS_TO_CLEAR }).then_some(is_short)
     }
 }
 
@@ -69,15 +68,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shortage_is_sure_after_two_looks_and_over_after_many() {
+    fn shortage_starts_after_two_polls_and_clears_after_many() {
         let mut shortage = Shortage::default();
-        let mut sure = |is_short: bool, looks: u32| (0..looks).filter_map(|_| shortage.look(is_short)).next();
-        assert_eq!(sure(true, 1), None);
-        assert_eq!(sure(false, 1), None);
-        assert_eq!(sure(true, 2), Some(true));
-        // A sampler that is down and tries to connect again and again leaves its place to another for a moment.
-        assert_eq!(sure(false, 5), None);
-        assert_eq!(sure(true, 2), Some(true));
-        assert_eq!(sure(false, LOOKS_WITHOUT), Some(false));
+        let mut poll = |is_short: bool, polls: u32| (0..polls).filter_map(|_| shortage.record(is_short)).next();
+        assert_eq!(poll(true, 1), None);
+        assert_eq!(poll(false, 1), None);
+        assert_eq!(poll(true, 2), Some(true));
+        // A sampler that is down keeps reconnecting, and briefly frees its slot between attempts.
+        assert_eq!(poll(false, 5), None);
+        assert_eq!(poll(true, 2), Some(true));
+        assert_eq!(poll(false, POLLS_TO_CLEAR), Some(false));
     }
 }

@@ -1,4 +1,4 @@
-//! Connects the coordinator, which decides what this instance does among its peers, with etcd.
+//! Connects the [`Coordinator`], which decides the role of this instance among its peers, to etcd.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::checkpoint_writer::{Footing, Reader};
+use super::checkpoint_writer::{CheckpointReader, WriteFence};
 use super::task::{Task, result_of};
 use crate::agent::LeaseCheck;
 use crate::controller::{CheckpointEntries, Event, SourceView};
@@ -22,30 +22,30 @@ use crate::status::Maestro;
 use crate::store::{Absence, EtcdStore, Membership, Presence, Publication, StoreError, Topic};
 
 /// How long an attempt to reach a daemon may take.
-const TRY_DEADLINE: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The longest text about a sampler that is published, because etcd refuses a request of more than 1.5 MiB. If the text
-/// is longer, the sampler's sets are published as a whole, not one by one.
-const TEXT_SIZE_BYTES: usize = 1 << 20;
+/// The maximum size of a published sampler report. etcd rejects requests above 1.5 MiB. A larger report describes the
+/// metric sets only in total, not individually.
+const MAX_REPORT_BYTES: usize = 1 << 20;
 
-/// The place of this instance among several.
+/// The membership of this instance in a group of instances.
 #[derive(Debug)]
 pub struct Peers {
     pub(super) coordinator: Coordinator,
     membership: Membership,
     presence: watch::Receiver<Presence>,
-    /// Reads what other instances have written of their daemons.
-    checkpoint: Reader,
-    looking_up: Task<CheckpointEntries>,
-    /// Tries to reach one of the daemons that other instances have because this instance reached none.
-    trying: Task<bool>,
+    /// Reads the checkpoint of daemons that this instance takes over.
+    checkpoint: CheckpointReader,
+    checkpoint_read: Task<CheckpointEntries>,
+    /// Probes one of the daemons that other instances took over because this instance could reach none.
+    probe: Task<bool>,
 }
 
 impl Peers {
-    /// Takes the place of the `coordinator`'s member for the cluster `prefix`, with leases of the length `lease`.
+    /// Joins the cluster `prefix` as the `coordinator`'s member, with a lease of the duration `lease`.
     ///
     /// # Errors
-    /// `prefix` is no valid prefix.
+    /// `prefix` is invalid.
     pub fn join(
         store: &EtcdStore,
         prefix: &str,
@@ -57,21 +57,22 @@ impl Peers {
             coordinator,
             presence: membership.live.presence(),
             membership,
-            checkpoint: Reader::new(store, prefix),
-            looking_up: Task::default(),
-            trying: Task::default(),
+            checkpoint: CheckpointReader::new(store, prefix),
+            checkpoint_read: Task::default(),
+            probe: Task::default(),
         })
     }
 
-    /// Whether this instance leads, as far as it knows.
-    pub(super) fn leads(&self) -> bool {
+    /// Returns whether this instance considers itself the leader.
+    pub(super) fn is_leader(&self) -> bool {
         let (me, maestros) = self.maestros();
         maestros.iter().any(|maestro| maestro.name == me && maestro.leads)
     }
 
-    /// The lease check for what the controller decides now.
+    /// Returns a check that passes while the current lease is valid, for the commands that the controller issues now.
     pub(super) fn lease_check(&self) -> LeaseCheck {
-        let (presence, decided_in) = (self.presence.clone(), self.coordinator.since_revision());
+        let presence = self.presence.clone();
+        let decided_in = self.coordinator.since_revision();
         LeaseCheck::new(Arc::new(move || {
             let presence = presence.borrow();
             presence.is_valid()
@@ -79,12 +80,12 @@ impl Peers {
         }))
     }
 
-    /// This instance may write as long as it has been alive without interruption since the controller was last told its
-    /// daemons, and not before the first time.
-    pub(super) fn footing(&self) -> Footing {
+    /// Returns the permission to write the checkpoint. Writes require that this instance has held its lease without
+    /// interruption since the controller last received its shard, and are blocked before the first shard.
+    pub(super) fn write_fence(&self) -> WriteFence {
         match self.coordinator.since_revision() {
-            0 => Footing::Nothing,
-            since_revision => Footing::Life(self.membership.live.fencing_token(since_revision)),
+            0 => WriteFence::Blocked,
+            since_revision => WriteFence::Token(self.membership.live.fencing_token(since_revision)),
         }
     }
 
@@ -98,73 +99,74 @@ impl Peers {
         tokio::select! {
             Ok(()) = self.presence.changed() => {}
             () = result_of(valid_until.map(|time| sleep(time.from_now()))) => {}
-            is_reached = self.trying.result() => self.coordinator.tried(is_reached),
-            entries = self.looking_up.result() => events.extend(self.coordinator.recall(entries)),
-            Some(publication) = self.membership.next_publication() => events.extend(self.hear(publication)),
+            is_reached = self.probe.result() => self.coordinator.tried(is_reached),
+            entries = self.checkpoint_read.result() => events.extend(self.coordinator.recall(entries)),
+            Some(publication) = self.membership.next_publication() => events.extend(self.on_publication(publication)),
         }
-        events.extend(self.review());
+        events.extend(self.poll());
         events
     }
 
-    /// The events that the controller has to take before any other. They are asked for before each decision, because
-    /// time may have passed unseen.
-    pub(super) fn review(&mut self) -> Vec<Event> {
+    /// Returns the events that the controller must handle before any other. Call this before each decision, because the
+    /// lease may have expired in the meantime.
+    pub(super) fn poll(&mut self) -> Vec<Event> {
         let Steps { events, statement, arrivals } = self.coordinator.review(&self.liveness());
         if let Some(statement) = statement {
-            self.membership.publish(self.coordinator.since_revision(), Topic::Itself, written(&statement));
+            self.membership.publish(self.coordinator.since_revision(), Topic::Itself, encode(&statement));
         }
         if let Some(daemons) = arrivals {
-            self.looking_up = Task::start(self.checkpoint.clone().look_up(move |daemon| daemons.contains(daemon)));
+            self.checkpoint_read =
+                Task::start(self.checkpoint.clone().read_daemons(move |daemon| daemons.contains(daemon)));
         }
         let to_try = self.coordinator.to_try();
         if to_try.is_empty() {
-            self.trying = Task::default();
-        } else if !self.trying.is_running() {
-            self.trying = Task::start(try_one(to_try));
+            self.probe = Task::default();
+        } else if !self.probe.is_running() {
+            self.probe = Task::start(probe_one(to_try));
         }
         events
     }
 
     /// Publishes the view of a sampler, for the other instances.
     pub(super) fn publish(&mut self, daemon: Name, source: Option<SourceView>) {
-        let mut value = source.as_ref().and_then(written);
-        if value.as_ref().is_some_and(|value| value.to_string().len() > TEXT_SIZE_BYTES)
+        let mut value = source.as_ref().and_then(encode);
+        if value.as_ref().is_some_and(|value| value.to_string().len() > MAX_REPORT_BYTES)
             && let Some(mut source) = source
         {
             ClusterEvent::from(SamplerReportTooLarge { sampler: daemon.clone() }).log();
             source.sets.iter_mut().for_each(|sets| sets.each.clear());
-            value = written(&source);
+            value = encode(&source);
         }
         self.membership.publish(self.coordinator.since_revision(), Topic::Sampler(daemon), value);
     }
 
-    /// The name of this instance, and what operators are told of all.
+    /// Returns the name of this instance, and the status of all instances.
     pub(super) fn maestros(&self) -> (Name, Vec<Maestro>) {
         self.coordinator.maestros(&self.liveness())
     }
 
-    /// The other members that are alive, and where they listen.
+    /// Returns the other live members with their listen addresses.
     pub(super) fn others(&self) -> Vec<(Name, Option<String>)> {
         let (me, _) = self.maestros();
         let live = self.liveness().live.into_iter().filter(|member| member.name != me);
         live.map(|member| (member.name, member.address)).collect()
     }
 
-    /// Gives up the place of this instance, so that the other instances know at once.
+    /// Releases the lease, so that the other instances can take over immediately.
     pub(super) async fn leave(mut self) {
         self.membership.live.release().await;
     }
 
-    fn hear(&mut self, publication: Publication) -> Option<Event> {
+    fn on_publication(&mut self, publication: Publication) -> Option<Event> {
         let Publication { member, topic, value } = publication;
         match topic {
             Topic::Itself => {
-                let statement = value.and_then(|value| read::<Statement>(value, &member));
+                let statement = value.and_then(|value| decode::<Statement>(value, &member));
                 self.coordinator.hear(&member, statement);
                 None
             }
             Topic::Sampler(daemon) => {
-                let source = value.and_then(|value| read(value, &member));
+                let source = value.and_then(|value| decode(value, &member));
                 self.coordinator.hear_of_sampler(daemon, source)
             }
         }
@@ -183,21 +185,21 @@ impl Peers {
     }
 }
 
-/// Waits a moment, and says whether one of these hosts and ports can be reached then.
-async fn try_one(targets: Vec<(String, u16)>) -> bool {
+/// Waits for [`TRY_INTERVAL`], and returns whether a randomly chosen target accepts a TCP connection.
+async fn probe_one(targets: Vec<(String, u16)>) -> bool {
     sleep(TRY_INTERVAL).await;
     let Some((host, port)) = targets.choose(&mut rand::rng()).cloned() else { return false };
-    matches!(timeout(TRY_DEADLINE, TcpStream::connect((host, port))).await, Ok(Ok(_)))
+    matches!(timeout(PROBE_TIMEOUT, TcpStream::connect((host, port))).await, Ok(Ok(_)))
 }
 
-fn written(value: &impl Serialize) -> Option<serde_json::Value> {
+fn encode(value: &impl Serialize) -> Option<serde_json::Value> {
     let log = |error: &serde_json::Error| ClusterEvent::from(ReportNotEncoded { error: error.to_string() }).log();
     serde_json::to_value(value).inspect_err(log).ok()
 }
 
-fn read<T: DeserializeOwned>(value: serde_json::Value, member: &Name) -> Option<T> {
-    let told = |error: &serde_json::Error| {
+fn decode<T: DeserializeOwned>(value: serde_json::Value, member: &Name) -> Option<T> {
+    let log = |error: &serde_json::Error| {
         ClusterEvent::from(ReportUnreadable { instance: member.clone(), error: error.to_string() }).log();
     };
-    serde_json::from_value(value).inspect_err(told).ok()
+    serde_json::from_value(value).inspect_err(log).ok()
 }

@@ -1,4 +1,4 @@
-//! Connects the claim of a maestro that works alone with etcd, so that two of them do not fight over one cluster.
+//! Connects the [`Claim`] of an instance without peers to etcd, so that two such instances never manage one cluster.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,49 +6,49 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::checkpoint_writer::{Footing, Reader};
+use super::checkpoint_writer::{CheckpointReader, WriteFence};
 use super::task::Task;
 use crate::controller::{CheckpointEntries, Event, Shard};
 use crate::facts::Facts;
 use crate::peers::{Claim, Standing};
 use crate::store::{Absence, EtcdStore, LiveKey, Presence, StoreError};
 
-/// How long a start waits for etcd to say whether another maestro manages the cluster.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long the start waits for etcd to report whether another instance manages the cluster.
+const START_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The claim of this maestro on its cluster.
+/// The claim of an instance without peers on its cluster.
 #[derive(Debug)]
 pub struct SingleMaestro {
     pub(super) claim: Claim,
     key: LiveKey,
     presence: watch::Receiver<Presence>,
-    /// When it begins without an answer of etcd.
-    begins_at: Instant,
-    /// Reads what the maestro before has noted, when this one takes over.
-    checkpoint: Reader,
-    looking_up: Task<CheckpointEntries>,
+    /// When this instance starts managing the cluster even if etcd has not responded.
+    start_deadline: Instant,
+    /// Reads the checkpoint of the previous instance during a takeover.
+    checkpoint: CheckpointReader,
+    checkpoint_read: Task<CheckpointEntries>,
 }
 
 impl SingleMaestro {
-    /// Claims the cluster `prefix`, with leases of the length `lease`.
+    /// Claims the cluster `prefix`, with a lease of the duration `lease`.
     ///
     /// # Errors
-    /// `prefix` is no valid prefix.
+    /// `prefix` is invalid.
     pub fn claim(store: &EtcdStore, prefix: &str, lease: Duration, facts: &Facts) -> Result<SingleMaestro, StoreError> {
         let key = store.claim(prefix, lease)?;
         Ok(SingleMaestro {
             claim: Claim::on(prefix, facts.clone()),
             presence: key.presence(),
             key,
-            begins_at: Instant::now() + PATIENCE,
-            checkpoint: Reader::new(store, prefix),
-            looking_up: Task::default(),
+            start_deadline: Instant::now() + START_TIMEOUT,
+            checkpoint: CheckpointReader::new(store, prefix),
+            checkpoint_read: Task::default(),
         })
     }
 
-    /// The event that the controller has to take before any other. Until etcd has answered, daemons are connected to and
-    /// observed, so that nothing is late when it has.
-    pub(super) fn first(&mut self) -> Event {
+    /// Returns the event that the controller must handle before any other. Until etcd responds, the controller only
+    /// connects to the daemons and observes them, so that it can act without delay afterwards.
+    pub(super) fn initial_event(&mut self) -> Event {
         self.claim.review(&self.presence.borrow_and_update(), false);
         match self.claim.standing() {
             Standing::Starting => Event::Sharded(Shard { daemons: None, is_suspended: true }),
@@ -57,17 +57,17 @@ impl SingleMaestro {
         }
     }
 
-    /// Whether another maestro manages the cluster.
+    /// Returns whether this instance is waiting because another one manages the cluster.
     pub(super) fn is_waiting(&self) -> bool {
         self.claim.standing() == Standing::Waiting
     }
 
-    /// It may write unless another maestro manages the cluster.
-    pub(super) fn footing(&self) -> Footing {
-        if self.is_waiting() { Footing::Nothing } else { Footing::Alone }
+    /// Returns the permission to write the checkpoint, which is granted unless another instance manages the cluster.
+    pub(super) fn write_fence(&self) -> WriteFence {
+        if self.is_waiting() { WriteFence::Blocked } else { WriteFence::Alone }
     }
 
-    /// Why another maestro has the cluster, if one has.
+    /// Describes the other instance that has claimed the cluster, if there is one.
     pub(super) fn occupied(&self) -> Option<String> {
         match &*self.presence.borrow() {
             Presence::Absent(absence @ Absence::Occupied(_)) => Some(absence.to_string()),
@@ -80,25 +80,25 @@ impl SingleMaestro {
         let before = self.claim.standing();
         tokio::select! {
             Ok(()) = self.presence.changed() => {}
-            () = sleep_until(self.begins_at), if before == Standing::Starting => {}
-            entries = self.looking_up.result() => return vec![Event::CheckpointRead(entries), managing()],
+            () = sleep_until(self.start_deadline), if before == Standing::Starting => {}
+            entries = self.checkpoint_read.result() => return vec![Event::CheckpointRead(entries), managing()],
         }
-        self.claim.review(&self.presence.borrow_and_update(), Instant::now() >= self.begins_at);
+        self.claim.review(&self.presence.borrow_and_update(), Instant::now() >= self.start_deadline);
         match (before, self.claim.standing()) {
             (before, now) if before == now => Vec::new(),
             (Standing::Waiting, _) => {
-                self.looking_up = Task::start(self.checkpoint.clone().look_up(|_| true));
+                self.checkpoint_read = Task::start(self.checkpoint.clone().read_daemons(|_| true));
                 Vec::new()
             }
             (_, Standing::Waiting) => {
-                self.looking_up = Task::default();
+                self.checkpoint_read = Task::default();
                 vec![waiting()]
             }
             _ => vec![managing()],
         }
     }
 
-    /// Gives up the claim, so that another maestro can take over at once.
+    /// Releases the claim, so that another instance can take over immediately.
     pub(super) async fn leave(mut self) {
         self.key.release().await;
     }
@@ -108,7 +108,7 @@ fn managing() -> Event {
     Event::Sharded(Shard { daemons: None, is_suspended: false })
 }
 
-/// A waiting maestro lets go of all daemons, because what it knows of them is out of date when it takes over.
+/// Returns the event that releases all daemons. The state of a waiting instance would be stale at the takeover.
 fn waiting() -> Event {
     Event::Sharded(Shard { daemons: Some(BTreeSet::new()), is_suspended: true })
 }

@@ -1,5 +1,5 @@
-//! Where the configuration comes from: what etcd holds, and the news that every source tells. One piece of news is why
-//! the newest configuration may not be in force.
+//! The parts that all configuration sources share: their events, the conditions that explain why the newest
+//! configuration is not active, and reading a cluster from etcd.
 
 use std::sync::Arc;
 
@@ -15,24 +15,23 @@ use crate::notation::printable::shell_quoted;
 use crate::status::Configuration;
 use crate::store::{EtcdStore, Snapshot, StoreError, layout};
 
-/// News of the configuration.
+/// An event from a configuration source.
 #[derive(Debug)]
 pub enum ConfigEvent {
-    /// The checkpoint of an earlier maestro. It comes before the first configuration.
+    /// The checkpoint of the previous run. Sent before the first configuration.
     CheckpointRead(CheckpointEntries),
-    /// The drains and pauses by command: before the first configuration, and whenever they have changed.
+    /// The drains and pauses set by commands. Sent before the first configuration and after each change.
     Exempted(Exemptions),
     /// The first configuration, or a new one.
     Changed {
-        /// The configuration.
         cluster: Arc<Cluster>,
-        /// Its revision in etcd, if it is known.
+        /// The etcd revision of the configuration, if known.
         revision: Option<i64>,
     },
-    /// A new configuration is not taken: it is of no use, or held back.
-    NotTaken(Box<Condition>),
-    /// The source has the configuration in force again, or still. So there is no newer one that was not taken.
-    AsBefore(ConfigOrigin),
+    /// A new configuration is not applied, because it is invalid or held back.
+    NotApplied(Box<Condition>),
+    /// The source matches the active configuration, so no newer configuration is pending.
+    Unchanged(ConfigOrigin),
     /// The YAML file cannot be read, or etcd responds but has no readable configuration.
     Unreadable(Box<Condition>),
     EtcdUnreachable(EtcdUnreachable),
@@ -40,8 +39,8 @@ pub enum ConfigEvent {
 }
 
 impl ConfigEvent {
-    pub(super) fn not_taken(condition: impl Into<Condition>) -> ConfigEvent {
-        ConfigEvent::NotTaken(Box::new(condition.into()))
+    pub(super) fn not_applied(condition: impl Into<Condition>) -> ConfigEvent {
+        ConfigEvent::NotApplied(Box::new(condition.into()))
     }
 
     pub(super) fn unreadable(condition: impl Into<Condition>) -> ConfigEvent {
@@ -49,24 +48,23 @@ impl ConfigEvent {
     }
 }
 
-/// Reads the configuration of the cluster `prefix` in etcd once; without a prefix, of the only cluster there. Also
-/// returns the name of the cluster.
+/// Reads the name and the configuration of the cluster `prefix` from etcd. Without a prefix, reads the only cluster.
 ///
 /// # Errors
-/// etcd cannot be reached, holds no such cluster, or holds several where none was named; the text says what to do.
+/// etcd is unreachable, has no such cluster, or has several and none was named. The message includes the fix.
 pub async fn read_from_etcd(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<(String, Cluster)> {
     let (prefix, snapshot) = load(store, prefix).await?;
     let cluster = layout::read(&snapshot.tree).with_context(|| ConfigOrigin::Etcd { prefix: prefix.clone() })?;
     Ok((prefix, cluster))
 }
 
-/// etcd answers, and does not hold the cluster.
+/// The error for a cluster that does not exist in etcd.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct NoCluster(String);
 
 impl NoCluster {
-    /// The error where etcd holds only `others`.
+    /// Creates the error for the cluster `prefix`. `others` are the clusters that exist.
     pub(super) fn of(prefix: &str, others: &[String]) -> NoCluster {
         let hint = if others.is_empty() { String::new() } else { format!(" (available: {})", others.join(", ")) };
         let quoted = shell_quoted(prefix);
@@ -77,7 +75,7 @@ impl NoCluster {
     }
 }
 
-/// The name of the cluster and what etcd holds of it.
+/// Returns the name of the cluster and a snapshot of its keys in etcd.
 pub(super) async fn load(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<(String, Snapshot)> {
     let prefix = cluster_name(store, prefix).await?;
     let Some(snapshot) = store.load(&prefix).await? else {
@@ -86,10 +84,10 @@ pub(super) async fn load(store: &EtcdStore, prefix: Option<String>) -> anyhow::R
     Ok((prefix, snapshot))
 }
 
-/// The name of the cluster that is meant: `prefix`, or the only one there.
+/// Returns `prefix` if it is given, and otherwise the name of the only cluster in etcd.
 ///
 /// # Errors
-/// There is none or there are several, and none was named; or etcd does not answer.
+/// No cluster was named, and etcd is unreachable or does not have exactly one cluster.
 pub async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<String> {
     if let Some(prefix) = prefix {
         return Ok(prefix);
@@ -103,8 +101,8 @@ pub async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> anyhow::
     match clusters.len() {
         1 => Ok(clusters.remove(0)),
         0 => {
-            let cure = "Load one with `maestro_ctrl --ldms_config FILE --prefix NAME`";
-            Err(NoCluster(format!("etcd has no cluster configuration. {cure}")).into())
+            let fix = "Load one with `maestro_ctrl --ldms_config FILE --prefix NAME`";
+            Err(NoCluster(format!("etcd has no cluster configuration. {fix}")).into())
         }
         _ => bail!(
             "etcd has several clusters ({}). Choose one with `--prefix NAME`, or delete one with \
@@ -115,7 +113,7 @@ pub async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> anyhow::
 }
 
 /// The conditions in which the source has a newer configuration that is not applied.
-const NOT_TAKEN: [Code; 2] = [FileInvalid::CODE, ConfigHeldBack::CODE];
+const NOT_APPLIED: [Code; 2] = [FileInvalid::CODE, ConfigHeldBack::CODE];
 
 /// All conditions about the source. The status shows the first that is current, so an outage of etcd, which is harmless
 /// at first, never hides another.
@@ -123,11 +121,11 @@ const SOURCE_CODES: [Code; 4] = [FileInvalid::CODE, ConfigHeldBack::CODE, FileUn
 
 /// Raises and clears the conditions about the source of the configuration.
 #[derive(Debug, Clone)]
-pub(super) struct SourceFacts(pub(super) Facts);
+pub(super) struct SourceConditions(pub(super) Facts);
 
-impl SourceFacts {
+impl SourceConditions {
     /// Reports a new configuration that is invalid or held back. The source calls this once for each configuration.
-    pub(super) fn not_taken(&self, condition: Condition) {
+    pub(super) fn not_applied(&self, condition: Condition) {
         for code in SOURCE_CODES {
             self.0.withdraw(code);
         }
@@ -157,32 +155,32 @@ impl SourceFacts {
     }
 
     /// Reports that the source has the active configuration again, or still.
-    pub(super) fn as_before(&self, origin: ConfigOrigin) {
-        self.taken();
+    pub(super) fn unchanged(&self, origin: ConfigOrigin) {
+        self.applied();
         self.0.emit(ConfigUnchanged { origin });
     }
 
     /// Reports that the newest configuration is active.
-    pub(super) fn taken(&self) {
+    pub(super) fn applied(&self) {
         for code in SOURCE_CODES {
             self.0.clear(code);
         }
     }
 
     /// Adds the condition of the source to a configuration, with its severity at the time `now_ms`.
-    pub(super) fn told_with(&self, configuration: Configuration, now_ms: u64) -> Configuration {
+    pub(super) fn with_source_condition(&self, configuration: Configuration, now_ms: u64) -> Configuration {
         let mut condition = SOURCE_CODES.into_iter().find_map(|code| self.0.condition(code));
         if let Some(outage) = condition.as_mut().filter(|condition| condition.code == EtcdUnreachable::CODE) {
             let lasted_ms = now_ms.saturating_sub(outage.since_ms.unwrap_or(now_ms));
             outage.is_harmless = lasted_ms <= in_ms(TOLERATED_OUTAGE);
         }
-        let is_held_back = condition.as_ref().is_some_and(|condition| NOT_TAKEN.contains(&condition.code));
+        let is_held_back = condition.as_ref().is_some_and(|condition| NOT_APPLIED.contains(&condition.code));
         let trouble = condition.as_ref().map(|condition| condition.line().trim_end_matches('.').to_owned());
         Configuration { trouble, condition, is_held_back, ..configuration }
     }
 
     /// Returns the current conditions that are not about the source.
-    pub(super) fn others(&self) -> Vec<Condition> {
+    pub(super) fn other_conditions(&self) -> Vec<Condition> {
         self.0.lasting().into_iter().filter(|condition| !SOURCE_CODES.contains(&condition.code)).collect()
     }
 }
@@ -212,20 +210,21 @@ mod tests {
         StoredConfigUnreadable { prefix: "orion".into(), reason: "deleted".into() }.into()
     }
 
-    fn code(source: &SourceFacts) -> Option<Code> {
-        let Configuration { condition, trouble, .. } = source.told_with(Configuration::default(), now_ms());
+    fn code(source: &SourceConditions) -> Option<Code> {
+        let Configuration { condition, trouble, .. } = source.with_source_condition(Configuration::default(), now_ms());
         assert_eq!(trouble.is_some(), condition.is_some());
         condition.map(|condition| condition.code)
     }
 
     /// Returns the result that `maestro_ctrl status` computes from the JSON of an otherwise healthy cluster.
-    fn verdict(source: &SourceFacts, at_ms: u64) -> Verdict {
+    fn verdict(source: &SourceConditions, at_ms: u64) -> Verdict {
         let status = Status {
             at_ms,
             maestros: vec![Maestro { name: "m".into(), is_alive: true, leads: true, suspended: None, silent: None }],
-            configuration: source.told_with(Configuration { daemons: 1, ..Configuration::default() }, at_ms),
+            configuration: source
+                .with_source_condition(Configuration { daemons: 1, ..Configuration::default() }, at_ms),
             groups: vec![Group::new("agg".into(), 1, Vec::new())],
-            findings: source.others(),
+            findings: source.other_conditions(),
             ..Status::default()
         };
         serde_json::from_str::<Status>(&serde_json::to_string(&status).unwrap()).unwrap().verdict(0)
@@ -233,23 +232,23 @@ mod tests {
 
     #[test]
     fn held_back_change_stays_a_warning_through_an_outage_of_etcd() {
-        let source = SourceFacts(Facts::default());
+        let source = SourceConditions(Facts::default());
         assert_eq!(code(&source), None);
-        source.not_taken(held_back());
+        source.not_applied(held_back());
         source.etcd_unreachable(outage("refused"));
         assert_eq!(code(&source), Some(ConfigHeldBack::CODE));
         assert_eq!(verdict(&source, now_ms()), Verdict::Warning);
-        assert!(source.told_with(Configuration::default(), now_ms()).is_held_back);
+        assert!(source.with_source_condition(Configuration::default(), now_ms()).is_held_back);
         source.etcd_reachable();
         assert_eq!(code(&source), Some(ConfigHeldBack::CODE));
-        source.as_before(origin());
+        source.unchanged(origin());
         assert_eq!(code(&source), None);
         assert_eq!(verdict(&source, now_ms()), Verdict::Ok);
     }
 
     #[test]
     fn outage_of_etcd_becomes_a_warning_after_a_minute_even_if_its_reason_changes() {
-        let source = SourceFacts(Facts::default());
+        let source = SourceConditions(Facts::default());
         source.etcd_unreachable(outage("refused"));
         let since_ms = source.0.condition(EtcdUnreachable::CODE).unwrap().since_ms.unwrap();
         std::thread::sleep(std::time::Duration::from_millis(5));
@@ -262,20 +261,20 @@ mod tests {
 
     #[test]
     fn invalid_or_unreadable_configuration_is_a_warning_until_one_is_applied() {
-        let source = SourceFacts(Facts::default());
+        let source = SourceConditions(Facts::default());
         source.unreadable(unreadable());
         source.etcd_unreachable(outage("refused"));
         assert_eq!((code(&source), verdict(&source, now_ms())), (Some(FileUnreadable::CODE), Verdict::Warning));
-        source.not_taken(FileInvalid { path: "a.yaml".into(), errors: 1, first_line: 3 }.into());
+        source.not_applied(FileInvalid { path: "a.yaml".into(), errors: 1, first_line: 3 }.into());
         assert_eq!((code(&source), verdict(&source, now_ms())), (Some(FileInvalid::CODE), Verdict::Warning));
-        assert_eq!(source.others(), []);
-        source.taken();
+        assert_eq!(source.other_conditions(), []);
+        source.applied();
         assert_eq!((code(&source), verdict(&source, now_ms())), (None, Verdict::Ok));
     }
 
     #[test]
     fn pending_address_change_is_a_warning() {
-        let source = SourceFacts(Facts::default());
+        let source = SourceConditions(Facts::default());
         let daemons = ["top".into()].into_iter().collect();
         source.0.raise(AddressChangePending { daemons, address: "h:1".into() });
         assert_eq!(verdict(&source, now_ms()), Verdict::Warning);

@@ -1,4 +1,4 @@
-//! Tells the operator when etcd refuses all writes, and when it takes them again. Prometheus is told how full it is.
+//! Monitors the storage quota of etcd: raises a condition while etcd is full, and exports its size to Prometheus.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use crate::facts::catalog::etcd::{EtcdCorrupt, EtcdFull};
 use crate::http::Metrics;
 use crate::store::EtcdStore;
 
-/// How often etcd is asked whether it has space again.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+/// How often a full etcd is polled for free space.
+const FULL_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How often etcd is asked how full it is.
+/// How often the database size is queried.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Keeps noting for Prometheus whether etcd answers, and how full it is.
+/// Periodically updates the metrics for the availability and size of etcd, and reports corruption. Never returns.
 pub async fn measure_etcd(store: EtcdStore, metrics: Metrics, facts: Facts) {
     loop {
         let space = store.space().await;
@@ -26,7 +26,7 @@ pub async fn measure_etcd(store: EtcdStore, metrics: Metrics, facts: Facts) {
             Some(false) => facts.clear(EtcdCorrupt::CODE),
             None => {}
         }
-        // Some versions of etcd tell it only to administrators, but each refused write tells it, too.
+        // Some etcd versions report their size only to administrators. A rejected write also reveals a full database.
         let is_full =
             space.map(|space| space.is_full).or_else(|| is_up.then(|| facts.condition(EtcdFull::CODE).is_some()));
         metrics.see_etcd(is_up, space.map(|space| space.size_bytes), is_full);
@@ -34,15 +34,15 @@ pub async fn measure_etcd(store: EtcdStore, metrics: Metrics, facts: Facts) {
     }
 }
 
-/// States each lack of space: from the first write that etcd refuses, or as soon as a look finds it.
-pub(super) async fn tell_of_space(store: EtcdStore, facts: Facts) {
+/// Raises a condition from the first rejected write or poll that shows etcd to be full, until it has space again.
+pub(super) async fn report_full_etcd(store: EtcdStore, facts: Facts) {
     loop {
         if timeout(MEASURE_INTERVAL, store.until_out_of_space()).await.is_err() {
             continue;
         }
         facts.raise(EtcdFull {});
         while store.is_out_of_space().await {
-            sleep(LOOK_INTERVAL).await;
+            sleep(FULL_POLL_INTERVAL).await;
         }
         facts.clear(EtcdFull::CODE);
     }

@@ -2,7 +2,7 @@
 
 use tokio::task::JoinSet;
 
-/// A background task, which ends when this is dropped.
+/// A background task that is aborted when this handle is dropped.
 #[derive(Debug, Default)]
 pub(super) struct Task<T>(JoinSet<T>);
 
@@ -15,7 +15,7 @@ impl<T: Default + Send + 'static> Task<T> {
         !self.0.is_empty()
     }
 
-    /// The result of the task, once. Waits for ever if there is no task.
+    /// Waits for the result of the task. Never resolves if there is no task, or if its result was already returned.
     pub(super) async fn result(&mut self) -> T {
         match self.0.join_next().await {
             Some(result) => result.unwrap_or_default(),
@@ -24,7 +24,7 @@ impl<T: Default + Send + 'static> Task<T> {
     }
 }
 
-/// The result of a future; waits for ever if there is none.
+/// Awaits `future`. Never resolves if it is `None`.
 pub(super) async fn result_of<F: Future>(future: Option<F>) -> F::Output {
     match future {
         Some(future) => future.await,

@@ -21,7 +21,7 @@ pub struct Exempted {
 }
 
 impl Exempted {
-    pub(super) fn is_of_all(&self) -> bool {
+    pub(super) fn is_cluster_wide(&self) -> bool {
         self.daemons.iter().any(|name| *name == *EVERY_DAEMON)
     }
 }
@@ -39,7 +39,7 @@ pub(crate) fn terms(terms: &Exemption, now_ms: u64) -> String {
     parts.join(", ")
 }
 
-/// Returns the same as [`terms`] as sentences that begin with `verb`: `Drained by anna until 15:00 UTC. Reason: DIMM.`
+/// Formats the parts of [`terms`] as sentences that begin with `verb`: `Drained by anna until 15:00 UTC. Reason: DIMM.`
 pub(crate) fn terms_as_sentences(verb: &str, terms: &Exemption, now_ms: u64) -> String {
     let mut text = verb.to_owned();
     if !terms.by.is_empty() {
@@ -73,7 +73,7 @@ pub(super) fn conditions(status: &Status) -> Vec<Condition> {
     for pause in &status.paused {
         let since_ms = pause.terms.since_ms;
         let terms = terms_as_sentences("Paused", &pause.terms, now_ms);
-        conditions.push(if pause.is_of_all() {
+        conditions.push(if pause.is_cluster_wide() {
             ClusterPaused { since_ms, terms }.into()
         } else {
             let daemons = pause.daemons.clone();
@@ -84,18 +84,20 @@ pub(super) fn conditions(status: &Status) -> Vec<Condition> {
 }
 
 impl Status {
-    /// Whether an operator has paused everything.
+    /// Returns whether an operator has paused all daemons.
     pub(crate) fn is_paused(&self) -> bool {
-        self.paused.iter().any(Exempted::is_of_all)
+        self.paused.iter().any(Exempted::is_cluster_wide)
     }
 
-    /// How an operator has taken a sampler out of service, if so.
+    /// Returns the drain of a sampler, if an operator has drained it.
     pub(crate) fn out_of_service(&self, sampler: &Name) -> Option<&Exemption> {
         self.out_of_service.iter().find(|one| one.daemons.contains(sampler)).map(|one| &one.terms)
     }
 
-    /// The status without what is wrong with samplers that are out of service: nobody misses them. And who collects what is
-    /// unknown to a maestro that has been started while all is paused.
+    /// Returns the status without the problems of drained samplers, which raise no alerts.
+    ///
+    /// While all daemons are paused, also gives the pause as the cause for uncollected producers. An instance that
+    /// started during the pause does not know the assignment, so collection counts as unknown.
     pub(crate) fn in_service(&self) -> Cow<'_, Status> {
         if self.out_of_service.is_empty() && !self.is_paused() {
             return Cow::Borrowed(self);
@@ -107,21 +109,25 @@ impl Status {
         let Samplers { up, unknown, down } = &mut status.samplers;
         down.iter_mut().for_each(|down| down.daemons = rest(&down.daemons));
         down.retain(|down| !down.daemons.is_empty());
-        (*up, *unknown) = (rest(up), rest(unknown));
+        *up = rest(up);
+        *unknown = rest(unknown);
         for Group { uncollected, producers, is_placed, .. } in &mut status.groups {
-            let gone = uncollected.extract_if(.., |these| these.is_out_of_service);
-            *producers = producers.saturating_sub(gone.map(|these| these.producers.len()).sum());
-            for these in uncollected.iter_mut().filter(|_| self.is_paused()) {
-                let obstacle = match these.why {
+            let gone = uncollected.extract_if(.., |entry| entry.is_out_of_service);
+            *producers = producers.saturating_sub(gone.map(|entry| entry.producers.len()).sum());
+            if !self.is_paused() {
+                continue;
+            }
+            for entry in uncollected.iter_mut() {
+                let obstacle = match entry.why {
                     Why::NotPlanned if *is_placed => Obstacle::FailoverPaused,
                     Why::NotPlanned => Obstacle::DiscoveryPaused,
                     Why::AggregatorSilent => Obstacle::UnresponsiveWhilePaused,
                     _ => continue,
                 };
-                these.cause = obstacle.explain();
-                these.cause_key = obstacle.key();
+                entry.cause = obstacle.explain();
+                entry.cause_key = obstacle.key();
                 if !*is_placed {
-                    these.why = Why::Unknown;
+                    entry.why = Why::Unknown;
                 }
             }
         }

@@ -6,14 +6,14 @@ use crate::facts::catalog::instances::Unclassified;
 use crate::facts::{Condition, Tone};
 
 #[derive(Serialize, Deserialize)]
-struct Written {
+struct WireCondition {
     cure: String,
     #[serde(flatten)]
     condition: Condition,
 }
 
-impl From<Written> for Condition {
-    fn from(Written { cure, mut condition }: Written) -> Condition {
+impl From<WireCondition> for Condition {
+    fn from(WireCondition { cure, mut condition }: WireCondition) -> Condition {
         condition.doing = cure;
         if !condition.code.is_empty() {
             return condition;
@@ -27,10 +27,10 @@ impl From<Written> for Condition {
 }
 
 pub(super) fn serialize<S: Serializer>(conditions: &[Condition], serializer: S) -> Result<S::Ok, S::Error> {
-    let written = |condition: &Condition| Written { cure: condition.doing.clone(), condition: condition.clone() };
-    serializer.collect_seq(conditions.iter().map(written))
+    let to_wire = |condition: &Condition| WireCondition { cure: condition.doing.clone(), condition: condition.clone() };
+    serializer.collect_seq(conditions.iter().map(to_wire))
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Condition>, D::Error> {
-    Ok(Vec::<Written>::deserialize(deserializer)?.into_iter().map(Condition::from).collect())
+    Ok(Vec::<WireCondition>::deserialize(deserializer)?.into_iter().map(Condition::from).collect())
 }

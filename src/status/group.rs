@@ -1,4 +1,4 @@
-//! Groups of aggregators, and what they do not collect.
+//! The status of aggregator groups, of their aggregators, and of the producers that they are not collecting.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,21 +13,21 @@ use crate::placement::Readiness;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Group {
-    /// Its hostlist, as the configuration names it.
+    /// The hostlist of the group's aggregators, as written in the configuration.
     pub name: Name,
     /// 1 for a group that collects from samplers only, 2 for one that collects from such a group, and so on.
     pub level: u32,
-    /// Whether maestro has chosen an aggregator for each producer since it began. Before that, the aggregators go on as
-    /// they are, and what they collect is not known.
+    /// Whether maestro has assigned the producers since it started. Until then, the aggregators keep running unchanged,
+    /// and their producers are unknown.
     pub is_placed: bool,
-    /// How many producers it has to collect.
+    /// The number of producers that the group must collect.
     pub producers: usize,
     pub aggregators: Vec<Aggregator>,
     /// The producers that are not collected now, and why.
     pub uncollected: Vec<Uncollected>,
     pub moving: Vec<Moving>,
-    /// The producers that stay where they are for some minutes, because the aggregator that should have taken them over
-    /// could not collect them.
+    /// The producers that stay on their aggregator for some minutes, because the target of their handover could not
+    /// collect them.
     #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
     pub pinned: NameSet,
     /// The aggregators that are up, and to which a downstream aggregator is not connected.
@@ -39,53 +39,54 @@ pub struct Group {
     /// The producers that both their aggregator and a paused one are collecting.
     #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
     pub collected_twice: NameSet,
-    /// How old the newest samples of the producers are, as an instance tells the others.
+    /// The age of each producer's newest sample. Only used between instances: [`Status::join`] moves it to
+    /// [`Status::ages`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ages: Vec<Aged>,
     #[serde(with = "counted")]
     pub stores: NameSet,
-    /// Whether its aggregators do not tell which metric sets they store.
+    /// Whether the aggregators do not report which metric sets they store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stores_unseen: bool,
     /// Whether a store of the group sends its rows to a server, so that their delivery cannot be verified.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sends_rows: bool,
-    /// The daemons that have advertised themselves, with the names that their producers have here.
+    /// The producer name of each daemon that has advertised itself to the group.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub advertised: BTreeMap<Name, Name>,
 }
 
 impl Group {
-    /// A group of which nothing else is known.
+    /// Creates a group with defaults for all other fields.
     pub fn new(name: Name, level: u32, aggregators: Vec<Aggregator>) -> Group {
         Group { name, level, aggregators, ..Group::default() }
     }
 
-    /// Whether maestro has yet to find out who collects what. If all aggregators are down, there is nothing to find
-    /// out.
+    /// Returns whether maestro has yet to assign the producers. If all aggregators are down, there is nothing to
+    /// assign.
     pub fn awaits_plan(&self) -> bool {
         !self.is_placed && !self.aggregators.iter().all(Aggregator::is_down)
     }
 
-    /// How many producers are not collected, of those for which this holds.
-    pub(super) fn missing(&self, is_meant: impl Fn(&Uncollected) -> bool) -> usize {
-        self.uncollected.iter().filter(|these| is_meant(these)).map(|these| these.producers.len()).sum()
+    /// Counts the uncollected producers in the entries that match a predicate.
+    pub(super) fn count_uncollected(&self, matches: impl Fn(&Uncollected) -> bool) -> usize {
+        self.uncollected.iter().filter(|entry| matches(entry)).map(|entry| entry.producers.len()).sum()
     }
 
-    /// The aggregator that has a producer.
+    /// Returns the aggregator to which a producer is assigned.
     pub(super) fn owner_of(&self, producer: &Name) -> Option<&Aggregator> {
         self.aggregators.iter().find(|aggregator| aggregator.producers.contains(producer))
     }
 
-    /// The reason and the time of a producer that is not collected.
+    /// Returns the entry that says why and since when a producer is not collected.
     pub(super) fn uncollected(&self, producer: &Name) -> Option<&Uncollected> {
-        self.uncollected.iter().find(|these| these.producers.contains(producer))
+        self.uncollected.iter().find(|entry| entry.producers.contains(producer))
     }
 }
 
 impl Status {
     /// Returns the readiness of a member of `group`. A pause of all daemons does not count, because it disables every
-    /// move and is reported by itself.
+    /// move and is reported separately.
     pub(crate) fn readiness(&self, group: &Group, aggregator: &Aggregator) -> Readiness {
         Readiness {
             is_down: aggregator.is_down(),
@@ -115,27 +116,27 @@ impl Group {
 pub struct Aggregator {
     pub name: Name,
     pub state: DaemonState,
-    /// Since when, in milliseconds since the epoch; `None` if it has been so since maestro started.
+    /// When the state began, in milliseconds since the epoch; `None` if it has not changed since maestro started.
     pub since_ms: Option<u64>,
-    /// It is to have no work.
+    /// Set if the aggregator is drained.
     pub drained: Option<Drained>,
-    /// How much it takes, in percent of an even share.
+    /// The aggregator's weight, as a percentage of an even share.
     pub weight_percent: u32,
-    /// The producers that it collects, or is about to.
+    /// The producers that the aggregator collects, or is about to collect.
     #[serde(with = "counted")]
     pub producers: NameSet,
-    /// How many metric sets of them it has.
+    /// The number of metric sets that the aggregator has from these producers.
     pub sets: usize,
-    /// The weight of these sets in bytes per second, in groups that are balanced by that.
+    /// The data rate of these sets, if the group is balanced by data rate.
     pub load_bytes_per_s: Option<f64>,
-    /// When the newest sample was taken that it has.
+    /// The newest sample on the aggregator.
     pub newest: Option<Newest>,
     /// The producer whose newest sample is the oldest.
     pub stalest: Option<Newest>,
 }
 
 impl Aggregator {
-    /// An aggregator without work, of which nothing else is known.
+    /// Creates an aggregator without producers, with defaults for all other fields.
     pub fn new(name: Name, state: DaemonState) -> Aggregator {
         Aggregator {
             name,
@@ -156,10 +157,11 @@ impl Aggregator {
     }
 }
 
+/// The newest sample of a producer.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Newest {
     pub producer: Name,
-    /// How old the sample was when the aggregator was asked, in milliseconds.
+    /// The age of the sample when the aggregator was queried, in milliseconds.
     pub age_ms: u64,
 }
 
@@ -171,15 +173,15 @@ pub struct Aged {
     pub producers: NameSet,
 }
 
-/// Whether a daemon works. In JSON always an object, such as `{"is": "down", "reason": "…"}`.
+/// The state of a daemon. In JSON always an object, such as `{"is": "down", "reason": "…"}`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "snake_case")]
 pub enum DaemonState {
-    /// Nothing has been heard of it yet.
+    /// maestro has no information about the daemon yet.
     #[default]
     Unknown,
     Up,
-    /// The aggregator has come back, and gets its work when it has stayed up for so many seconds more.
+    /// The aggregator is up again, and gets its producers back if it stays up for another `in_s` seconds.
     Returning {
         in_s: u64,
     },
@@ -188,18 +190,18 @@ pub enum DaemonState {
     },
 }
 
-/// An aggregator that is to have no work.
+/// The drain of an aggregator, which hands its producers to the rest of its group.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Drained {
-    /// Since when, and what an operator has said.
+    /// The start, end, author and reason of the drain.
     #[serde(flatten)]
     pub terms: Exemption,
-    /// Whether the configuration says so; else `maestro_ctrl drain` has said it.
+    /// Whether the configuration specifies the drain, as opposed to `maestro_ctrl drain`.
     pub is_configured: bool,
-    /// It cannot store, and another one of its group can.
+    /// Whether maestro has drained the aggregator because it cannot store while another one in its group can.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unable: bool,
-    /// How many producers it has yet to hand over.
+    /// The number of producers that remain to be handed over.
     pub left: usize,
 }
 
@@ -213,15 +215,15 @@ pub struct Uncollected {
     /// The fixed identifier of `cause`, for the key of the condition. Releases without it use `cause` itself.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause_key: String,
-    /// An operator has taken their samplers out of service.
+    /// Whether an operator has drained the samplers of these producers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_out_of_service: bool,
-    /// The group has just started, and nothing has come of them yet.
+    /// Whether the group has just started, and is still waiting for the first samples of these producers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_first: bool,
-    /// The aggregator that should collect them; `None` if none is there to do so.
+    /// The aggregator that should collect the producers; `None` if no aggregator is available.
     pub aggregator: Option<Name>,
-    /// Since when the first of them has not been collected, in milliseconds since the epoch.
+    /// When the first of the producers stopped being collected, in milliseconds since the epoch.
     pub since_ms: u64,
     #[serde(with = "counted")]
     pub producers: NameSet,
@@ -233,11 +235,11 @@ pub struct Uncollected {
 pub enum Why {
     #[default]
     NotPlanned,
-    /// The instance of maestro that looks after the group does not tell: they may well be collected.
+    /// The instance that manages the group has not reported on it. The producers may still be collected.
     Unknown,
     NoAggregator,
-    /// The aggregator has fallen silent together with others. Maestro may only be cut off from it, but nothing shows
-    /// that it still collects.
+    /// The aggregator became unresponsive together with others. The cause may be a network partition that affects only
+    /// maestro, but nothing confirms that the aggregator still collects.
     AggregatorSilent,
     DaemonDown {
         reason: String,
@@ -245,13 +247,13 @@ pub enum Why {
     NotConnected,
     NoSets,
     NotReady,
-    /// The aggregator has their metric sets, and the newest sample is older than it should be.
+    /// The aggregator has the metric sets, but their newest sample is overdue.
     Stale,
 }
 
 impl Why {
-    /// Whether the daemons are down or out of reach. Of daemons that maestro does not talk to, only their aggregator
-    /// can tell, and it has no connection in both cases.
+    /// Returns whether the daemons are down or unreachable. For a daemon that maestro does not manage, the two cases
+    /// look the same: its aggregator has no connection.
     pub(super) fn is_out_of_reach(&self) -> bool {
         matches!(self, Why::DaemonDown { .. } | Why::NotConnected)
     }
@@ -278,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scripts_find_the_same_fields_whatever_the_state() {
+    fn aggregator_json_has_the_same_fields_in_every_state() {
         for (state, is, reason) in
             [(DaemonState::Up, "up", None), (DaemonState::Down { reason: "no route".into() }, "down", Some("no route"))]
         {

@@ -1,4 +1,4 @@
-//! Puts together what several instances know of a cluster. Each knows its own samplers, and the groups that it plans.
+//! Merges the statuses of several instances. Each instance knows only its own samplers and the groups that it plans.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,31 +13,31 @@ use crate::facts::Condition;
 use crate::facts::catalog::explain_down_reason;
 use crate::notation::{Name, NameSet};
 
-/// The answer of another instance that was asked for its status.
+/// The response of another instance to a status query.
 #[derive(Debug, Clone)]
 pub struct Answer {
     pub maestro: Name,
-    /// The status as that instance knows it, or the reason why there is no answer.
+    /// The status of that instance, or the reason why the query failed.
     pub status: Result<Status, String>,
 }
 
 impl Status {
-    /// This status, completed by the `answers` of the other instances of the same `cluster`.
+    /// Merges the `answers` of the other instances into this status, and computes the assessment and the texts.
     pub fn join(mut self, answers: Vec<Answer>, cluster: &Cluster) -> Status {
         for Answer { maestro, status } in answers {
-            let told = self.maestros.iter_mut().find(|told| told.name == maestro);
+            let instance = self.maestros.iter_mut().find(|instance| instance.name == maestro);
             match status {
-                // An instance knows best what keeps itself from its work.
+                // Each instance is the authority on why it is suspended.
                 Ok(status) => {
-                    let itself = status.maestros.iter().find(|told| told.name == maestro);
-                    if let (Some(told), Some(itself)) = (told, itself) {
-                        told.suspended.clone_from(&itself.suspended);
+                    let itself = status.maestros.iter().find(|instance| instance.name == maestro);
+                    if let (Some(instance), Some(itself)) = (instance, itself) {
+                        instance.suspended.clone_from(&itself.suspended);
                     }
                     self.add(status);
                 }
                 Err(reason) => {
-                    if let Some(told) = told {
-                        told.silent = Some(reason);
+                    if let Some(instance) = instance {
+                        instance.silent = Some(reason);
                     }
                 }
             }
@@ -46,7 +46,7 @@ impl Status {
         self.add_unknown_groups(cluster);
         self.groups.sort_by(|one, other| (one.level, &one.name).cmp(&(other.level, &other.name)));
         self.ages = self.groups.iter_mut().map(|group| (group.name.clone(), std::mem::take(&mut group.ages))).collect();
-        let down = self.down();
+        let down = self.down_reasons();
         for group in &mut self.groups {
             complete_reasons(group, cluster, &down);
         }
@@ -63,10 +63,10 @@ impl Status {
         self
     }
 
-    /// Adds what another instance knows. While a daemon or group goes from one instance to another, both may have it for
-    /// a moment.
+    /// Adds the status of another instance. While a daemon or group moves between instances, both may briefly report
+    /// it.
     fn add(&mut self, Status { groups, samplers, refusals, findings, gaps, configuration, .. }: Status) {
-        self.gaps = self.gaps.and(&gaps);
+        self.gaps = self.gaps.merged_with(&gaps);
         for group in groups {
             if self.groups.iter().all(|known| known.name != group.name) {
                 self.groups.push(group);
@@ -88,8 +88,8 @@ impl Status {
         }
     }
 
-    /// Adds the groups of the `cluster` that no instance has told of. Nobody may take them for collected. No instance
-    /// looks after a group whose aggregators are configured without maestro.
+    /// Adds the groups of the `cluster` that no instance has reported, so that they do not count as collected. Skips
+    /// groups without a managed aggregator, for which no instance is responsible.
     fn add_unknown_groups(&mut self, cluster: &Cluster) {
         let relations = LazyCell::new(|| Relations::of(cluster));
         for (name, group) in &cluster.groups {
@@ -118,14 +118,14 @@ impl Status {
         }
     }
 
-    /// Has the matters name daemons as the operator does: producers may be called after addresses.
+    /// Replaces producer names in the conditions with daemon names, because producers may be named after addresses.
     fn name_daemons(&mut self, cluster: &Cluster) {
         let mut daemons: BTreeMap<Name, Name> = BTreeMap::new();
         for group in &self.groups {
             daemons.extend(group.advertised.iter().map(|(daemon, producer)| (producer.clone(), daemon.clone())));
             let Some(configured) = cluster.groups.get(&group.name) else { continue };
             let moving = group.moving.iter().flat_map(|moving| &moving.producers);
-            let concerned = group.uncollected.iter().flat_map(|these| &these.producers).chain(moving);
+            let concerned = group.uncollected.iter().flat_map(|entry| &entry.producers).chain(moving);
             for name in concerned.filter(|name| !cluster.daemons.contains_key(*name)) {
                 let whole = whole_of(name).map(|(whole, _)| whole);
                 if let Some(producer) = configured.producers.get(whole.as_ref().unwrap_or(name)) {
@@ -133,10 +133,11 @@ impl Status {
                 }
             }
         }
-        let uncollected = self.groups.iter().flat_map(|group| &group.uncollected).flat_map(|these| &these.producers);
+        let uncollected = self.groups.iter().flat_map(|group| &group.uncollected).flat_map(|entry| &entry.producers);
         self.assessment.uncollected = uncollected.map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
-        for matter in &mut self.assessment.matters {
-            for names in std::iter::once(&mut matter.names).chain(matter.cases.iter_mut().map(|(_, names)| names)) {
+        for condition in &mut self.assessment.matters {
+            for names in std::iter::once(&mut condition.names).chain(condition.cases.iter_mut().map(|(_, names)| names))
+            {
                 *names = names.iter().map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
             }
         }
@@ -155,15 +156,15 @@ impl Status {
                     explain(reason);
                 }
             }
-            for these in &mut group.uncollected {
-                if let Why::DaemonDown { reason } = &mut these.why {
+            for entry in &mut group.uncollected {
+                if let Why::DaemonDown { reason } = &mut entry.why {
                     explain(reason);
                 }
             }
         }
     }
 
-    fn down(&self) -> BTreeMap<Name, String> {
+    fn down_reasons(&self) -> BTreeMap<Name, String> {
         let samplers = self.samplers.down.iter().flat_map(|Down { reason, daemons, .. }| {
             daemons.iter().map(move |daemon| (daemon.clone(), reason.clone()))
         });
@@ -184,7 +185,8 @@ impl Samplers {
         self.unknown.append(&mut new(&others.unknown));
         for down in others.down {
             let mut daemons = new(&down.daemons);
-            let (reason, time) = (&down.reason, (down.since_ms, down.is_older));
+            let reason = &down.reason;
+            let time = (down.since_ms, down.is_older);
             let is_same = |known: &&mut Down| known.reason == *reason && (known.since_ms, known.is_older) == time;
             match self.down.iter_mut().find(is_same) {
                 Some(known) => known.daemons.append(&mut daemons),
@@ -263,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn what_instances_know_apart_is_told_together() {
+    fn statuses_of_several_instances_are_merged() {
         let (cluster, diagnostics) = spec::read_cluster("cluster.yaml", CLUSTER);
         let cluster = cluster.unwrap_or_else(|| panic!("{diagnostics:?}"));
         let (name, AggregatorGroup { .. }) = cluster.groups.first_key_value().unwrap();
@@ -309,12 +311,12 @@ mod tests {
         let expected = [uncollected(reason, &["node-3-ep"]), uncollected(Why::NotConnected, &["node-4-ep"])];
         assert_eq!(joined.groups[0].uncollected, expected);
         let matters = &joined.assessment.matters;
-        let matter = matters.iter().find(|matter| matter.code == ProducersNotCollected::CODE).unwrap();
-        assert_eq!(matter.names, names(&["node-4"]), "the operator knows daemons");
+        let condition = matters.iter().find(|condition| condition.code == ProducersNotCollected::CODE).unwrap();
+        assert_eq!(condition.names, names(&["node-4"]), "the operator knows daemons");
         assert_eq!(joined.maestros[1].suspended.as_deref(), Some("it is just starting"));
         assert_eq!(joined.maestros[2].silent.as_deref(), Some("no answer"));
         assert_eq!(joined.configuration.trouble.as_deref(), Some("held back"));
-        // Each instance tells the same.
+        // The result is the same on every instance.
         let other = follower.join(vec![Answer { maestro: "a:1".into(), status: Ok(leader) }], &cluster);
         assert_eq!((other.groups, other.samplers), (joined.groups, joined.samplers));
     }
@@ -336,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_nobody_tells_of_is_not_taken_for_collected() {
+    fn unreported_group_does_not_count_as_collected() {
         let cluster = spec::read_cluster("cluster.yaml", CLUSTER).0.unwrap();
         let mut status = Status { maestros: vec![maestro("a:1", None), maestro("b:1", None)], ..Status::default() };
         status.configuration.daemons = 6;
@@ -351,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_that_nobody_tells_of_are_on_their_levels() {
+    fn unreported_groups_have_their_configured_levels() {
         const YAML: &str = "
             daemons:
               - { names: node, hosts: node, endpoints: [{ names: node-ep, ports: 411 }] }

@@ -1,11 +1,11 @@
 //! The status of a cluster, for its operators: plain data, which `maestro` serves as JSON and `maestro_ctrl` reads.
 //!
-//! An instance fills in what it knows. [`Status::join`] puts together what several instances know.
+//! Each instance fills in its own part. [`Status::join`] merges the parts of several instances.
 
+mod assessment;
 mod conditions;
 pub(crate) mod exempted;
 mod findings;
-mod first_line;
 mod group;
 mod join;
 pub(crate) mod nodes;
@@ -25,9 +25,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::{Condition, LoggedEvent, Tone};
 use crate::notation::{Name, NameSet, counted};
+pub use assessment::Assessment;
 pub use conditions::CodeSummary;
 pub(crate) use conditions::loses_rows;
-pub use first_line::Assessment;
 pub use nodes::{Alike, Node, Only, alike, nodes};
 pub use one_daemon::{DaemonCondition, Story, Way, stories};
 
@@ -35,106 +35,107 @@ pub use one_daemon::{DaemonCondition, Story, Way, stories};
 pub struct Status {
     /// The name of the cluster in etcd, or the path of its file.
     pub cluster: String,
-    /// When this was so, in milliseconds since the epoch.
+    /// When the status was taken, in milliseconds since the epoch.
     pub at_ms: u64,
     pub maestros: Vec<Maestro>,
-    /// The configuration that is in force.
+    /// The active configuration.
     pub configuration: Configuration,
     /// The groups of aggregators, those of the lowest level first.
     pub groups: Vec<Group>,
     pub samplers: Samplers,
-    /// The samplers that operators have taken out of service. They are counted above like all others, and missed by nobody.
+    /// The samplers that operators have drained. They also appear in `samplers`, but raise no alerts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub out_of_service: Vec<Exempted>,
-    /// The daemons that nothing is sent to; `*` for all.
+    /// The paused daemons, to which maestro sends no changes; `*` stands for all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paused: Vec<Exempted>,
-    /// How old the newest samples of the producers are, by the groups. Only [`Status::join`] fills it in.
+    /// The age of each producer's newest sample, by group. Set by [`Status::join`].
     #[serde(skip)]
     pub ages: BTreeMap<Name, Vec<Aged>>,
     pub refusals: Vec<Refusal>,
-    /// The facts about what works otherwise than it seems.
+    /// The conditions that cannot be derived from the other fields, such as the results of periodic checks.
     #[serde(default, with = "findings")]
     pub findings: Vec<Condition>,
     #[serde(default)]
     pub gaps: Gaps,
-    /// How all of this is to be judged. Only [`Status::join`] fills it in.
+    /// The overall health and all current conditions. Set by [`Status::join`].
     #[serde(default)]
     pub assessment: Assessment,
-    /// For the page. Only [`Status::join`] fills it in.
+    /// The texts for the web UI. Set by [`Status::join`].
     #[serde(default)]
     pub words: Words,
 }
 
-/// The sentences of `maestro_ctrl status`.
+/// Texts of `maestro_ctrl status`, rendered in advance for the web UI.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Words {
-    /// The word for all: `OK`, `WARNING` or `CRITICAL`.
+    /// The overall result: `OK`, `WARNING` or `CRITICAL`.
     #[serde(default)]
     pub verdict: String,
     /// The state of each aggregator.
     pub aggregators: BTreeMap<Name, String>,
     pub samplers: String,
-    /// The instances of maestro, and the configuration.
+    /// The lines about lost samples, the maestro instances and the configuration.
     pub service: Vec<String>,
 }
 
+/// The status of one maestro instance.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Maestro {
-    /// Its name among the `maestro_members`; its host, for one that works alone.
+    /// The name in `maestro_members`, or the host name for an instance without peers.
     pub name: Name,
     pub is_alive: bool,
-    /// Whether it decides for the cluster.
+    /// Whether the instance is the leader.
     pub leads: bool,
-    /// Why it does nothing at present, if so.
+    /// The reason why the instance is suspended, if it is.
     pub suspended: Option<String>,
-    /// Why it cannot be asked, if so: then the samplers and groups that only this instance has are missing in the
-    /// status.
+    /// The reason why the status query to the instance failed, if it did. The status then lacks the samplers and groups
+    /// that only this instance manages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent: Option<String>,
 }
 
-/// The configuration in force.
+/// The status of the active configuration.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Configuration {
-    /// When it was taken, in milliseconds since the epoch.
+    /// When the configuration was applied, in milliseconds since the epoch.
     pub since_ms: u64,
-    /// Its revision in etcd.
+    /// The etcd revision of the configuration.
     pub revision: Option<i64>,
-    /// How many daemons it has.
+    /// The number of configured daemons.
     pub daemons: usize,
-    /// The file on maestro's host that holds it, for `maestro_ctrl --diff`, where etcd does not.
+    /// The path of the copy on maestro's host, which `maestro_ctrl --diff` reads if there is no etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
-    /// Why a newer configuration is not in force, or why the present one may be out of date.
+    /// Why a newer configuration is not active, or why the active one may be out of date.
     pub trouble: Option<String>,
     /// The condition that `trouble` describes. Releases without codes do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
-    /// Whether there is a newer configuration that is not in force.
+    /// Whether there is a newer configuration that is invalid or held back.
     #[serde(skip)]
     pub is_held_back: bool,
 }
 
-/// The samples lost within a day, in incidents that are over: an estimate.
+/// An estimate of the samples lost in the last 24 hours, in incidents that have ended.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gaps {
     pub incidents: usize,
     pub samples: u64,
-    /// When the last one ended, in milliseconds since the epoch.
+    /// When the latest incident ended, in milliseconds since the epoch.
     pub last_ms: u64,
 }
 
 impl Gaps {
-    /// All that these events tell of.
+    /// Sums the gaps that these events report.
     pub fn of<'e>(events: impl IntoIterator<Item = &'e LoggedEvent>) -> Gaps {
         let gaps = events.into_iter().filter_map(|event| event.gap.as_ref());
         gaps.fold(Gaps::default(), |all, gap| {
-            all.and(&Gaps { incidents: 1, samples: gap.samples, last_ms: gap.until_ms })
+            all.merged_with(&Gaps { incidents: 1, samples: gap.samples, last_ms: gap.until_ms })
         })
     }
 
-    fn and(&self, other: &Gaps) -> Gaps {
+    fn merged_with(&self, other: &Gaps) -> Gaps {
         Gaps {
             incidents: self.incidents + other.incidents,
             samples: self.samples + other.samples,
@@ -148,10 +149,10 @@ impl Gaps {
 pub struct Samplers {
     #[serde(with = "counted")]
     pub up: NameSet,
-    /// Those that maestro has not heard of yet.
+    /// The samplers that maestro has not contacted yet.
     #[serde(with = "counted")]
     pub unknown: NameSet,
-    /// Those that are down, by the reason.
+    /// The samplers that are down, grouped by reason and time.
     pub down: Vec<Down>,
 }
 
@@ -161,21 +162,20 @@ pub struct Down {
     pub reason: String,
     /// In milliseconds since the epoch.
     pub since_ms: u64,
-    /// It was so before that, and nobody knows since when.
+    /// Whether the daemons were already down at `since_ms`, so that the real time of failure is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_older: bool,
     #[serde(with = "counted")]
     pub daemons: NameSet,
 }
 
-/// How things are, with the words and the exit statuses that monitoring systems expect.
+/// The overall result, with the names and exit codes that monitoring systems expect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// All is well.
     Ok = 0,
-    /// Something wants attention.
+    /// A problem needs attention.
     Warning = 1,
-    /// Data are being lost, or will be when an aggregator fails.
+    /// Data is being lost, or will be when an aggregator fails.
     Critical = 2,
 }
 
@@ -190,55 +190,56 @@ impl fmt::Display for Verdict {
 }
 
 impl Status {
-    /// The instance that acts for the cluster.
+    /// Returns the leader, if it is alive and not suspended.
     pub fn leader(&self) -> Option<&Maestro> {
         self.maestros.iter().find(|maestro| maestro.leads && maestro.is_alive && maestro.suspended.is_none())
     }
 
-    /// The aggregators of all groups.
+    /// Returns the aggregators of all groups.
     pub(crate) fn aggregators(&self) -> impl Iterator<Item = &Aggregator> {
         self.groups.iter().flat_map(|group| &group.aggregators)
     }
 
-    /// The daemon of this name as an aggregator, if it is one.
+    /// Returns the aggregator with this name.
     pub(crate) fn aggregator(&self, name: &Name) -> Option<&Aggregator> {
         self.aggregators().find(|aggregator| aggregator.name == *name)
     }
 
-    /// Whether it is known of each group who collects what.
+    /// Returns whether the assignment of producers is known for every group.
     pub fn is_settled(&self) -> bool {
-        let is_unknown = |these: &Uncollected| these.why == Why::Unknown;
+        let is_unknown = |entry: &Uncollected| entry.why == Why::Unknown;
         !self.groups.iter().any(|group| group.awaits_plan() || group.uncollected.iter().any(is_unknown))
     }
 
-    /// Whether everything is collected that the configuration asks for.
+    /// Returns whether all configured producers are being collected.
     pub fn is_complete(&self) -> bool {
-        self.is_complete_but(0)
+        self.is_complete_within(0)
     }
 
-    /// How the cluster is: as its worst matter, apart from those that are harmless. Of each group, so many percent of the
-    /// producers may be missing because their daemons are down or out of reach.
+    /// Returns the overall result, which the most severe condition that is not harmless determines. In each group, up
+    /// to `tolerated_percent` of the producers may be missing because their daemons are down or unreachable.
     pub fn verdict(&self, tolerated_percent: u8) -> Verdict {
-        self.in_service().verdict_of_all(tolerated_percent)
+        self.in_service().verdict_of_conditions(tolerated_percent)
     }
 
-    fn verdict_of_all(&self, tolerated_percent: u8) -> Verdict {
+    fn verdict_of_conditions(&self, tolerated_percent: u8) -> Verdict {
         if self.groups.is_empty() {
-            // While etcd is away, a maestro that starts knows nothing. The daemons go on. Or nobody is to collect.
+            // Only a warning: either maestro started while etcd was unreachable and the daemons keep running, or the
+            // configuration has no aggregators.
             let has_reason = self.configuration.trouble.is_some() || self.configuration.daemons > 0;
             return if has_reason { Verdict::Warning } else { Verdict::Critical };
         }
-        match conditions::worst(self, tolerated_percent > 0 && self.is_complete_but(tolerated_percent)) {
+        match conditions::worst(self, tolerated_percent > 0 && self.is_complete_within(tolerated_percent)) {
             None => Verdict::Ok,
             Some(Tone::Alarm) => Verdict::Critical,
             Some(_) => Verdict::Warning,
         }
     }
 
-    fn is_complete_but(&self, tolerated_percent: u8) -> bool {
+    fn is_complete_within(&self, tolerated_percent: u8) -> bool {
         let is_tolerable = |group: &Group| {
-            group.uncollected.iter().all(|these| these.why.is_out_of_reach())
-                && 100 * group.missing(|_| true) <= usize::from(tolerated_percent) * group.producers
+            group.uncollected.iter().all(|entry| entry.why.is_out_of_reach())
+                && 100 * group.count_uncollected(|_| true) <= usize::from(tolerated_percent) * group.producers
         };
         !self.groups.is_empty() && self.groups.iter().all(is_tolerable)
     }

@@ -1,4 +1,5 @@
-//! The samplers of a cluster as a list: how each is, who collects it, how old its newest sample is, and what is not stored.
+//! Lists the samplers of a cluster, each with its state, its aggregator, the age of its newest sample and the data that
+//! is not stored.
 
 use std::collections::HashMap;
 
@@ -11,13 +12,13 @@ use crate::facts::{Condition, Tone};
 use crate::notation::words::lasting;
 use crate::notation::{Name, NameSet, counted};
 
-/// A daemon, with what is known of its samples.
+/// The status of a daemon and of its samples.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Node {
     pub name: Name,
     pub host: String,
     pub state: DaemonState,
-    /// Since when, in milliseconds since the epoch.
+    /// When the state began, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
     /// The severity of the node as a whole. Earlier releases do not send it.
     #[serde(default)]
@@ -28,14 +29,14 @@ pub struct Node {
     /// The pause, if an operator has paused this daemon or all daemons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<Exemption>,
-    /// The aggregator that collects it, or should.
+    /// The aggregator that collects the daemon, or should.
     pub aggregator: Option<Name>,
-    /// Why it is not collected, though it should be.
+    /// Why the daemon is not being collected. Empty if it is collected or down.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// How old the newest sample is that an aggregator has of it.
+    /// The age of the daemon's newest sample on any aggregator.
     pub newest_age_s: Option<u64>,
-    /// The schemas and storage policies of which nothing is stored.
+    /// The schemas and storage policies for which nothing is stored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_stored: Vec<String>,
 }
@@ -45,24 +46,24 @@ pub struct Node {
 #[serde(default)]
 pub struct Only {
     pub down: bool,
-    /// They are up, and their data are late or missing.
+    /// Selects nodes that are up, but whose data is late or missing.
     pub late: bool,
     pub drained: bool,
 }
 
 impl Only {
     pub fn has(self, node: &Node) -> bool {
-        let is_wanted = match node.tone {
+        let is_selected = match node.tone {
             Tone::Alarm => self.down,
             Tone::Warning => self.late,
             Tone::Drained => self.drained,
             _ => false,
         };
-        self == Only::default() || is_wanted
+        self == Only::default() || is_selected
     }
 }
 
-/// Neighbours in counting order that are alike: a rack without power is one.
+/// A run of consecutive nodes with the same severity, such as a rack without power.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Alike {
     pub tone: Tone,
@@ -71,7 +72,8 @@ pub struct Alike {
 }
 
 impl Node {
-    /// Derives the severity from the other fields. A pause does not change it, because a paused node still raises alerts.
+    /// Derives the severity from the other fields. A pause does not change it, because a paused node still raises
+    /// alerts.
     pub(crate) fn assess(&self) -> Tone {
         match &self.state {
             _ if self.out_of_service.is_some() => Tone::Drained,
@@ -83,7 +85,7 @@ impl Node {
     }
 }
 
-/// The nodes at a glance.
+/// Groups consecutive nodes with the same severity.
 pub fn alike(nodes: &[Node]) -> Vec<Alike> {
     let runs = nodes.chunk_by(|one, next| one.tone == next.tone);
     let names = |run: &[Node]| run.iter().map(|node| node.name.clone()).collect();
@@ -96,19 +98,19 @@ pub(crate) fn describe_exemption(state: &str, exemption: &Exemption, now_ms: u64
     format!("{state}{} {}", age.unwrap_or_default(), terms(exemption, now_ms))
 }
 
-/// What is wrong and concerns a daemon.
+/// Returns the findings that affect a daemon.
 pub(crate) fn concerning<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Condition> {
-    status.findings.iter().filter(|fact| fact.names.contains(daemon)).collect()
+    status.findings.iter().filter(|condition| condition.names.contains(daemon)).collect()
 }
 
 impl Status {
     /// Returns the daemon's own pause, or otherwise the pause of all daemons.
     pub(crate) fn pause_of(&self, daemon: &Name) -> Option<&Exemption> {
         let own = self.paused.iter().find(|pause| pause.daemons.contains(daemon));
-        own.or_else(|| self.paused.iter().find(|pause| pause.is_of_all())).map(|pause| &pause.terms)
+        own.or_else(|| self.paused.iter().find(|pause| pause.is_cluster_wide())).map(|pause| &pause.terms)
     }
 
-    /// How a daemon is, and since when if that is known.
+    /// Returns the state of a daemon and, if known, when that state began.
     pub(super) fn state_of(&self, daemon: &Name) -> (DaemonState, Option<u64>) {
         if let Some(found) = self.aggregator(daemon) {
             return (found.state.clone(), found.since_ms);
@@ -125,18 +127,18 @@ impl Status {
     }
 }
 
-/// What groups tell of a producer.
+/// The collection state of a producer, as its groups report it.
 #[derive(Default, Clone, Copy)]
-struct Known<'s> {
+struct ProducerState<'s> {
     aggregator: Option<&'s Name>,
     missing: Option<&'s Uncollected>,
     age_s: Option<u64>,
 }
 
-impl<'s> Known<'s> {
-    /// The answers of two groups, or of two shares of one producer, as one.
-    fn and(self, other: Known<'s>) -> Known<'s> {
-        Known {
+impl<'s> ProducerState<'s> {
+    /// Merges the states from two groups, or from two shares of one producer.
+    fn merge(self, other: ProducerState<'s>) -> ProducerState<'s> {
+        ProducerState {
             aggregator: self.aggregator.or(other.aggregator),
             missing: self.missing.or(other.missing),
             age_s: self.age_s.into_iter().chain(other.age_s).min(),
@@ -144,7 +146,8 @@ impl<'s> Known<'s> {
     }
 }
 
-/// The samplers in counting order. With `asked`, a hostlist of daemons, producers or hosts, these daemons.
+/// Returns the samplers in natural order or, if `hostlist` is given, the daemons that it matches. A hostlist may name
+/// daemons, producers or hosts.
 ///
 /// # Errors
 /// [`UnknownNames`]
@@ -152,13 +155,13 @@ pub fn nodes(
     cluster: &Cluster,
     relations: &Relations,
     status: &Status,
-    asked: Option<&str>,
+    hostlist: Option<&str>,
 ) -> Result<Vec<Node>, UnknownNames> {
-    let daemons = match asked {
-        Some(asked) => daemons_named(cluster, &[asked])?,
+    let daemons = match hostlist {
+        Some(hostlist) => daemons_named(cluster, &[hostlist])?,
         None => cluster.daemons.values().filter(|daemon| relations.group_of(&daemon.name).is_none()).collect(),
     };
-    let known = known(status);
+    let states = producer_states(status);
     let mut unstored: HashMap<&Name, Vec<&str>> = HashMap::new();
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
@@ -166,11 +169,12 @@ pub fn nodes(
         let advertised = status.groups.iter().filter_map(|group| Some((&group.name, group.advertised.get(name)?)));
         let absent = relations.advertises_to(name).map(|group| (group, name));
         let producers = relations.collected_by(name).iter().map(|(group, producer)| (group, producer));
-        let told = producers
+        let reported = producers
             .chain(advertised)
             .chain(absent)
-            .filter_map(|(group, producer)| known.get(&(group, producer.clone())));
-        let Known { aggregator, missing, age_s } = told.fold(Known::default(), |all, one| all.and(*one));
+            .filter_map(|(group, producer)| states.get(&(group, producer.clone())));
+        let ProducerState { aggregator, missing, age_s } =
+            reported.fold(ProducerState::default(), |all, one| all.merge(*one));
         let mut not_stored: Vec<String> = Vec::new();
         for group in relations.sampler_groups_of(name) {
             let schemas = unstored.entry(group).or_insert_with(|| {
@@ -182,7 +186,8 @@ pub fn nodes(
             });
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
-        not_stored.extend(concerning(name, status).iter().flat_map(|fact| &fact.policies).map(Name::to_string));
+        not_stored
+            .extend(concerning(name, status).iter().flat_map(|condition| &condition.policies).map(Name::to_string));
         let refusals = status.refusals.iter();
         let refusals = refusals.filter(|refusal| aggregator.is_some_and(|name| refusal.daemons.contains(name)));
         for policy in refusals.flat_map(|refusal| &refusal.policies).map(Name::to_string) {
@@ -191,23 +196,22 @@ pub fn nodes(
             }
         }
         let is_down = matches!(state, DaemonState::Down { .. });
+        // A sampler that is down took samples until it failed, but its aggregator no longer has them.
+        let sampled_until_ms = if is_down && relations.group_of(name).is_none() { since_ms } else { None };
         let node = Node {
             name: name.clone(),
             host: daemon.host.clone(),
-            why: missing.filter(|_| !is_down).map_or_else(String::new, |missing| missing.why.to_string()),
+            why: match missing {
+                Some(missing) if !is_down => missing.why.to_string(),
+                _ => String::new(),
+            },
             state,
             since_ms,
             tone: Tone::Unknown,
             out_of_service: status.out_of_service(name).cloned(),
             paused: status.pause_of(name).cloned(),
             aggregator: missing.and_then(|missing| missing.aggregator.as_ref()).or(aggregator).cloned(),
-            // A sampler that is down has sampled until then, and its aggregator has forgotten it.
-            newest_age_s: age_s.or_else(|| {
-                Some(
-                    status.at_ms.saturating_sub(since_ms.filter(|_| is_down && relations.group_of(name).is_none())?)
-                        / 1_000,
-                )
-            }),
+            newest_age_s: age_s.or_else(|| Some(status.at_ms.saturating_sub(sampled_until_ms?) / 1_000)),
             not_stored,
         };
         Node { tone: node.assess(), ..node }
@@ -215,26 +219,35 @@ pub fn nodes(
     Ok(daemons.into_iter().map(node).collect())
 }
 
-/// What is told of each producer, by its group and by its name before it was cut into shares.
-fn known<'s>(status: &'s Status) -> HashMap<(&'s Name, Name), Known<'s>> {
-    let mut known: HashMap<(&Name, Name), Known<'s>> = HashMap::new();
+/// Returns the collection state of each producer, by group and producer name. The shares of a split producer are
+/// merged.
+fn producer_states<'s>(status: &'s Status) -> HashMap<(&'s Name, Name), ProducerState<'s>> {
+    let mut states: HashMap<(&Name, Name), ProducerState<'s>> = HashMap::new();
     for group in &status.groups {
-        let mut add = |producer: &Name, told: Known<'s>| {
+        let mut add = |producer: &Name, reported: ProducerState<'s>| {
             let whole = whole_of(producer).map_or_else(|| producer.clone(), |(whole, _)| whole);
-            let before = known.entry((&group.name, whole)).or_default();
-            *before = before.and(told);
+            let before = states.entry((&group.name, whole)).or_default();
+            *before = before.merge(reported);
         };
         for one in &group.aggregators {
-            one.producers.iter().for_each(|name| add(name, Known { aggregator: Some(&one.name), ..Known::default() }));
+            one.producers
+                .iter()
+                .for_each(|name| add(name, ProducerState { aggregator: Some(&one.name), ..ProducerState::default() }));
         }
-        for these in &group.uncollected {
-            these.producers.iter().for_each(|name| add(name, Known { missing: Some(these), ..Known::default() }));
+        for entry in &group.uncollected {
+            entry
+                .producers
+                .iter()
+                .for_each(|name| add(name, ProducerState { missing: Some(entry), ..ProducerState::default() }));
         }
         for alike in status.ages.get(&group.name).into_iter().flatten() {
-            alike.producers.iter().for_each(|name| add(name, Known { age_s: Some(alike.age_s), ..Known::default() }));
+            alike
+                .producers
+                .iter()
+                .for_each(|name| add(name, ProducerState { age_s: Some(alike.age_s), ..ProducerState::default() }));
         }
     }
-    known
+    states
 }
 
 #[cfg(test)]
@@ -256,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_daemons_own_pause_takes_precedence_over_the_pause_of_all() {
+    fn own_pause_takes_precedence_over_the_pause_of_all() {
         let pause = |daemon: &str, by: &str| Exempted {
             daemons: NameSet::from_iter([Name::from(daemon)]),
             terms: Exemption { by: by.to_owned(), ..Exemption::default() },

@@ -1,5 +1,5 @@
-//! All about single daemons, which operators name as they like: the state of each, and the way that its samples take
-//! to the stores.
+//! The detailed status of individual daemons, for `maestro_ctrl status NAME`: the state of each daemon, and the paths
+//! of its samples to the stores.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,12 +15,13 @@ use crate::facts::{Code, Condition, Tone};
 use crate::notation::words::{NAMES_WIDTH, fitted, lasting, many};
 use crate::notation::{Name, printable};
 
+/// The detailed status of one daemon.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Story {
     pub daemon: Name,
     pub host: String,
     pub state: DaemonState,
-    /// Since when, in milliseconds since the epoch.
+    /// When the state began, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
     /// The drain, if an operator has drained the sampler.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -28,29 +29,29 @@ pub struct Story {
     /// The pause, if an operator has paused this daemon or all daemons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<Exemption>,
-    /// How old the newest sample is that an aggregator has of it.
+    /// The age of the daemon's newest sample on any aggregator.
     #[serde(default)]
     pub newest_age_s: Option<u64>,
-    /// The schemas and storage policies of which nothing is stored.
+    /// The schemas and storage policies for which nothing is stored.
     #[serde(default)]
     pub not_stored: Vec<String>,
-    /// The plugins that the configuration gives to it.
+    /// The plugins that are configured for the daemon.
     pub plugins: Vec<Name>,
-    /// How often each of them samples.
+    /// The sampling interval of each plugin.
     #[serde(default)]
     pub intervals: BTreeMap<Name, String>,
-    /// The ways of its samples.
+    /// The paths of the daemon's samples.
     pub ways: Vec<Way>,
     pub refusals: Vec<Refusal>,
     /// The conditions that affect the daemon, the most severe first. Earlier releases do not send them.
     #[serde(default)]
     pub conditions: Vec<DaemonCondition>,
-    /// The same in words, for the page.
+    /// The other fields as lines of text, for the web UI.
     #[serde(default)]
     pub about: Vec<String>,
 }
 
-/// A [`Condition`] without the names of its daemons, which would repeat in the story of each of them.
+/// A [`Condition`] without the names of its daemons, which would be repeated in the details of each daemon.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct DaemonCondition {
     pub code: Code,
@@ -100,40 +101,42 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
     }
     let findings = concerning(daemon, status);
     conditions.extend(findings.iter().copied().map(DaemonCondition::from));
-    for matter in &status.assessment.matters {
-        let is_affected = matter.code == ClusterPaused::CODE
-            || matter.names.contains(daemon)
-            || matter.cases.iter().any(|(_, names)| names.contains(daemon));
-        let is_listed = matter.code == CommandRejected::CODE || findings.iter().any(|found| found.key == matter.key);
-        // Without a code, a matter of an earlier release cannot be told from a duplicate.
-        if is_affected && !is_listed && !matter.code.is_empty() {
-            conditions.push(matter.into());
+    for condition in &status.assessment.matters {
+        let is_affected = condition.code == ClusterPaused::CODE
+            || condition.names.contains(daemon)
+            || condition.cases.iter().any(|(_, names)| names.contains(daemon));
+        let is_listed =
+            condition.code == CommandRejected::CODE || findings.iter().any(|found| found.key == condition.key);
+        // A condition from a release without codes cannot be distinguished from a duplicate.
+        if is_affected && !is_listed && !condition.code.is_empty() {
+            conditions.push(condition.into());
         }
     }
     conditions.sort_by_key(|condition| condition.tone);
     conditions
 }
 
-/// A way of samples to an aggregator, and on from there.
+/// The path of a daemon's samples to one aggregator, and from there downstream.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Way {
     /// The name of the daemon as a producer of the group.
     pub producer: Name,
-    /// The group of aggregators that collects it.
+    /// The group of aggregators that collects the producer.
     pub group: Name,
-    /// The aggregator that does, or should.
+    /// The aggregator that collects the producer, or should.
     pub aggregator: Option<Name>,
-    /// Why it does not; `None` if all is well.
+    /// Why the producer is not being collected; `None` if it is.
     pub why: Option<Why>,
     pub stores: Vec<Name>,
-    /// The ways on from there.
+    /// The paths from this aggregator to downstream aggregators.
     pub on: Vec<Way>,
-    /// This step in words, for the page, and what is stored there.
+    /// The texts for the web UI: this hop, followed by its storage policies if it has any.
     #[serde(default)]
     pub steps: Vec<String>,
 }
 
-/// The stories of the daemons that `asked` names, in counting order. It is a hostlist of daemons, producers or hosts.
+/// Returns the details of the daemons that `hostlist` matches, in natural order. A hostlist may name daemons,
+/// producers or hosts.
 ///
 /// # Errors
 /// [`UnknownNames`]
@@ -141,22 +144,22 @@ pub fn stories(
     cluster: &Cluster,
     relations: &Relations,
     status: &Status,
-    asked: &str,
+    hostlist: &str,
 ) -> Result<Vec<Story>, UnknownNames> {
-    let teller = Teller { cluster, relations, status };
-    Ok(nodes(cluster, relations, status, Some(asked))?.into_iter().map(|node| teller.story(node)).collect())
+    let builder = DetailBuilder { cluster, relations, status };
+    Ok(nodes(cluster, relations, status, Some(hostlist))?.into_iter().map(|node| builder.build(node)).collect())
 }
 
-struct Teller<'a> {
+struct DetailBuilder<'a> {
     cluster: &'a Cluster,
     relations: &'a Relations,
     status: &'a Status,
 }
 
-impl Teller<'_> {
-    fn story(&self, node: Node) -> Story {
+impl DetailBuilder<'_> {
+    fn build(&self, node: Node) -> Story {
         let name = &node.name;
-        let mut story = Story {
+        let mut detail = Story {
             daemon: name.clone(),
             host: node.host,
             state: node.state,
@@ -170,13 +173,13 @@ impl Teller<'_> {
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
-            ways: self.ways(name, &concerning(name, self.status), &mut Vec::new()),
+            ways: self.paths(name, &concerning(name, self.status), &mut Vec::new()),
             refusals: self.refused_by(name).cloned().collect(),
             conditions: conditions_of(name, self.status),
             about: Vec::new(),
         };
-        story.about = [about(&story, self.status), condition_lines(&story, self.status)].concat();
-        story
+        detail.about = [about(&detail, self.status), condition_lines(&detail, self.status)].concat();
+        detail
     }
 
     fn refused_by(&self, daemon: &Name) -> impl Iterator<Item = &Refusal> {
@@ -191,11 +194,12 @@ impl Teller<'_> {
         keys.into_iter().filter_map(|key| self.cluster.plugins.get(key))
     }
 
-    /// The ways of a daemon's samples, of which these `facts` tell. `passed` are the groups that they have passed: some
-    /// collect from each other.
-    fn ways(&self, daemon: &Name, facts: &[&Condition], passed: &mut Vec<Name>) -> Vec<Way> {
+    /// Returns the paths of a daemon's samples. `findings` are the findings about the daemon at the start of the path.
+    /// `visited` lists the groups on the path so far, because groups may collect from each other in a cycle.
+    fn paths(&self, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<Way> {
         let configured = self.relations.collected_by(daemon).iter();
-        let configured = configured.flat_map(|(group, name)| self.told_as(group, name).map(move |name| (group, name)));
+        let configured =
+            configured.flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)));
         let advertised = self.relations.advertises_to(daemon).filter_map(|group| {
             let producer = self.advertised_as(daemon, self.group(group)?)?;
             Some((group, producer))
@@ -203,48 +207,52 @@ impl Teller<'_> {
         let all: BTreeSet<(&Name, Name)> = configured.chain(advertised).collect();
         let mut ways = Vec::new();
         for (group, producer) in all {
-            if passed.contains(group) {
+            if visited.contains(group) {
                 continue;
             }
-            let told = self.group(group);
-            let missing = told.and_then(|group| group.uncollected(&producer));
-            let owner = || Some(told?.owner_of(&producer)?.name.clone());
+            let group_status = self.group(group);
+            let missing = group_status.and_then(|group| group.uncollected(&producer));
+            let owner = || Some(group_status?.owner_of(&producer)?.name.clone());
             let aggregator = missing.and_then(|missing| missing.aggregator.clone()).or_else(owner);
-            passed.push(group.clone());
-            let on = aggregator.as_ref().map(|aggregator| self.ways(aggregator, facts, passed)).unwrap_or_default();
-            passed.pop();
+            visited.push(group.clone());
+            let on =
+                aggregator.as_ref().map(|aggregator| self.paths(aggregator, findings, visited)).unwrap_or_default();
+            visited.pop();
             let is_refused = |policy: &Name| {
                 let refuses = |name| self.refused_by(name).any(|refusal| refusal.policies.contains(policy));
-                aggregator.as_ref().is_some_and(refuses) || facts.iter().any(|fact| fact.policies.contains(policy))
+                aggregator.as_ref().is_some_and(refuses)
+                    || findings.iter().any(|condition| condition.policies.contains(policy))
             };
             let policies = self.cluster.groups.get(group).into_iter().flat_map(|group| group.stores.keys());
             let stores: Vec<Name> = policies.filter(|policy| !is_refused(policy)).cloned().collect();
-            let mut way = Way {
+            let mut path = Way {
                 producer,
                 group: group.clone(),
                 aggregator,
-                why: missing.map(|missing| missing.why.clone()).or_else(|| told.is_none().then_some(Why::NotPlanned)),
+                why: missing
+                    .map(|missing| missing.why.clone())
+                    .or_else(|| group_status.is_none().then_some(Why::NotPlanned)),
                 stores,
                 on,
                 steps: Vec::new(),
             };
-            way.steps = steps(&way);
-            if let Some((stores, group)) = way.steps.get_mut(1).zip(told) {
+            path.steps = steps(&path);
+            if let Some((stores, group)) = path.steps.get_mut(1).zip(group_status) {
                 stores.push_str(group.storage_caveat());
             }
-            ways.push(way);
+            ways.push(path);
         }
         ways
     }
 
-    /// The names under which a group tells of a producer: its shares if it is cut, which only the planner of the group
-    /// knows; else its own name.
-    fn told_as(&self, group: &Name, producer: &Name) -> impl Iterator<Item = Name> {
+    /// Returns the names under which a group reports a producer: those of its shares if it is split, and otherwise its
+    /// own. Only the instance that plans the group knows the shares, so they are taken from the status.
+    fn reported_names(&self, group: &Name, producer: &Name) -> impl Iterator<Item = Name> {
         let group = self.group(group);
-        let is_told = |name: &Name| {
+        let is_reported = |name: &Name| {
             group.is_some_and(|group| group.owner_of(name).is_some() || group.uncollected(name).is_some())
         };
-        let mut names: Vec<Name> = (1..).map(|number| share_name(producer, number)).take_while(is_told).collect();
+        let mut names: Vec<Name> = (1..).map(|number| share_name(producer, number)).take_while(is_reported).collect();
         if names.is_empty() {
             names.push(producer.clone());
         }
@@ -255,7 +263,8 @@ impl Teller<'_> {
         self.status.groups.iter().find(|group| group.name == *name)
     }
 
-    /// The name of a daemon that has advertised itself to a group; its own name if it should have and has not.
+    /// Returns the producer name of a daemon that has advertised itself to a group, or the daemon's own name if the
+    /// group is still waiting for the advertisement.
     fn advertised_as(&self, daemon: &Name, group: &Group) -> Option<Name> {
         if let Some(producer) = group.advertised.get(daemon) {
             return Some(producer.clone());
@@ -267,29 +276,29 @@ impl Teller<'_> {
     }
 }
 
-/// The state of a daemon, what it samples, and what it collects.
-pub(crate) fn about(story: &Story, status: &Status) -> Vec<String> {
-    let state = match &story.state {
+/// Returns the lines that describe the state of a daemon, its plugins and its producers.
+pub(crate) fn about(detail: &Story, status: &Status) -> Vec<String> {
+    let state = match &detail.state {
         DaemonState::Unknown => "state unknown (not contacted yet, or not managed by maestro)".to_owned(),
-        DaemonState::Up => format!("up{}", since(status, story.since_ms)),
+        DaemonState::Up => format!("up{}", since(status, detail.since_ms)),
         DaemonState::Returning { in_s } => format!("up again, and gets its producers back in {in_s} s"),
-        DaemonState::Down { reason } => format!("down{} ({reason})", since(status, story.since_ms)),
+        DaemonState::Down { reason } => format!("down{} ({reason})", since(status, detail.since_ms)),
     };
-    let mut lines = vec![format!("{} on {}: {state}", story.daemon, story.host)];
-    for (code, state, exemption) in exemptions(story, status) {
+    let mut lines = vec![format!("{} on {}: {state}", detail.daemon, detail.host)];
+    for (code, state, exemption) in exemptions(detail, status) {
         lines.push(format!("{} [{code}]", describe_exemption(state, exemption, status.at_ms)));
     }
-    lines.extend(story.newest_age_s.map(|age_s| format!("newest sample: {} ago", lasting(age_s * 1_000))));
-    if !story.plugins.is_empty() {
+    lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", lasting(age_s * 1_000))));
+    if !detail.plugins.is_empty() {
         let every =
-            |plugin| story.intervals.get(plugin).map(|interval| format!(" every {interval}")).unwrap_or_default();
-        let plugins: Vec<String> = story.plugins.iter().map(|plugin| format!("{plugin}{}", every(plugin))).collect();
+            |plugin| detail.intervals.get(plugin).map(|interval| format!(" every {interval}")).unwrap_or_default();
+        let plugins: Vec<String> = detail.plugins.iter().map(|plugin| format!("{plugin}{}", every(plugin))).collect();
         lines.push(format!("plugins: {}", plugins.join(", ")));
     }
-    if !story.not_stored.is_empty() {
-        lines.push(format!("not stored: {}", story.not_stored.join(", ")));
+    if !detail.not_stored.is_empty() {
+        lines.push(format!("not stored: {}", detail.not_stored.join(", ")));
     }
-    if let Some(own) = status.aggregator(&story.daemon) {
+    if let Some(own) = status.aggregator(&detail.daemon) {
         let names = if own.producers.is_empty() { String::new() } else { format!(": {}", own.producers.folded()) };
         lines.push(format!("collects from {}{names}", many(own.producers.len(), "producer")));
     }
@@ -297,31 +306,31 @@ pub(crate) fn about(story: &Story, status: &Status) -> Vec<String> {
 }
 
 /// Returns the drain and the pause of a daemon, each with its code and the word for its state.
-fn exemptions<'s>(story: &'s Story, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
+fn exemptions<'s>(detail: &'s Story, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
     let mut exemptions = Vec::new();
-    if let Some(drain) = &story.out_of_service {
+    if let Some(drain) = &detail.out_of_service {
         exemptions.push((SamplerDrained::CODE, "drained", drain));
     }
-    if let Some(pause) = &story.paused {
-        let is_own = status.paused.iter().any(|pause| pause.daemons.contains(&story.daemon));
+    if let Some(pause) = &detail.paused {
+        let is_own = status.paused.iter().any(|pause| pause.daemons.contains(&detail.daemon));
         exemptions.push((if is_own { DaemonPaused::CODE } else { ClusterPaused::CODE }, "paused", pause));
     }
     exemptions
 }
 
 /// Returns one line for each condition of a daemon, except for the drain and the pause that [`about`] shows.
-pub(crate) fn condition_lines(story: &Story, status: &Status) -> Vec<String> {
-    let shown = exemptions(story, status);
-    let others = story.conditions.iter().filter(|condition| shown.iter().all(|(code, ..)| *code != condition.code));
+pub(crate) fn condition_lines(detail: &Story, status: &Status) -> Vec<String> {
+    let shown = exemptions(detail, status);
+    let others = detail.conditions.iter().filter(|condition| shown.iter().all(|(code, ..)| *code != condition.code));
     others.map(|condition| condition.line(status.at_ms)).collect()
 }
 
-/// The aggregator that a way leads to, and what is stored there.
-pub(crate) fn steps(way: &Way) -> Vec<String> {
-    let step = way.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", way.group), Name::to_string);
+/// Describes the aggregator on a path and, as a second item, its storage policies if it has any.
+pub(crate) fn steps(path: &Way) -> Vec<String> {
+    let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
     let trouble = |why: &Why| format!(" (not collected: {why})");
-    let stores = (!way.stores.is_empty()).then(|| format!("stores {}", listed(&way.stores)));
-    std::iter::once(step + &way.why.as_ref().map(trouble).unwrap_or_default()).chain(stores).collect()
+    let stores = (!path.stores.is_empty()).then(|| format!("stores {}", listed(&path.stores)));
+    std::iter::once(step + &path.why.as_ref().map(trouble).unwrap_or_default()).chain(stores).collect()
 }
 
 fn listed(names: &[Name]) -> String {
@@ -347,8 +356,9 @@ mod tests {
         Group { producers: 2, uncollected, ..Group::new(name.into(), level, aggregators) }
     }
 
-    /// The example: eight samplers, and two levels of aggregators. The second sampler is down, the third one is cut.
-    fn told(asked: &str) -> Vec<Story> {
+    /// Returns details from the example cluster, which has eight samplers and two levels of aggregators. The second
+    /// sampler is down, and the third one is split.
+    fn example_details(hostlist: &str) -> Vec<Story> {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/config/orion.yaml");
         let cluster = spec::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
         let down = Down { reason: "gone".into(), since_ms: 7, is_older: false, daemons: names(&["orion-2"]) };
@@ -376,27 +386,27 @@ mod tests {
         };
         status.samplers.up = names(&["orion-1"]);
         status.samplers.down = vec![down];
-        stories(&cluster, &Relations::of(&cluster), &status, asked).unwrap()
+        stories(&cluster, &Relations::of(&cluster), &status, hostlist).unwrap()
     }
 
     #[test]
-    fn a_daemon_is_found_by_its_names_and_its_samples_are_followed_to_the_store() {
-        for asked in ["orion-1", "127.10.0.1", "orion-1-10001", "127.10.0.1:10001"] {
-            let stories = told(asked);
-            let [story] = &stories[..] else { panic!("{asked}: {stories:?}") };
-            assert_eq!((story.daemon.as_str(), &story.state), ("orion-1", &DaemonState::Up));
-            let [way] = &story.ways[..] else { panic!("{story:?}") };
-            assert_eq!((way.aggregator.as_deref(), &way.why), (Some("orion-agg-1"), &None));
-            assert_eq!(way.on[0].aggregator.as_deref(), Some("orion-top"));
-            assert_eq!(way.on[0].stores, ["loadavg", "meminfo"].map(Name::from));
+    fn daemon_is_found_by_any_name_with_its_path_to_the_store() {
+        for hostlist in ["orion-1", "127.10.0.1", "orion-1-10001", "127.10.0.1:10001"] {
+            let stories = example_details(hostlist);
+            let [detail] = &stories[..] else { panic!("{hostlist}: {stories:?}") };
+            assert_eq!((detail.daemon.as_str(), &detail.state), ("orion-1", &DaemonState::Up));
+            let [path] = &detail.ways[..] else { panic!("{detail:?}") };
+            assert_eq!((path.aggregator.as_deref(), &path.why), (Some("orion-agg-1"), &None));
+            assert_eq!(path.on[0].aggregator.as_deref(), Some("orion-top"));
+            assert_eq!(path.on[0].stores, ["loadavg", "meminfo"].map(Name::from));
         }
-        assert_eq!(told("orion-[1-2],orion-top").len(), 3);
+        assert_eq!(example_details("orion-[1-2],orion-top").len(), 3);
     }
 
     #[test]
-    fn a_sampler_that_several_aggregators_share_is_found_on_each() {
-        let story = &told("orion-3")[0];
-        let ways = story.ways.iter().map(|way| (way.producer.as_str(), way.aggregator.as_deref()));
+    fn split_sampler_has_a_path_for_each_share() {
+        let detail = &example_details("orion-3")[0];
+        let ways = detail.ways.iter().map(|path| (path.producer.as_str(), path.aggregator.as_deref()));
         let expected = [("orion-3-10001~1", Some("orion-agg-1")), ("orion-3-10001~2", Some("orion-agg-2"))];
         assert_eq!(ways.collect::<Vec<_>>(), expected);
     }
@@ -416,7 +426,7 @@ mod tests {
         };
         let status = status.join(Vec::new(), &cluster);
         let stories = stories(&cluster, &Relations::of(&cluster), &status, "orion-[1-2]").unwrap();
-        let count = |story: &Story, code: &Code| story.conditions.iter().filter(|one| one.code == *code).count();
+        let count = |detail: &Story, code: &Code| detail.conditions.iter().filter(|one| one.code == *code).count();
         for code in [SamplerDrained::CODE, DaemonPaused::CODE, CommandRejected::CODE] {
             assert_eq!(count(&stories[0], &code), 1, "{code}");
             assert_eq!(stories[0].about.iter().filter(|line| line.ends_with(&format!(" [{code}]"))).count(), 1);
@@ -426,9 +436,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_collected_says_why() {
-        let story = &told("127.10.0.2")[0];
-        assert_eq!((story.since_ms, &story.state), (Some(7), &DaemonState::Down { reason: "gone".into() }));
-        assert_eq!(story.ways[0].why, Some(Why::DaemonDown { reason: "gone".into() }));
+    fn uncollected_producer_has_a_reason() {
+        let detail = &example_details("127.10.0.2")[0];
+        assert_eq!((detail.since_ms, &detail.state), (Some(7), &DaemonState::Down { reason: "gone".into() }));
+        assert_eq!(detail.ways[0].why, Some(Why::DaemonDown { reason: "gone".into() }));
     }
 }

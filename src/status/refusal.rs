@@ -10,32 +10,32 @@ use crate::notation::{Name, NameSet, counted, printable, secrets};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Refusal {
-    /// For example `plugin meminfo`.
+    /// The object of the command, such as `plugin meminfo`.
     pub subject: String,
-    /// Without secrets.
+    /// The rejected command, without secrets.
     pub command: String,
     pub answer: String,
     /// In milliseconds since the epoch.
     pub since_ms: u64,
     #[serde(with = "counted")]
     pub daemons: NameSet,
-    /// The storage policies for which they store nothing because of it.
+    /// The storage policies that store nothing on these daemons because of the rejection.
     #[serde(default, with = "counted", skip_serializing_if = "counted::is_empty")]
     pub policies: NameSet,
 }
 
 impl Refusal {
-    /// A daemon has answered a `command` for a `subject` with this result code and text.
+    /// Creates the refusal of a `command` for `subject`, from the result code and text of the daemon's reply.
     pub fn by(daemon: &Name, subject: String, command: String, (code, text): (i32, &str), since_ms: u64) -> Refusal {
-        // The daemon may repeat what it was sent.
+        // The reply may quote secrets from the command.
         let text = secrets::hide(text, secrets::is_secret);
         let answer = format!("{code} ({}) {}", meaning(code), printable(&text)).trim_end().to_owned();
         let daemons = NameSet::from_iter([daemon.clone()]);
         Refusal { subject, command, answer, since_ms, daemons, policies: NameSet::default() }
     }
 
-    /// Puts the refusals of many daemons together. Those that give the same answer for the same subject share an entry
-    /// with the command to one of them: each may have its own host or name in it.
+    /// Merges the refusals with the same subject, verb and reply. A merged entry keeps the command of only one daemon,
+    /// although each command may contain its daemon's own host or name.
     pub fn together<'r>(refusals: impl IntoIterator<Item = &'r Refusal>) -> Vec<Refusal> {
         let mut together: BTreeMap<(&str, &str, String), Refusal> = BTreeMap::new();
         for refusal in refusals {
@@ -69,7 +69,7 @@ impl Refusal {
     }
 }
 
-/// The meaning of a result code ([`crate::ldmsd::protocol::requests`]).
+/// Describes a result code (see [`crate::ldmsd::protocol::requests`]).
 fn meaning(code: i32) -> &'static str {
     match code {
         0 => "malformed request",
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_daemons_refuse_likewise_is_told_once() {
+    fn equal_refusals_of_several_daemons_are_merged() {
         let refusal = |number: u32, name: &str, text: &str| {
             let command = format!("listen xprt=rdma port=10002 host=node-{number}");
             Refusal::by(&name.into(), "listener rdma:10002".to_owned(), command, (2, text), 5)

@@ -20,7 +20,7 @@ use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why};
 struct Members<'s> {
     up: Vec<&'s Aggregator>,
     down: Vec<&'s Aggregator>,
-    /// The distinct reasons of those that are down.
+    /// The distinct reasons why aggregators are down.
     reasons: BTreeSet<&'s String>,
     returning: Vec<&'s Aggregator>,
     /// The time until the last of the returning aggregators gets its producers.
@@ -135,7 +135,7 @@ fn cases(aggregators: &[&Aggregator]) -> Cases {
 
 fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
     let now_ms = status.at_ms;
-    let uncollected = group.missing(|these| these.why == Why::NoAggregator);
+    let uncollected = group.count_uncollected(|entry| entry.why == Why::NoAggregator);
     let is_last_store = !group.stores.is_empty() && !lost_stores(status).is_empty();
     let is_recent = members.down.iter().all(|down| is_recent(down.since_ms.unwrap_or_default(), now_ms));
     let failover = if uncollected > 0 {
@@ -158,7 +158,7 @@ fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
 fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
     if members.down.iter().any(|down| !down.producers.is_empty()) {
         let is_available = |one: &Aggregator| status.readiness(group, one).is_available();
-        let is_stranded = group.missing(|these| these.why == Why::NotPlanned) > 0;
+        let is_stranded = group.count_uncollected(|entry| entry.why == Why::NotPlanned) > 0;
         let is_rest_paused = is_stranded && !group.aggregators.iter().any(is_available);
         return if is_rest_paused { Failover::RestPaused } else { Failover::Withheld };
     }
@@ -167,7 +167,7 @@ fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
         [last] => Some(last.name.clone()),
         _ => None,
     };
-    let is_waiting = |these: &Uncollected| is_lost(these, status.at_ms) && !matches!(these.why, Why::DaemonDown { .. });
+    let is_waiting = |entry: &Uncollected| is_lost(entry, status.at_ms) && !matches!(entry.why, Why::DaemonDown { .. });
     if !group.uncollected.iter().any(is_waiting) {
         Failover::Complete { last }
     } else if status.is_paused() {

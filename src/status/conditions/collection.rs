@@ -14,11 +14,11 @@ use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why};
 const CRITICAL_PERCENT: usize = 10;
 
 /// Returns whether producers are known not to be collected. While maestro starts, that is still unknown.
-pub(in crate::status) fn is_lost(these: &Uncollected, now_ms: u64) -> bool {
-    match these.why {
-        _ if these.is_first => false,
+pub(in crate::status) fn is_lost(entry: &Uncollected, now_ms: u64) -> bool {
+    match entry.why {
+        _ if entry.is_first => false,
         Why::Unknown | Why::AggregatorSilent => false,
-        Why::NotPlanned => !these.cause.is_empty() || !is_recent(these.since_ms, now_ms),
+        Why::NotPlanned => !entry.cause.is_empty() || !is_recent(entry.since_ms, now_ms),
         _ => true,
     }
 }
@@ -28,24 +28,24 @@ pub(super) fn uncollected(group: &Group, status: &Status) -> Vec<Condition> {
     let now_ms = status.at_ms;
     let mut starting = NameSet::default();
     let mut by_obstacle: BTreeMap<(Obstacle, Tone), Vec<&Uncollected>> = BTreeMap::new();
-    for these in group.uncollected.iter().filter(|these| !is_reported_as_down(&these.why, group, status)) {
-        if these.is_first {
-            starting.extend(these.producers.iter().cloned());
+    for entry in group.uncollected.iter().filter(|entry| !is_reported_as_down(&entry.why, group, status)) {
+        if entry.is_first {
+            starting.extend(entry.producers.iter().cloned());
         } else {
             by_obstacle
-                .entry((obstacle(these, group, now_ms), severity(these, group, now_ms)))
+                .entry((obstacle(entry, group, now_ms), severity(entry, group, now_ms)))
                 .or_default()
-                .push(these);
+                .push(entry);
         }
     }
     let mut conditions = Vec::new();
     for ((obstacle, severity), entries) in by_obstacle {
         let group = group.name.clone();
-        conditions.push(if entries.iter().any(|these| is_lost(these, now_ms)) {
-            let producers = entries.iter().map(|these| (these.since_ms, these.producers.clone())).collect();
+        conditions.push(if entries.iter().any(|entry| is_lost(entry, now_ms)) {
+            let producers = entries.iter().map(|entry| (entry.since_ms, entry.producers.clone())).collect();
             ProducersNotCollected { group, producers, obstacle, severity, now_ms }.into()
         } else {
-            let producers = entries.iter().flat_map(|these| &these.producers).cloned().collect();
+            let producers = entries.iter().flat_map(|entry| &entry.producers).cloned().collect();
             CollectionUnknown { group, producers, obstacle, severity }.into()
         });
     }
@@ -70,13 +70,13 @@ fn is_reported_as_down(why: &Why, group: &Group, status: &Status) -> bool {
     }
 }
 
-fn obstacle(these: &Uncollected, group: &Group, now_ms: u64) -> Obstacle {
-    if !these.cause.is_empty() {
-        let key = if these.cause_key.is_empty() { &these.cause } else { &these.cause_key };
-        return Obstacle::Published { text: these.cause.clone(), key: key.clone() };
+fn obstacle(entry: &Uncollected, group: &Group, now_ms: u64) -> Obstacle {
+    if !entry.cause.is_empty() {
+        let key = if entry.cause_key.is_empty() { &entry.cause } else { &entry.cause_key };
+        return Obstacle::Published { text: entry.cause.clone(), key: key.clone() };
     }
-    let is_recent = is_recent(these.since_ms, now_ms);
-    match &these.why {
+    let is_recent = is_recent(entry.since_ms, now_ms);
+    match &entry.why {
         Why::NotPlanned if is_recent => Obstacle::Discovering,
         Why::NotConnected | Why::NoSets | Why::NotReady if is_recent => Obstacle::Connecting,
         Why::NotPlanned => Obstacle::NotAssigned,
@@ -91,19 +91,19 @@ fn obstacle(these: &Uncollected, group: &Group, now_ms: u64) -> Obstacle {
     }
 }
 
-fn severity(these: &Uncollected, group: &Group, now_ms: u64) -> Tone {
-    let is_recent = is_recent(these.since_ms, now_ms);
-    let has_specific_cause = !these.cause.is_empty();
-    if these.why == Why::NotPlanned && is_recent && !has_specific_cause {
+fn severity(entry: &Uncollected, group: &Group, now_ms: u64) -> Tone {
+    let is_recent = is_recent(entry.since_ms, now_ms);
+    let has_specific_cause = !entry.cause.is_empty();
+    if entry.why == Why::NotPlanned && is_recent && !has_specific_cause {
         return Tone::Moving;
     }
-    let is_ordinary_outage = these.why.is_out_of_reach() && !has_specific_cause && !are_many_down(group);
-    if is_recent || is_ordinary_outage || these.why == Why::Unknown { Tone::Warning } else { Tone::Alarm }
+    let is_ordinary_outage = entry.why.is_out_of_reach() && !has_specific_cause && !are_many_down(group);
+    if is_recent || is_ordinary_outage || entry.why == Why::Unknown { Tone::Warning } else { Tone::Alarm }
 }
 
 /// Returns whether too many producers of a group are missing because their daemons are down or unreachable.
 fn are_many_down(group: &Group) -> bool {
-    100 * group.missing(|these| these.why.is_out_of_reach()) > CRITICAL_PERCENT * group.producers
+    100 * group.count_uncollected(|entry| entry.why.is_out_of_reach()) > CRITICAL_PERCENT * group.producers
 }
 
 /// Returns one condition for each reason why samplers are down.
@@ -116,7 +116,7 @@ pub(super) fn samplers_down(status: &Status) -> impl Iterator<Item = Condition> 
     }
     by_reason.into_iter().map(move |(reason, samplers)| {
         let why = Why::DaemonDown { reason: reason.to_owned() };
-        let is_affected = |group: &Group| group.level == 1 && group.uncollected.iter().any(|these| these.why == why);
+        let is_affected = |group: &Group| group.level == 1 && group.uncollected.iter().any(|entry| entry.why == why);
         let is_widespread = status.groups.iter().any(|group| is_affected(group) && are_many_down(group));
         let is_recent = samplers.iter().all(|(since_ms, _)| is_recent(*since_ms, now_ms));
         SamplerDown { samplers, reason: reason.to_owned(), is_critical: is_widespread && !is_recent, now_ms }.into()

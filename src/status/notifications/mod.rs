@@ -1,7 +1,7 @@
 //! Decides which notifications are due, from the current conditions and from what has been delivered before.
 //!
-//! All conditions with one key form a problem, which is notified when it begins, changes and ends. A notification counts
-//! as sent only once the caller confirms its delivery.
+//! All conditions with one key form a problem, which is notified when it begins, changes and ends. A notification
+//! counts as sent only once the caller confirms its delivery.
 
 mod case;
 mod notification;
@@ -30,7 +30,7 @@ const REFILL_INTERVAL_MS: u64 = 300_000;
 /// leader, and other releases read it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct NotificationState {
-    /// By the `key` of their notifications.
+    /// The problems, by the `key` of their notifications.
     #[serde(rename = "matters")]
     problems: BTreeMap<String, Problem>,
     /// When the full burst is available again. After a restart, it is available at once.
@@ -113,7 +113,8 @@ impl NotificationState {
 
     /// Returns the key of the problem that a condition belongs to.
     ///
-    /// Some condition keys list the affected daemons. A problem keeps the key that it began with when that list changes.
+    /// Some condition keys list the affected daemons. A problem keeps the key that it began with when that list
+    /// changes.
     fn key_for(&self, condition: &Condition) -> String {
         let key = notification_key(&condition.key);
         if !is_audited(&key) {

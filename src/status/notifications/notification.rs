@@ -22,7 +22,7 @@ pub struct Notification {
     pub over: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<Name>,
-    /// The same in all notifications about one problem.
+    /// Identifies the problem. All notifications about one problem have the same key.
     pub key: String,
 }
 

@@ -60,7 +60,7 @@ pub(super) struct Problem {
     retry_at_ms: u64,
 }
 
-/// The daemons of a problem, by what a notification says about them.
+/// The daemons of a problem, grouped by how a notification reports them.
 #[derive(Default)]
 struct Changes {
     new: NameSet,

@@ -93,7 +93,7 @@ impl<'s> Snapshot<'s> {
     /// Returns whether a daemon has recovered from a problem that is no longer reported for it. A problem also
     /// disappears when a daemon is drained, or when a worse problem hides it.
     ///
-    /// `aggregator` is the place where the problem was observed, if that is not the daemon itself.
+    /// `aggregator` is where the problem was observed, if that is not the daemon itself.
     pub(super) fn confirms_recovery(&self, id: &ConditionId, aggregator: Option<&Name>, daemon: &Name) -> bool {
         let ConditionId { code, object } = id;
         let is_missing = !daemon.is_empty() && self.known_up.as_ref().is_some_and(|up| !up.contains(daemon));

@@ -1,4 +1,4 @@
-//! Tells the state of a cluster in plain text, for `maestro_ctrl status` and for `curl`.
+//! Renders the status of a cluster as plain text, for `maestro_ctrl status` and for `curl`.
 
 mod conditions;
 mod name_lists;

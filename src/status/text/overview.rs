@@ -1,4 +1,4 @@
-//! The state of a whole cluster as text: first how it is, then what matters, then who collects what.
+//! Renders the status of a whole cluster as text: the overall result, the conditions, and the table of aggregators.
 
 use super::conditions::condition_lines;
 use super::name_lists::{NameLists, room};
@@ -8,13 +8,13 @@ use crate::notation::words::{age, fitted, lasting, many, rate};
 use crate::status::conditions::is_lost;
 use crate::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
 
-/// The first line gives the names of what is not collected so much room.
+/// The maximum width of the list of uncollected producers in the first line.
 const NAMES_IN_HEADLINE: usize = 60;
 
 const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.\n";
 
-/// The status as text for a terminal of this width; `None` for all names. The first line begins with the
-/// `verdict`.
+/// Renders the status for a terminal of the given width. With `None`, the lists below the first line are not truncated.
+/// The first line begins with the `verdict`.
 pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> String {
     let mut lists = NameLists::default();
     let mut lines = vec![headline(status, verdict, &mut lists)];
@@ -30,16 +30,16 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     lines.push(format!("samplers: {}", samplers(status)));
     lines.extend(service(status));
     let text = lines.join("\n") + "\n";
-    let is_cut = width.is_some() && lists.is_any_truncated;
+    let is_truncated = width.is_some() && lists.is_any_truncated;
     let hint = TRUNCATION_HINT;
-    if is_cut { text + hint } else { text }
+    if is_truncated { text + hint } else { text }
 }
 
-/// One line that says how the cluster is, and who is not collected: the output of a monitoring check.
+/// Returns the first line, which is the output of a monitoring check: the overall result and the uncollected producers.
 fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String {
     let status = &*status.in_service();
-    let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|these| is_lost(these, status.at_ms));
-    let missing: NameSet = lost.flat_map(|these| these.producers.iter()).cloned().collect();
+    let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
+    let missing: NameSet = lost.flat_map(|entry| entry.producers.iter()).cloned().collect();
     let detail = match &status.configuration.trouble {
         _ if !missing.is_empty() => format!(". Missing: {}", lists.fit(&missing, Some(NAMES_IN_HEADLINE))),
         Some(trouble) if status.groups.is_empty() => format!(": {trouble}"),
@@ -48,12 +48,12 @@ fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String 
     format!("{verdict}: {}{detail}", status.assessment.sentence)
 }
 
-/// ` for 12 min`
+/// Formats the time since `since_ms`, such as ` for 12 min`. Returns an empty string for `None`.
 pub(crate) fn since(status: &Status, since_ms: Option<u64>) -> String {
     since_ms.map_or_else(String::new, |since_ms| format!(" for {}", lasting(status.at_ms.saturating_sub(since_ms))))
 }
 
-/// The table of the aggregators by their groups. In each group, those with trouble come first.
+/// Renders the table of aggregators by group. In each group, aggregators with problems come first.
 fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> String {
     // Most clusters are balanced by the number of producers, and the terminal is narrow.
     let is_weighed = status.aggregators().any(|aggregator| aggregator.load_bytes_per_s.is_some());
@@ -67,11 +67,10 @@ fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> 
     let mut rows = vec![title];
     for group in &status.groups {
         let alone = if group.aggregators.len() == 1 { " (no spare aggregator)" } else { "" };
-        let stores = match group.stores.is_empty() {
-            true => String::new(),
-            false => {
-                format!("{alone}, storage policies: {}{}", fitted(&group.stores, None), group.storage_caveat())
-            }
+        let stores = if group.stores.is_empty() {
+            String::new()
+        } else {
+            format!("{alone}, storage policies: {}{}", fitted(&group.stores, None), group.storage_caveat())
         };
         rows.push(vec![format!("level {}: {}{stores}", group.level, group.name)]);
         let mut aggregators: Vec<&Aggregator> = group.aggregators.iter().collect();
@@ -87,7 +86,7 @@ fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> 
     table(&rows, &right)
 }
 
-/// Aggregators with trouble first.
+/// Returns a sort key that puts aggregators with problems first.
 fn rank(aggregator: &Aggregator) -> u8 {
     match &aggregator.state {
         DaemonState::Down { .. } => 0,
@@ -98,7 +97,7 @@ fn rank(aggregator: &Aggregator) -> u8 {
     }
 }
 
-/// The cells of an aggregator without the names of its producers.
+/// Returns the table cells of an aggregator, without the names of its producers.
 fn row(status: &Status, aggregator: &Aggregator, is_weighed: bool) -> Vec<String> {
     let none = || "-".to_owned();
     let age = aggregator.newest.as_ref().map_or_else(none, |newest| age(newest.age_ms));
@@ -144,7 +143,7 @@ pub(crate) fn samplers(Status { samplers, out_of_service, .. }: &Status) -> Stri
     format!("{} up, {down} down{unknown}{exempted}", samplers.up.len())
 }
 
-/// The samples lost within a day, the instances of maestro, and the configuration.
+/// Returns the lines about the samples lost in the last 24 hours, the maestro instances and the configuration.
 pub(crate) fn service(status: &Status) -> Vec<String> {
     let Status { maestros, configuration, gaps, .. } = status;
     let mut lines = Vec::new();
@@ -194,7 +193,8 @@ mod tests {
         assert!(!has_hint(None));
     }
 
-    /// Thirty thousand samplers under 64 aggregators, the samplers in turn. The third aggregator is down.
+    /// Returns a cluster with 30,000 samplers, distributed round-robin over 64 aggregators. The third aggregator is
+    /// down.
     fn large() -> Status {
         let aggregator = |number: usize| {
             let name = Name::from(format!("agg-{number}"));
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_cluster_fits_on_a_terminal_with_the_worst_first() {
+    fn large_cluster_fits_on_a_terminal_with_the_worst_first() {
         for width in [80, 160] {
             let text = text(large(), width);
             let lines: Vec<&str> = text.lines().collect();
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_collected_comes_first_with_the_reason() {
+    fn uncollected_producers_come_first_with_the_reason() {
         let mut status = large();
         status.groups[0].uncollected = vec![Uncollected {
             cause: String::new(),
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_samplers_that_are_down_are_a_warning_or_tolerated() {
+    fn samplers_that_are_down_are_a_warning_or_tolerated() {
         let mut status = large();
         let missing = |producers, why| Uncollected { why, producers, ..Uncollected::default() };
         let down = Why::DaemonDown { reason: "refused".into() };
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_whose_maestro_is_suspended_is_not_well() {
+    fn cluster_with_a_suspended_leader_is_a_warning() {
         let mut status = large();
         status.maestros[0].suspended = Some("etcd does not answer".to_owned());
         let line = "WARNING: All 30000 producers are collected, 1 aggregator is down, no maestro leads\n";
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_tells_since_when_an_aggregator_is_drained_and_by_whom() {
+    fn table_shows_the_duration_and_origin_of_a_drain() {
         let mut status = large();
         status.groups[0].aggregators[0].drained = Some(Drained {
             terms: Exemption { since_ms: Some(1_000_000), ..Exemption::default() },
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_maestro_without_configuration_is_not_well() {
+    fn instance_without_configuration_is_a_warning() {
         let mut status = Status::default();
         status.configuration.trouble = Some("etcd does not answer".to_owned());
         let text = text(status, 80);
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_that_cannot_be_asked_is_told_with_the_reason() {
+    fn unreachable_instance_is_shown_with_the_reason() {
         let mut status = large();
         status.maestros[0].silent = Some("no answer".to_owned());
         let text = text(status, 80);

@@ -1,7 +1,7 @@
 //! Tables with aligned columns.
 
-/// Rows with their columns aligned, those of `right` to the right. A row of one cell is a heading, and may be wider than
-/// its column.
+/// Renders rows with aligned columns. The columns listed in `right` are right-aligned. A row with one cell is a
+/// heading, and may be wider than its column.
 pub(crate) fn table(rows: &[Vec<String>], right: &[usize]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let width = |column: usize| {

@@ -1,4 +1,4 @@
-//! Which events an operator asks for who names daemons, producers, hosts or codes.
+//! Filters events by time, by code, or by the daemons, producers and hosts that an operator names.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,15 +16,15 @@ impl Code {
     /// # Errors
     /// The catalog has no such code. The message suggests the most similar code.
     pub fn lookup(word: &str) -> Result<Code, String> {
-        let wanted = Code::from(word.trim().to_ascii_uppercase());
+        let typed_code = Code::from(word.trim().to_ascii_uppercase());
         let mut known = condition_codes();
         known.extend(event_codes());
-        if known.contains(&wanted) {
-            return Ok(wanted);
+        if known.contains(&typed_code) {
+            return Ok(typed_code);
         }
         // Unlike an edit distance, shared letter pairs also find the code for an abbreviation such as AGG_DOWN.
-        let wanted = excerpt(wanted.as_str());
-        let scored = known.iter().map(|code| (strsim::sorensen_dice(&wanted, code.as_str()), code));
+        let typed_code = excerpt(typed_code.as_str());
+        let scored = known.iter().map(|code| (strsim::sorensen_dice(&typed_code, code.as_str()), code));
         let nearest = scored.filter(|(score, _)| *score > 0.0).max_by(|one, other| one.0.total_cmp(&other.0));
         let hint = nearest.map(|(_, code)| format!(" (did you mean `{code}`?)")).unwrap_or_default();
         Err(format!("unknown code `{}`{hint}", excerpt(word)))
@@ -38,55 +38,57 @@ impl LoggedEvent {
     }
 }
 
-/// The names of the daemons that an operator asks about, and of their producers.
+/// Selects the events about certain daemons. Holds the names of those daemons and of their producers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Asked(BTreeSet<Name>);
 
 impl Asked {
-    /// The daemons of a cluster that these hostlists mean. A hostlist may name daemons, producers or hosts.
+    /// Creates a filter for the daemons that the hostlists match. A hostlist may name daemons, producers or hosts.
     ///
     /// # Errors
     /// [`UnknownNames`]
     pub fn of<S: AsRef<str>>(cluster: &Cluster, hostlists: &[S]) -> Result<Asked, UnknownNames> {
-        let mut asked = BTreeSet::new();
+        let mut names = BTreeSet::new();
         for daemon in daemons_named(cluster, hostlists)? {
-            asked.insert(daemon.name.clone());
+            names.insert(daemon.name.clone());
             for endpoint in &daemon.endpoints {
-                asked.insert(endpoint.name.clone());
-                // So its producer is called if it advertises itself.
-                asked.insert(Name::from(format!("{}:{}", daemon.host_of(endpoint), endpoint.port)));
+                names.insert(endpoint.name.clone());
+                // The producer of a daemon that advertises itself is named `host:port`.
+                names.insert(Name::from(format!("{}:{}", daemon.host_of(endpoint), endpoint.port)));
             }
         }
-        Ok(Asked(asked))
+        Ok(Asked(names))
     }
 
-    /// Whether an event is about any of them.
+    /// Returns whether an event is about any of the selected daemons.
     pub fn concerns(&self, event: &LoggedEvent) -> bool {
         let samplers = event.gap.iter().flat_map(|gap| &gap.samplers);
-        event.daemons.iter().chain(&event.uncollected).chain(samplers).any(|name| self.has(name))
+        event.daemons.iter().chain(&event.uncollected).chain(samplers).any(|name| self.contains(name))
             || event.moves.iter().any(|moving| {
-                self.has(&moving.from) || self.has(&moving.to) || moving.producers.iter().any(|name| self.has(name))
+                self.contains(&moving.from)
+                    || self.contains(&moving.to)
+                    || moving.producers.iter().any(|name| self.contains(name))
             })
-            // Of some events, only the line of the log is known.
+            // Some events have only their log message.
             || event.text.split_whitespace().any(|word| {
-                self.has(&Name::from(word.trim_matches([',', ';', ':', '.', '(', ')'])))
+                self.contains(&Name::from(word.trim_matches([',', ';', ':', '.', '(', ')'])))
             })
     }
 
-    fn has(&self, name: &Name) -> bool {
+    fn contains(&self, name: &Name) -> bool {
         self.0.contains(name) || whole_of(name).is_some_and(|(whole, _)| self.0.contains(&whole))
     }
 }
 
-/// Those of the events that have happened since some time ago, and that concern what is `asked`.
-pub fn select(mut events: Vec<LoggedEvent>, ago: Duration, asked: Option<&Asked>) -> Vec<LoggedEvent> {
-    events.retain(selected(ago, asked));
+/// Returns the events that are at most `ago` old and match the filter, if there is one.
+pub fn select(mut events: Vec<LoggedEvent>, ago: Duration, filter: Option<&Asked>) -> Vec<LoggedEvent> {
+    events.retain(predicate(ago, filter));
     events
 }
 
-pub(super) fn selected(ago: Duration, asked: Option<&Asked>) -> impl Fn(&LoggedEvent) -> bool {
+pub(super) fn predicate(ago: Duration, filter: Option<&Asked>) -> impl Fn(&LoggedEvent) -> bool {
     let from_ms = now_ms().saturating_sub(in_ms(ago));
-    move |event| event.at_ms >= from_ms && asked.is_none_or(|asked| asked.concerns(event))
+    move |event| event.at_ms >= from_ms && filter.is_none_or(|filter| filter.concerns(event))
 }
 
 #[cfg(test)]
@@ -114,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_code_gets_the_nearest_code_as_a_hint() {
+    fn unknown_code_gets_the_nearest_code_as_a_hint() {
         for (word, hint) in [("SAMPLER_DOWM", "SAMPLER_DOWN"), ("agg_down", "AGGREGATOR_DOWN")] {
             let error = Code::lookup(word).unwrap_err();
             assert!(error.contains(word) && error.contains(hint), "{error}");
@@ -123,17 +125,17 @@ mod tests {
     }
 
     #[test]
-    fn a_daemon_is_found_by_each_of_its_names() {
+    fn daemon_is_found_by_each_of_its_names() {
         let down = LoggedEvent { daemons: one("sampler-4"), ..LoggedEvent::told(true, "it is down".into()) };
         let moving = Moving { from: "agg-2".into(), to: "agg-1".into(), producers: one("sampler-4-ep~2") };
         let moved = LoggedEvent { moves: vec![moving], ..LoggedEvent::told(false, "it moves".into()) };
         let logged = LoggedEvent::told(false, "sampler-4: started again".into());
         for name in ["sampler-4", "sampler-4-ep", "10.0.0.4", "sampler-[3-5]"] {
-            let asked = Asked::of(&cluster(), &[name]).unwrap();
-            assert!([&down, &moved, &logged].into_iter().all(|event| asked.concerns(event)), "{name}");
+            let filter = Asked::of(&cluster(), &[name]).unwrap();
+            assert!([&down, &moved, &logged].into_iter().all(|event| filter.concerns(event)), "{name}");
         }
-        let asked = Asked::of(&cluster(), &["sampler-5,top"]).unwrap();
-        assert!(![&down, &moved, &logged].into_iter().any(|event| asked.concerns(event)));
+        let filter = Asked::of(&cluster(), &["sampler-5,top"]).unwrap();
+        assert!(![&down, &moved, &logged].into_iter().any(|event| filter.concerns(event)));
         assert!(Asked::of(&cluster(), &["agg-1"]).unwrap().concerns(&moved));
     }
 }

@@ -1,4 +1,4 @@
-//! Judges the state of a cluster. The page, `maestro_ctrl status` and monitoring systems all show this judgement.
+//! Assesses the overall health of a cluster, for the web UI, `maestro_ctrl status` and monitoring systems.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ use crate::notation::words::{NAMES_WIDTH, are, fitted, many};
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Assessment {
     pub tone: Tone,
-    /// One sentence without names and without a full stop.
+    /// The summary for the first line of the status, without a final period.
     pub sentence: String,
     /// The current conditions, the most severe first.
     pub matters: Vec<Condition>,
@@ -27,7 +27,7 @@ impl Assessment {
     pub(super) fn of(status: &Status) -> Assessment {
         let status = &*status.in_service();
         let matters = conditions(status);
-        let tone = match matters.iter().map(|matter| matter.tone).min() {
+        let tone = match matters.iter().map(|condition| condition.tone).min() {
             _ if status.groups.is_empty() => Tone::Unknown,
             None | Some(Tone::Drained) => Tone::Well,
             Some(worst) => worst,
@@ -43,22 +43,25 @@ fn sentence(status: &Status) -> String {
     if status.groups.is_empty() {
         return "The configuration has no aggregators".to_owned();
     }
-    let (first, above): (Vec<&Group>, Vec<&Group>) = status.groups.iter().partition(|group| group.level == 1);
-    let missing = status.findings.iter().filter_map(|fact| fact.lost).reduce(|one, other| one + other);
-    let collected = || not_lost(&first, status);
+    let (first, downstream): (Vec<&Group>, Vec<&Group>) = status.groups.iter().partition(|group| group.level == 1);
+    let missing = status.findings.iter().filter_map(|condition| condition.lost).reduce(|one, other| one + other);
+    let collected = || describe_collection(&first, status);
     let stores = lost_stores(status);
     if !stores.is_empty() {
         return format!("nothing is stored: {} {} down", fitted(&stores, Some(NAMES_WIDTH)), are(stores.len()));
     }
-    let collection = match (lost(&above, &first, status.at_ms), missing) {
+    let collection = match (describe_losses(&downstream, &first, status.at_ms), missing) {
         (lost, None) => lost.unwrap_or_else(collected),
         (lost, Some(0)) => format!("{}, but samples are lost", lost.unwrap_or_else(collected)),
         (lost, Some(sets)) => {
-            let are_stored = |fact: &Condition| fact.lost.is_none_or(|lost| lost == 0) || !fact.policies.is_empty();
-            let verb = match status.findings.iter().all(are_stored) {
-                true => format!("{} not stored", are(sets)),
-                false if sets == 1 => "does not arrive".to_owned(),
-                false => "do not arrive".to_owned(),
+            let are_stored =
+                |condition: &Condition| condition.lost.is_none_or(|lost| lost == 0) || !condition.policies.is_empty();
+            let verb = if status.findings.iter().all(are_stored) {
+                format!("{} not stored", are(sets))
+            } else if sets == 1 {
+                "does not arrive".to_owned()
+            } else {
+                "do not arrive".to_owned()
             };
             let missing = format!("{} {verb}", many(sets, "metric set"));
             lost.map(|lost| format!("{lost}, ")).unwrap_or_default() + &missing
@@ -69,39 +72,42 @@ fn sentence(status: &Status) -> String {
         _ => format!(", {} {} {state}", many(count, thing), are(count)),
     };
     let down = status.aggregators().filter(|one| one.drained.is_none() && one.is_down()).count();
-    let (down, refused) = (also(down, "aggregator", "down"), also(status.refusals.len(), "command", "refused"));
+    let down = also(down, "aggregator", "down");
+    let refused = also(status.refusals.len(), "command", "refused");
     let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum();
     let out_of_service = also(out_of_service, "sampler", "out of service");
-    let leader = match status.leader().is_some() {
-        true if status.is_paused() => ", maestro is paused",
-        true => "",
-        false => ", no maestro leads",
+    let leader = if status.leader().is_none() {
+        ", no maestro leads"
+    } else if status.is_paused() {
+        ", maestro is paused"
+    } else {
+        ""
     };
-    let are_misdated = status.findings.iter().any(|fact| fact.is_misdated);
+    let are_misdated = status.findings.iter().any(|condition| condition.is_misdated);
     let clocks = if are_misdated { ", with a wrong clock" } else { "" };
     format!("{collection}{clocks}{down}{out_of_service}{refused}{leader}")
 }
 
-/// How many aggregators and producers are not collected; `None` if none is known to be so. One producer may always be
-/// missing, so each level has its count: a level above that is lost matters more.
-fn lost(above: &[&Group], first: &[&Group], now_ms: u64) -> Option<String> {
-    let levels = [(above, "aggregator"), (first, "producer")].into_iter().map(|(groups, thing)| {
+/// Describes how many aggregators and producers are known not to be collected; `None` if there are none. The two are
+/// counted separately, because a missing producer is common and a missing aggregator is more serious.
+fn describe_losses(downstream: &[&Group], first: &[&Group], now_ms: u64) -> Option<String> {
+    let levels = [(downstream, "aggregator"), (first, "producer")].into_iter().map(|(groups, thing)| {
         let all: usize = groups.iter().map(|group| group.producers).sum();
-        let lost: usize = groups.iter().map(|group| group.missing(|these| is_lost(these, now_ms))).sum();
+        let lost: usize = groups.iter().map(|group| group.count_uncollected(|entry| is_lost(entry, now_ms))).sum();
         (lost, format!("{lost} of {}", many(all, thing)))
     });
     let (counts, words): (Vec<usize>, Vec<String>) = levels.filter(|(lost, _)| *lost > 0).unzip();
     (!words.is_empty()).then(|| format!("{} {} not collected", words.join(" and "), are(counts.iter().sum())))
 }
 
-/// Whether everything is collected, when nothing is known not to be.
-fn not_lost(first: &[&Group], status: &Status) -> String {
+/// Describes the state of collection when no producer is known to be lost.
+fn describe_collection(first: &[&Group], status: &Status) -> String {
     let mut missing = status.groups.iter().flat_map(|group| &group.uncollected);
-    let is_unknown = |these: &Uncollected| matches!(these.why, Why::Unknown | Why::AggregatorSilent);
-    if missing.clone().any(|these| these.is_first) {
+    let is_unknown = |entry: &Uncollected| matches!(entry.why, Why::Unknown | Why::AggregatorSilent);
+    if missing.clone().any(|entry| entry.is_first) {
         return "waiting for the first samples".to_owned();
     }
-    if missing.clone().any(|these| is_unknown(these) || status.leader().is_none()) {
+    if missing.clone().any(|entry| is_unknown(entry) || status.leader().is_none()) {
         return "It is unknown whether all producers are collected".to_owned();
     }
     if missing.next().is_some() {
@@ -136,8 +142,8 @@ mod tests {
         Group { producers, ..Group::new(name.into(), level, aggregators.iter().map(aggregator).collect()) }
     }
 
-    /// Eight producers below three aggregators, which `top` collects. All is well.
-    fn well() -> Status {
+    /// Returns a healthy cluster: eight producers on three aggregators, from which `top` collects.
+    fn healthy() -> Status {
         Status {
             at_ms: NOW_MS,
             maestros: vec![Maestro { name: "m".into(), is_alive: true, leads: true, suspended: None, silent: None }],
@@ -156,9 +162,9 @@ mod tests {
     }
 
     /// Returns the severity, the sentence, and the code and severity of each condition in the order shown.
-    fn judged(status: &Status) -> (Tone, String, Vec<(Code, Tone)>) {
+    fn assessed(status: &Status) -> (Tone, String, Vec<(Code, Tone)>) {
         let Assessment { tone, sentence, matters, .. } = Assessment::of(status);
-        (tone, sentence, matters.into_iter().map(|matter| (matter.code, matter.tone)).collect())
+        (tone, sentence, matters.into_iter().map(|condition| (condition.code, condition.tone)).collect())
     }
 
     fn expected(tone: Tone, sentence: &str, matters: &[(Code, Tone)]) -> (Tone, String, Vec<(Code, Tone)>) {
@@ -174,11 +180,11 @@ mod tests {
 
     #[test]
     fn aggregator_that_is_down_is_a_warning_when_its_group_takes_over() {
-        let mut status = well();
-        assert_eq!(judged(&status), expected(Tone::Well, ALL, &[]));
+        let mut status = healthy();
+        assert_eq!(assessed(&status), expected(Tone::Well, ALL, &[]));
         status.groups[0].aggregators[1].state = down();
         let sentence = "All 8 producers are collected, 1 aggregator is down";
-        assert_eq!(judged(&status), expected(Tone::Warning, sentence, &[(AggregatorDown::CODE, Tone::Warning)]));
+        assert_eq!(assessed(&status), expected(Tone::Warning, sentence, &[(AggregatorDown::CODE, Tone::Warning)]));
         assert_eq!(worst::<AggregatorDown>(&status).failover, Failover::Complete { last: None });
         assert_eq!(status.verdict(0), Verdict::Ok);
         status.groups[0].aggregators[2].state = down();
@@ -188,17 +194,17 @@ mod tests {
 
     #[test]
     fn cluster_without_a_store_is_critical_at_once() {
-        let mut status = well();
+        let mut status = healthy();
         status.groups[1].stores = names(&["csv"]);
         status.groups[1].aggregators[0].state = down();
         status.groups[1].uncollected = vec![missing(Why::NoAggregator, NOW_MS - 1_000, &["agg-1", "agg-2", "agg-3"])];
-        let (tone, sentence, _) = judged(&status);
+        let (tone, sentence, _) = assessed(&status);
         assert_eq!((tone, sentence.as_str()), (Tone::Alarm, "nothing is stored: top is down"));
     }
 
     #[test]
     fn cluster_is_not_ok_before_its_first_samples() {
-        let mut status = well();
+        let mut status = healthy();
         let first = missing(Why::NotReady, LONG_AGO_MS, &["node-1"]);
         status.groups[0].uncollected = vec![Uncollected { is_first: true, ..first }];
         status.assessment = Assessment::of(&status);
@@ -208,20 +214,20 @@ mod tests {
 
     #[test]
     fn uncollected_producers_are_critical_after_the_grace_period() {
-        let mut status = well();
+        let mut status = healthy();
         let sentence = "2 of 8 producers are not collected";
         for (since_ms, tone, obstacle) in
             [(NOW_MS - 2_000, Tone::Warning, Obstacle::Connecting), (LONG_AGO_MS, Tone::Alarm, Obstacle::NotConnected)]
         {
             status.groups[0].uncollected = vec![missing(Why::NotConnected, since_ms, &["node-1", "node-2"])];
-            assert_eq!(judged(&status), expected(tone, sentence, &[(ProducersNotCollected::CODE, tone)]));
+            assert_eq!(assessed(&status), expected(tone, sentence, &[(ProducersNotCollected::CODE, tone)]));
             assert_eq!(worst::<ProducersNotCollected>(&status).obstacle, obstacle);
         }
     }
 
     #[test]
     fn specific_cause_is_reported_as_soon_as_it_is_known() {
-        let mut status = well();
+        let mut status = healthy();
         let cause = "They have not advertised themselves.".to_owned();
         let missing = missing(Why::NotConnected, NOW_MS - 2_000, &["node-1"]);
         status.groups[0].uncollected = vec![Uncollected { cause: cause.clone(), ..missing }];
@@ -231,23 +237,23 @@ mod tests {
 
     #[test]
     fn sampler_that_is_down_has_one_condition() {
-        let mut status = well();
+        let mut status = healthy();
         let reason = "connection refused".to_owned();
         let why = Why::DaemonDown { reason: reason.clone() };
         status.groups[0].uncollected = vec![missing(why, LONG_AGO_MS, &["node-1-ep"])];
         status.samplers.down =
             vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
         let only = |tone| [(SamplerDown::CODE, tone)];
-        assert_eq!(judged(&status), expected(Tone::Alarm, "1 of 8 producers is not collected", &only(Tone::Alarm)));
+        assert_eq!(assessed(&status), expected(Tone::Alarm, "1 of 8 producers is not collected", &only(Tone::Alarm)));
         // Among many nodes, one is always down.
         status.groups[0].producers = 10;
         let sentence = "1 of 10 producers is not collected";
-        assert_eq!(judged(&status), expected(Tone::Warning, sentence, &only(Tone::Warning)));
+        assert_eq!(assessed(&status), expected(Tone::Warning, sentence, &only(Tone::Warning)));
     }
 
     #[test]
     fn rejected_command_is_a_warning_unless_its_sampler_is_drained() {
-        let mut status = well();
+        let mut status = healthy();
         let daemons = names(&["node-1", "node-2"]);
         status.refusals = vec![Refusal { subject: "plugin vmstat".into(), daemons, ..Refusal::default() }];
         assert_eq!(Assessment::of(&status).sentence, "All 8 producers are collected, 1 command is refused");
@@ -260,7 +266,7 @@ mod tests {
 
     #[test]
     fn aggregator_and_sampler_with_the_same_reason_have_separate_conditions() {
-        let mut status = well();
+        let mut status = healthy();
         let reason = "connection refused".to_owned();
         let why = Why::DaemonDown { reason: reason.clone() };
         status.groups[0].producers = 10;
@@ -270,54 +276,55 @@ mod tests {
             vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
         let matters = [(ProducersNotCollected::CODE, Tone::Alarm), (SamplerDown::CODE, Tone::Warning)];
         let sentence = "1 of 3 aggregators and 1 of 10 producers are not collected";
-        assert_eq!(judged(&status), expected(Tone::Alarm, sentence, &matters));
+        assert_eq!(assessed(&status), expected(Tone::Alarm, sentence, &matters));
     }
 
     #[test]
     fn one_dead_node_hides_neither_lost_aggregators_nor_a_missing_leader() {
-        let mut status = well();
+        let mut status = healthy();
         status.groups[0].uncollected = vec![missing(Why::NotConnected, LONG_AGO_MS, &["node-1"])];
         status.groups[1].uncollected = vec![missing(Why::NoAggregator, LONG_AGO_MS, &["agg-1", "agg-2", "agg-3"])];
         status.groups[1].aggregators[0].state = down();
         status.maestros[0].suspended = Some("etcd is unreachable".to_owned());
         let sentence =
             "3 of 3 aggregators and 1 of 8 producers are not collected, 1 aggregator is down, no maestro leads";
-        assert_eq!(judged(&status).1, sentence);
+        assert_eq!(assessed(&status).1, sentence);
     }
 
     #[test]
     fn drained_aggregator_is_no_problem_even_if_it_is_stopped() {
-        let mut status = well();
+        let mut status = healthy();
         status.groups[0].aggregators[1].drained = Some(Drained { left: 3, ..Drained::default() });
-        assert_eq!(judged(&status), expected(Tone::Moving, ALL, &[(AggregatorDrained::CODE, Tone::Moving)]));
+        assert_eq!(assessed(&status), expected(Tone::Moving, ALL, &[(AggregatorDrained::CODE, Tone::Moving)]));
         assert_eq!(worst::<AggregatorDrained>(&status).remaining, 3);
         status.groups[0].aggregators[1].drained = Some(Drained::default());
         status.groups[0].aggregators[1].state = down();
-        assert_eq!(judged(&status), expected(Tone::Well, ALL, &[(AggregatorDrained::CODE, Tone::Drained)]));
+        assert_eq!(assessed(&status), expected(Tone::Well, ALL, &[(AggregatorDrained::CODE, Tone::Drained)]));
     }
 
     #[test]
     fn maestro_that_has_just_started_raises_no_alarm() {
-        let mut status = well();
+        let mut status = healthy();
         status.groups[0].uncollected = vec![missing(Why::NotPlanned, NOW_MS - 2_000, &["node-1"])];
-        let (tone, sentence, _) = judged(&status);
+        let (tone, sentence, _) = assessed(&status);
         assert_eq!((tone, sentence.as_str()), (Tone::Moving, "maestro is working out who collects what"));
         status.groups[0].uncollected[0].since_ms = LONG_AGO_MS;
-        let (tone, sentence, _) = judged(&status);
+        let (tone, sentence, _) = assessed(&status);
         assert_eq!((tone, sentence.as_str()), (Tone::Alarm, "1 of 8 producers is not collected"));
     }
 
     #[test]
     fn worst_condition_comes_first_and_a_cluster_without_a_leader_is_a_warning() {
-        let mut status = well();
+        let mut status = healthy();
         status.maestros[0].leads = false;
         let sentence = format!("{ALL}, no maestro leads");
-        assert_eq!(judged(&status), expected(Tone::Warning, &sentence, &[(NoLeader::CODE, Tone::Warning)]));
+        assert_eq!(assessed(&status), expected(Tone::Warning, &sentence, &[(NoLeader::CODE, Tone::Warning)]));
         status.groups[0].uncollected = vec![
             missing(Why::Stale, LONG_AGO_MS, &["node-1"]),
             missing(Why::NoSets, LONG_AGO_MS, &["node-2", "node-3"]),
         ];
-        let counts: Vec<usize> = Assessment::of(&status).matters.iter().map(|matter| matter.names.len()).collect();
+        let counts: Vec<usize> =
+            Assessment::of(&status).matters.iter().map(|condition| condition.names.len()).collect();
         assert_eq!(counts, [2, 1, 0]);
     }
 }
