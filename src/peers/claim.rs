@@ -1,6 +1,6 @@
-//! Decides whether a maestro that works alone may manage its cluster. Only one maestro does.
+//! Decides whether a standalone maestro instance may manage its cluster. Only one instance may do so at a time.
 //!
-//! An outage of etcd stops nothing: whoever manages the cluster goes on, until etcd says that another one does.
+//! An etcd outage changes nothing: the managing instance continues until etcd reports that another one has taken over.
 
 use crate::facts::Facts;
 use crate::facts::catalog::events::instances::{ClusterInUse, ClusterTakenOver, TakingOver};
@@ -10,17 +10,17 @@ use crate::store::{Absence, Presence};
 /// The reason when a request to etcd has neither succeeded nor failed yet.
 pub const NO_ANSWER: &str = "etcd has not responded in time";
 
-/// A step that a maestro takes that works alone.
+/// The state of a standalone instance's claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// It waits for etcd to say whether another maestro manages the cluster.
+    /// The instance is waiting for etcd to report whether another instance manages the cluster.
     Starting,
     Managing,
     /// Another maestro manages the cluster, and this one waits to take over.
     Waiting,
 }
 
-/// The claim of a maestro that works alone on its cluster.
+/// The claim of a standalone instance on its cluster.
 #[derive(Debug)]
 pub struct Claim {
     /// The name of the cluster.
@@ -30,7 +30,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A claim on a cluster, before etcd has answered.
+    /// Creates a claim in the state `Starting`.
     pub fn on(cluster: &str, facts: Facts) -> Claim {
         Claim { cluster: cluster.to_owned(), standing: Standing::Starting, facts }
     }
@@ -39,12 +39,12 @@ impl Claim {
         self.standing
     }
 
-    /// Takes what etcd says, and states what follows. `is_overdue`: a maestro that has just started does not
-    /// wait for etcd any longer.
+    /// Updates the claim from the registration state in etcd, and emits the resulting events. `is_overdue` means that a
+    /// starting instance has waited long enough for etcd.
     pub fn review(&mut self, seen: &Presence, is_overdue: bool) {
         let cluster = &self.cluster;
         let may_begin = is_overdue && self.standing == Standing::Starting;
-        let hidden_because = match seen {
+        let unregistered_reason = match seen {
             Presence::Absent(Absence::Occupied(other)) => {
                 match self.standing {
                     Standing::Starting => self.facts.emit(ClusterInUse { holder: other.clone() }),
@@ -65,7 +65,7 @@ impl Claim {
             self.facts.emit(TakingOver { cluster: cluster.clone() });
         }
         self.standing = Standing::Managing;
-        match hidden_because {
+        match unregistered_reason {
             Some(reason) => {
                 self.facts.raise(InstanceNotRegistered { cluster: cluster.clone(), reason: reason.to_owned() });
             }
@@ -95,7 +95,7 @@ mod tests {
         Presence::Absent(Absence::Refused("etcd has no space left".into()))
     }
 
-    /// The standing of a maestro after each of these answers.
+    /// Returns the state of the claim after each of these inputs.
     fn standings(seen: &[(Presence, bool)]) -> Vec<Standing> {
         let mut claim = Claim::on("orion", Facts::default());
         let after = |(seen, is_overdue): &(Presence, bool)| {
@@ -106,27 +106,27 @@ mod tests {
     }
 
     #[test]
-    fn whoever_manages_the_cluster_goes_on_until_etcd_names_another_maestro() {
+    fn managing_instance_continues_until_etcd_reports_another() {
         use Standing::{Managing, Waiting};
         let seen = [(present(), false), (unknown(), true), (refused(), true), (occupied(), true), (present(), true)];
         assert_eq!(standings(&seen), [Managing, Managing, Managing, Waiting, Managing]);
     }
 
     #[test]
-    fn whoever_waits_goes_on_waiting_while_etcd_does_not_answer() {
+    fn waiting_instance_keeps_waiting_while_etcd_is_unreachable() {
         use Standing::{Managing, Waiting};
         let seen = [(occupied(), false), (unknown(), true), (refused(), true)];
         assert_eq!(standings(&seen), [Waiting, Waiting, Managing]);
     }
 
     #[test]
-    fn a_start_waits_for_etcd_but_not_for_ever() {
+    fn startup_waits_for_etcd_until_overdue() {
         use Standing::{Managing, Starting};
         let starting = Presence::Absent(Absence::Starting);
         assert_eq!(standings(&[(starting.clone(), false), (unknown(), false)]), [Starting, Starting]);
         assert_eq!(standings(&[(unknown(), false), (unknown(), true)]), [Starting, Managing]);
         assert_eq!(standings(&[(starting, true)]), [Managing]);
-        // Nobody has the place, and etcd has said so.
+        // etcd has confirmed that no other instance is registered.
         assert_eq!(standings(&[(refused(), false)]), [Managing]);
     }
 }

@@ -1,4 +1,4 @@
-//! Decides what this instance does among its peers: its role, its daemons, and what it tells the peers about itself.
+//! Decides the role of this instance, which daemons it manages, and what it publishes to its peers.
 
 use std::collections::BTreeSet;
 use std::mem::Discriminant;
@@ -18,20 +18,20 @@ use crate::facts::catalog::instances::mismatch_id;
 use crate::notation::Name;
 use crate::store::{Absence, LiveMember};
 
-/// The members as etcd has them at one moment.
+/// A snapshot of the membership in etcd.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Liveness {
     /// The etcd revision since which this instance has been alive without interruption; 0 while it is not alive.
     pub since_revision: i64,
     pub live: Vec<LiveMember>,
-    /// Why another member may have taken the place of this one meanwhile; `None` as long as that cannot be.
+    /// Why this instance's registration may have lapsed, or `None` while it is certainly valid.
     pub doubt: Option<Absence>,
 }
 
-/// The statement of a member about itself, for the others.
+/// The record that a member publishes about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statement {
-    /// It reaches none of its daemons.
+    /// The member is isolated: it reaches none of its daemons.
     pub blind: bool,
     pub members: Vec<Name>,
     /// The options that must be the same for all members, as they are written on a command line.
@@ -39,27 +39,27 @@ pub struct Statement {
     pub options: String,
 }
 
-/// The steps that an instance has to take after a review.
+/// The actions that the caller must perform after [`Coordinator::review`].
 #[derive(Debug)]
 pub struct Steps {
-    /// The controller has to take these events before any other.
+    /// Events that the controller must handle before any other.
     pub events: Vec<Event>,
-    /// The other instances have to know this about this one, in its present life.
+    /// The record to publish under the current registration.
     pub statement: Option<Statement>,
-    /// The checkpoint of these daemons has to be read for [`Coordinator::recall`].
+    /// Newly assigned daemons, whose checkpoint must be read and passed to [`Coordinator::recall`].
     pub arrivals: Option<BTreeSet<Name>>,
 }
 
-/// How often an instance has to reach a daemon in succession, after it had reached none.
-const SUCCESSES: u32 = 3;
+/// The number of consecutive successful probes after which an instance is no longer isolated.
+const REQUIRED_PROBE_SUCCESSES: u32 = 3;
 
-/// The pause between two attempts to reach a daemon.
+/// The interval between two probes of an isolated instance.
 pub const TRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Decides what this instance does among its peers.
+/// Tracks the role and the daemons of this instance among its peers.
 #[derive(Debug)]
 pub struct Coordinator {
-    /// All members, in counting order. So every member has the same list, whatever the order in its etcd.yaml.
+    /// All members in natural order, so that every member has the same list regardless of the order in its etcd.yaml.
     pub(super) members: Vec<Name>,
     pub(super) me: Name,
     options: String,
@@ -69,37 +69,36 @@ pub struct Coordinator {
     pub(super) daemons: BTreeSet<Name>,
     /// The [`Liveness::since_revision`] to which this role and these daemons belong.
     since_revision: i64,
-    /// The daemons that this instance should have, and the members among which all daemons were shared.
+    /// The daemons that this instance should manage. `shared_among` lists the members that they were computed for.
     shard: BTreeSet<Name>,
     shared_among: Option<Vec<Name>>,
-    /// Whether the checkpoint of some daemons has to be read before this instance may have them.
-    needs_notes: bool,
+    /// Whether the checkpoint of newly assigned daemons must be read before this instance manages them.
+    needs_checkpoint: bool,
     pub(super) reachability: Reachability,
-    /// How many attempts to reach a daemon have succeeded since the last that failed.
+    /// The number of consecutive successful probes.
     successes: u32,
-    /// The statement about this instance that the others have, and the revision since which it was alive then.
-    stated: Option<(i64, Statement)>,
-    /// The members that reach none of their daemons, as they say in etcd. This one counts as such only when the others
-    /// can read it there, because only then they take its daemons.
+    /// The last published record, with the revision of the registration under which it was published.
+    published: Option<(i64, Statement)>,
+    /// The members whose record in etcd says that they are isolated. This instance is included only once its record is
+    /// visible there, because only then do the others take over its daemons.
     pub(super) blind: BTreeSet<Name>,
     pub(super) facts: Facts,
-    /// The last state that the operator was told.
-    pub(super) told: Told,
+    pub(super) logged: LoggedState,
 }
 
-/// The last that operators were told about this instance and its peers, so that only changes are told.
+/// The last logged state of this instance and its peers, so that only changes are logged.
 #[derive(Debug, Default)]
-pub(super) struct Told {
-    /// `None` before the operator was told anything.
+pub(super) struct LoggedState {
+    /// `None` until the first role is logged.
     pub(super) role: Option<Role>,
     pub(super) live: BTreeSet<Name>,
     /// The kind of [`Liveness::doubt`]. Its text may differ with each attempt to reach etcd.
     pub(super) doubt: Option<Discriminant<Absence>>,
-    pub(super) is_blind: bool,
+    pub(super) is_isolated: bool,
 }
 
 impl Coordinator {
-    /// The coordinator of member `me` among `members`, started with these options.
+    /// Creates the coordinator for member `me`. `options` are the command-line options that all members must share.
     pub fn new(mut members: Vec<Name>, me: Name, options: String, facts: Facts) -> Coordinator {
         members.sort();
         Coordinator {
@@ -113,13 +112,13 @@ impl Coordinator {
             since_revision: 0,
             shard: BTreeSet::new(),
             shared_among: None,
-            needs_notes: false,
+            needs_checkpoint: false,
             reachability: Reachability::default(),
             successes: 0,
-            stated: None,
+            published: None,
             blind: BTreeSet::new(),
             facts,
-            told: Told::default(),
+            logged: LoggedState::default(),
         }
     }
 
@@ -127,38 +126,38 @@ impl Coordinator {
         &self.me
     }
 
-    /// The event that tells the controller which daemons this instance has, and whether it is suspended. At first it
-    /// may do nothing.
+    /// Returns the event that gives the controller this instance's daemons and whether it is suspended. An instance
+    /// starts suspended.
     pub fn standing(&self) -> Event {
         Event::Sharded(Shard { daemons: Some(self.daemons.clone()), is_suspended: self.role == Role::Suspended })
     }
 
-    /// Takes a new configuration, which the controller knows already.
+    /// Sets a new configuration, which the controller must already have.
     pub fn configure(&mut self, cluster: &Arc<Cluster>) {
         self.cluster = Arc::clone(cluster);
         self.relations = Relations::of(cluster);
         self.shared_among = None;
-        self.reachability.keep(|daemon| cluster.daemons.contains_key(daemon));
+        self.reachability.retain_configured(|daemon| cluster.daemons.contains_key(daemon));
     }
 
-    /// Takes note of what an agent reports about its daemon.
+    /// Records an agent's report about its daemon.
     pub fn note(&mut self, daemon: &Name, event: &agent::Report) {
-        self.reachability.note(daemon, event);
+        self.reachability.on_report(daemon, event);
     }
 
-    /// Takes note whether one of the addresses to try was reached.
+    /// Records the result of probing an address from [`Coordinator::to_try`].
     pub fn tried(&mut self, is_reached: bool) {
         self.successes = if is_reached { self.successes + 1 } else { 0 };
-        if self.successes == SUCCESSES {
+        if self.successes == REQUIRED_PROBE_SUCCESSES {
             self.successes = 0;
-            self.reachability.reach();
+            self.reachability.end_isolation();
         }
     }
 
-    /// The addresses of the daemons that this instance could not reach and that other instances have now. It has to try
-    /// one each [`TRY_INTERVAL`], until there is none any more.
+    /// Returns the addresses of the daemons that this instance could not reach and has handed over. The caller must
+    /// probe one of them every [`TRY_INTERVAL`] until the list is empty.
     pub fn to_try(&self) -> Vec<(String, u16)> {
-        let lost = self.reachability.given_up().iter().filter(|daemon| !self.daemons.contains(*daemon));
+        let lost = self.reachability.lost().iter().filter(|daemon| !self.daemons.contains(*daemon));
         let address = |name: &Name| {
             let daemon = self.cluster.daemons.get(name)?;
             let endpoint = daemon.control_endpoint()?;
@@ -167,10 +166,10 @@ impl Coordinator {
         lost.filter_map(address).collect()
     }
 
-    /// Takes what a member says about itself in etcd, also this one; `None` if that member is gone.
+    /// Handles the record that a member, possibly this one, has published. `None` means that the member has left.
     pub fn hear(&mut self, member: &Name, statement: Option<Statement>) {
         match &statement {
-            Some(statement) if *member != self.me => self.tell_of_member(member, statement),
+            Some(statement) if *member != self.me => self.report_member_changes(member, statement),
             Some(_) => {}
             None => self.facts.withdraw(mismatch_id(&self.me, member)),
         }
@@ -181,32 +180,37 @@ impl Coordinator {
         }
     }
 
-    /// Takes what another member tells about a sampler, and returns the event for the controller. If that member is
-    /// gone, what is known of the sampler stays until the sampler's next member tells something else.
+    /// Converts another member's report on a sampler into a controller event. If that member has left, the last known
+    /// state stays until the sampler's next owner reports.
     pub fn hear_of_sampler(&self, daemon: Name, source: Option<SourceView>) -> Option<Event> {
-        let source = source.filter(|_| !self.daemons.contains(&daemon))?;
+        if self.daemons.contains(&daemon) {
+            return None;
+        }
+        let source = source?;
         Some(Event::PeerReport { daemon, source })
     }
 
-    /// The statement of this instance about itself, for the others.
+    /// Returns the record that this instance publishes about itself.
     pub(super) fn statement(&self) -> Statement {
-        let (members, options) = (self.members.clone(), self.options.clone());
-        Statement { blind: self.reachability.is_blind(), members, options }
+        Statement {
+            blind: self.reachability.is_isolated(),
+            members: self.members.clone(),
+            options: self.options.clone(),
+        }
     }
 
-    /// Decides the role and the daemons of this instance by what etcd says now.
+    /// Updates the role and the daemons of this instance from the current membership.
     ///
-    /// A daemon that comes from another instance belongs to this one only after [`Coordinator::recall`] was given the
-    /// daemon's checkpoint.
+    /// This instance manages a newly assigned daemon only after [`Coordinator::recall`] has received its checkpoint.
     pub fn review(&mut self, seen: &Liveness) -> Steps {
         let events = self.decide(seen);
         let arrivals =
-            std::mem::take(&mut self.needs_notes).then(|| self.shard.difference(&self.daemons).cloned().collect());
+            std::mem::take(&mut self.needs_checkpoint).then(|| self.shard.difference(&self.daemons).cloned().collect());
         let now = (self.since_revision, self.statement());
-        let is_news = self.role != Role::Suspended && self.stated.as_ref() != Some(&now);
-        let statement = is_news.then(|| now.1.clone());
-        if is_news {
-            self.stated = Some(now);
+        let has_changed = self.role != Role::Suspended && self.published.as_ref() != Some(&now);
+        let statement = has_changed.then(|| now.1.clone());
+        if has_changed {
+            self.published = Some(now);
         }
         Steps { events, statement, arrivals }
     }
@@ -217,10 +221,10 @@ impl Coordinator {
             None => role(&self.members, &seen.live, &blind, &self.me),
             Some(_) => Role::Suspended,
         };
-        self.tell(role, seen);
+        self.log_changes(role, seen);
         let mut events = Vec::new();
         if role == Role::Suspended {
-            // The connections stay, so that this instance sees what the daemons do and can resume at once.
+            // The connections stay open, so that this instance keeps observing its daemons and can resume immediately.
             if self.role != role {
                 self.role = role;
                 events.push(self.standing());
@@ -228,16 +232,16 @@ impl Coordinator {
             return events;
         }
         if seen.since_revision != self.since_revision {
-            // Other instances have had its daemons meanwhile, so this instance begins as after a restart.
+            // Other instances have managed these daemons meanwhile, so start over as after a restart.
             self.since_revision = seen.since_revision;
             self.shared_among = None;
             if !self.daemons.is_empty() {
                 self.role = Role::Suspended;
-                self.have(BTreeSet::new());
+                self.set_daemons(BTreeSet::new());
                 events.push(self.standing());
             }
         }
-        let has_lost_some = self.share_among(able(&self.members, &seen.live, &blind));
+        let has_lost_some = self.distribute_among(able(&self.members, &seen.live, &blind));
         let was_suspended = std::mem::replace(&mut self.role, role) == Role::Suspended;
         if has_lost_some || was_suspended {
             events.push(self.standing());
@@ -245,29 +249,29 @@ impl Coordinator {
         events
     }
 
-    /// Shares the daemons among these members, unless that is done already. Returns whether this instance has lost
-    /// daemons.
-    fn share_among(&mut self, able: Vec<Name>) -> bool {
+    /// Distributes the daemons among the members in `able`, if that list has changed. Returns whether this instance
+    /// lost daemons.
+    fn distribute_among(&mut self, able: Vec<Name>) -> bool {
         if self.shared_among.as_ref() == Some(&able) {
             return false;
         }
         self.shard = daemons_of(&self.cluster, &self.relations, &self.members, &able, &self.me);
         self.shared_among = Some(able);
-        self.needs_notes = !self.shard.is_subset(&self.daemons);
+        self.needs_checkpoint = !self.shard.is_subset(&self.daemons);
         let has_lost_some = !self.daemons.is_subset(&self.shard);
         if has_lost_some {
-            self.have(self.daemons.intersection(&self.shard).cloned().collect());
+            self.set_daemons(self.daemons.intersection(&self.shard).cloned().collect());
         }
         has_lost_some
     }
 
-    /// Takes the checkpoint of the daemons that come to this instance. From now on they belong to it.
+    /// Accepts the checkpoint of the newly assigned daemons, and starts managing them.
     pub fn recall(&mut self, entries: CheckpointEntries) -> Vec<Event> {
-        self.have(self.shard.clone());
+        self.set_daemons(self.shard.clone());
         vec![Event::CheckpointRead(entries), self.standing()]
     }
 
-    /// The [`Liveness::since_revision`] for which the controller was last told its daemons; 0 before the first time.
+    /// Returns the [`Liveness::since_revision`] under which the controller last received its daemons, or 0 initially.
     pub fn since_revision(&self) -> i64 {
         self.since_revision
     }
@@ -276,11 +280,12 @@ impl Coordinator {
         self.role
     }
 
-    fn have(&mut self, daemons: BTreeSet<Name>) {
-        (self.daemons, self.successes) = (daemons, 0);
+    fn set_daemons(&mut self, daemons: BTreeSet<Name>) {
+        self.daemons = daemons;
+        self.successes = 0;
         let is_aggregator = |daemon: &&Name| self.relations.group_of(daemon).is_some();
         let aggregators: BTreeSet<Name> = self.daemons.iter().filter(is_aggregator).cloned().collect();
-        let telling = if aggregators.is_empty() { self.daemons.clone() } else { aggregators };
-        self.reachability.have(&self.daemons, telling);
+        let indicators = if aggregators.is_empty() { self.daemons.clone() } else { aggregators };
+        self.reachability.set_daemons(&self.daemons, indicators);
     }
 }

@@ -1,16 +1,16 @@
-//! Which of the configured members this instance is.
+//! Determines which of the configured members this instance is.
 
 use anyhow::{bail, ensure};
 
 use crate::notation::Name;
 use crate::spec::etcd_file::Member;
 
-/// Which of `members` we are, as its name `HOST:PORT`: the one that was named, or the only one that is on this machine.
+/// Returns the name (`HOST:PORT`) of this instance: the member `named`, or otherwise the only member on this machine.
 ///
-/// `is_here` tells whether a host as written in etcd.yaml is this machine, `machine` is what to call it in an error.
+/// `is_here` returns whether a host from etcd.yaml is this machine. `machine` describes this machine in errors.
 ///
 /// # Errors
-/// We do not know which member we are; the text says what to write.
+/// The member is not listed or is ambiguous. The message explains the fix.
 pub fn find_self(
     members: &[Member],
     named: Option<&str>,
@@ -60,13 +60,13 @@ mod tests {
     }
 
     #[test]
-    fn the_only_member_on_this_machine_is_ours() {
+    fn single_local_member_is_selected() {
         let members = [member("node-6", 4411), member("node-7", 4411), member("node-8", 4411)];
         assert_eq!(found(&members, None).unwrap(), "node-7:4411");
     }
 
     #[test]
-    fn of_several_on_this_machine_one_is_named() {
+    fn several_local_members_require_a_name() {
         let members = [member("127.0.0.1", 4411), member("127.0.0.1", 4412), member("::1", 4413)];
         let error = found(&members, None).unwrap_err().to_string();
         assert!(
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_not_listed_is_told_what_to_write() {
+    fn unlisted_member_error_explains_the_fix() {
         let members = [member("node-1", 4411), member("node-2", 4412)];
         let error = found(&members, None).unwrap_err().to_string();
         assert!(error.contains("node-7 (10.0.0.7)"), "{error}");

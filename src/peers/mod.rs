@@ -1,10 +1,11 @@
-//! Shares the work among several instances of maestro. There is no I/O here: what etcd says of the others is passed in.
+//! Leader election and sharding among several maestro instances. This module performs no I/O: the caller passes in the
+//! membership from etcd. These peers are unrelated to the YAML key `peers`.
 //!
-//! *The aggregators of a tree belong to one instance; the samplers are shared among all instances.* So one instance
-//! decides for a tree, and acts on what it sees itself. Each instance computes its daemons from the list of members and
-//! from which of them are alive. All instances see the same in etcd, but one may see a change a moment later than
-//! another. Then two instances have the same daemon for a moment, or none has it. Both are harmless, because an
-//! instance computes what it sends from what the daemon says of itself.
+//! *All aggregators of a tree belong to one instance, and the samplers are distributed among all instances.* One
+//! instance thus makes all decisions for a tree, based on its own observations. Each instance computes its daemons from
+//! the list of members and from which of them are alive. An instance may see a change in etcd slightly later than
+//! another, so a daemon may briefly have two owners or none. Both cases are harmless, because an instance derives its
+//! commands from the state that the daemon reports.
 
 mod claim;
 mod coordinator;

@@ -1,8 +1,8 @@
-//! Finds out whether this instance can reach its daemons at all.
+//! Detects that this instance is isolated from its daemons.
 //!
-//! If the network fails between an instance and all of its daemons, the daemons look dead but are not, and other
-//! instances may well reach them. So an instance that reaches none of its aggregators gives up all of its daemons, as
-//! long as another instance reaches some daemons. For an instance without aggregators, its samplers count instead.
+//! If the network fails between an instance and all of its daemons, the daemons appear dead, but other instances may
+//! still reach them. An instance that reaches none of its aggregators therefore hands over all of its daemons, provided
+//! that another instance is not isolated. An instance without aggregators uses its samplers instead.
 
 use std::collections::BTreeSet;
 
@@ -10,63 +10,64 @@ use crate::agent::{Report, Silence};
 use crate::notation::Name;
 
 /// A single daemon that is down says nothing about the network.
-const FEWEST_DAEMONS: usize = 2;
+const MIN_INDICATORS: usize = 2;
 
 /// Which daemons this instance can reach.
 #[derive(Debug, Default)]
 pub(super) struct Reachability {
-    /// The daemons that count: the aggregators of this instance, or its samplers if it has no aggregators.
-    telling: BTreeSet<Name>,
+    /// The daemons that indicate isolation: the aggregators of this instance, or its samplers if it has none.
+    indicators: BTreeSet<Name>,
     unreachable: BTreeSet<Name>,
-    /// The daemons that counted when none of them could be reached. Until one can be reached, this instance is blind.
-    given_up: BTreeSet<Name>,
+    /// The indicators at the time when all were unreachable. The instance is isolated until it reaches one of them.
+    lost: BTreeSet<Name>,
 }
 
 impl Reachability {
-    /// From now on this instance has `daemons`, and those in `telling` count.
-    pub(super) fn have(&mut self, daemons: &BTreeSet<Name>, telling: BTreeSet<Name>) {
+    /// Sets the daemons of this instance, and the subset that indicates isolation.
+    pub(super) fn set_daemons(&mut self, daemons: &BTreeSet<Name>, indicators: BTreeSet<Name>) {
         self.unreachable.retain(|daemon| daemons.contains(daemon));
-        self.telling = telling;
+        self.indicators = indicators;
     }
 
-    /// Takes note of a daemon that was reached or was not.
-    pub(super) fn note(&mut self, daemon: &Name, event: &Report) {
+    /// Records whether a daemon is reachable, from its agent's report.
+    pub(super) fn on_report(&mut self, daemon: &Name, event: &Report) {
         match event {
             Report::Up { .. } | Report::Silence(Silence::Recovered) => {
                 self.unreachable.remove(daemon);
-                if self.given_up.contains(daemon) {
-                    self.reach();
+                if self.lost.contains(daemon) {
+                    self.end_isolation();
                 }
             }
             Report::Down { .. } | Report::Silence(Silence::Overdue(_)) => {
                 self.unreachable.insert(daemon.clone());
                 let is_lost = |daemon: &Name| self.unreachable.contains(daemon);
-                if !self.is_blind() && self.telling.len() >= FEWEST_DAEMONS && self.telling.iter().all(is_lost) {
-                    self.given_up = self.telling.clone();
+                if !self.is_isolated() && self.indicators.len() >= MIN_INDICATORS && self.indicators.iter().all(is_lost)
+                {
+                    self.lost = self.indicators.clone();
                 }
             }
             _ => {}
         }
     }
 
-    /// Whether none of the daemons that count could be reached, and none has been reached since.
-    pub(super) fn is_blind(&self) -> bool {
-        !self.given_up.is_empty()
+    /// Returns whether all indicators were unreachable and none has been reached since.
+    pub(super) fn is_isolated(&self) -> bool {
+        !self.lost.is_empty()
     }
 
-    /// The daemons of which at least one has to be reached before this instance is no longer blind.
-    pub(super) fn given_up(&self) -> &BTreeSet<Name> {
-        &self.given_up
+    /// Returns the daemons of which at least one must be reached to end the isolation.
+    pub(super) fn lost(&self) -> &BTreeSet<Name> {
+        &self.lost
     }
 
-    /// Takes note that one of the daemons that were given up has been reached.
-    pub(super) fn reach(&mut self) {
-        self.given_up.clear();
+    /// Ends the isolation, because one of the lost daemons has been reached.
+    pub(super) fn end_isolation(&mut self) {
+        self.lost.clear();
     }
 
-    /// The configuration has changed: daemons that it no longer has cannot be reached again.
-    pub(super) fn keep(&mut self, exists: impl Fn(&Name) -> bool) {
-        self.given_up.retain(|daemon| exists(daemon));
+    /// Forgets the lost daemons that are no longer configured, because they can never be reached again.
+    pub(super) fn retain_configured(&mut self, exists: impl Fn(&Name) -> bool) {
+        self.lost.retain(|daemon| exists(daemon));
     }
 }
 
@@ -81,7 +82,7 @@ mod tests {
     }
 
     fn down(reachability: &mut Reachability, daemon: &str) {
-        reachability.note(&daemon.into(), &Report::down(DownReason::Silent("test".into())));
+        reachability.on_report(&daemon.into(), &Report::down(DownReason::Silent("test".into())));
     }
 
     fn up(reachability: &mut Reachability, daemon: &str) {
@@ -92,32 +93,32 @@ mod tests {
             numbering: Numbering::V45,
             observed: Box::default(),
         };
-        reachability.note(&daemon.into(), &event);
+        reachability.on_report(&daemon.into(), &event);
     }
 
     #[test]
-    fn an_instance_that_reaches_no_aggregator_is_blind_until_it_reaches_one() {
+    fn instance_is_isolated_until_it_reaches_an_aggregator() {
         let mut reachability = Reachability::default();
-        reachability.have(&names(["a-1", "a-2", "s-1"]), names(["a-1", "a-2"]));
+        reachability.set_daemons(&names(["a-1", "a-2", "s-1"]), names(["a-1", "a-2"]));
         up(&mut reachability, "s-1");
         down(&mut reachability, "a-1");
-        assert!(!reachability.is_blind());
+        assert!(!reachability.is_isolated());
         down(&mut reachability, "a-2");
-        assert!(reachability.is_blind());
+        assert!(reachability.is_isolated());
         // Other instances have the aggregators now, and samplers say nothing about aggregators.
-        reachability.have(&names(["s-1", "s-2"]), names(["s-1", "s-2"]));
+        reachability.set_daemons(&names(["s-1", "s-2"]), names(["s-1", "s-2"]));
         up(&mut reachability, "s-2");
-        assert!(reachability.is_blind());
+        assert!(reachability.is_isolated());
         up(&mut reachability, "a-2");
-        assert!(!reachability.is_blind());
+        assert!(!reachability.is_isolated());
     }
 
     #[test]
-    fn one_daemon_may_just_be_down() {
+    fn single_unreachable_daemon_is_not_isolation() {
         let mut reachability = Reachability::default();
-        reachability.have(&names(["a-1"]), names(["a-1"]));
+        reachability.set_daemons(&names(["a-1"]), names(["a-1"]));
         down(&mut reachability, "a-1");
-        assert!(!reachability.is_blind());
+        assert!(!reachability.is_isolated());
         assert_eq!(reachability.unreachable.len(), 1);
     }
 }

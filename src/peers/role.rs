@@ -9,11 +9,11 @@ use crate::store::LiveMember;
 /// The role of a member. It is displayed as the word that scripts look for in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// It has the first tree of aggregators, most often the only one, and a block of the samplers.
+    /// Manages the first aggregator tree, which is usually the only one, and a block of samplers.
     Leader,
-    /// It has a block of the samplers, and other trees where there are several.
+    /// Manages a block of samplers, and further trees if there are several.
     Follower,
-    /// It sends nothing to any daemon.
+    /// Sends no commands to any daemon.
     Suspended,
 }
 
@@ -27,14 +27,13 @@ impl fmt::Display for Role {
     }
 }
 
-/// How many members must be alive before any of them may send anything.
+/// Returns how many members must be alive before any of them may send commands.
 pub fn majority(members: usize) -> usize {
     members / 2 + 1
 }
 
-/// The role of member `me`. The members in `live` are alive, and those in `blind` reach none of their daemons. A member
-/// that is alive but not in `members` does not count. The member that has been alive for longest leads, so a member
-/// that returns never replaces the leader.
+/// Returns the role of member `me`. `blind` holds the isolated members. Live members that are not in `members` are
+/// ignored. The longest-running member is the leader, so a returning member never replaces the leader.
 pub fn role(members: &[Name], live: &[LiveMember], blind: &BTreeSet<Name>, me: &Name) -> Role {
     let configured = configured(members, live);
     if configured.len() < majority(members.len()) || !configured.iter().any(|member| member.name == *me) {
@@ -43,15 +42,15 @@ pub fn role(members: &[Name], live: &[LiveMember], blind: &BTreeSet<Name>, me: &
     if able(members, live, blind).first() == Some(me) { Role::Leader } else { Role::Follower }
 }
 
-/// The members in `live` that are configured, the one that has been alive for longest first.
+/// Returns the live members that are configured, longest-running first.
 pub(super) fn configured<'l>(members: &[Name], live: &'l [LiveMember]) -> Vec<&'l LiveMember> {
     let mut configured: Vec<&LiveMember> = live.iter().filter(|member| members.contains(&member.name)).collect();
     configured.sort_by_key(|member| member.since_revision);
     configured
 }
 
-/// The `live` members that get daemons, the one that has been alive for longest first. A `blind` member gets none. If
-/// all members are `blind`, their network is not the reason, and all of them get daemons.
+/// Returns the live members that are eligible for daemons, longest-running first. Isolated (`blind`) members are
+/// excluded, unless all members are isolated, in which case their network is not the cause.
 pub(super) fn able(members: &[Name], live: &[LiveMember], blind: &BTreeSet<Name>) -> Vec<Name> {
     let all: Vec<Name> = configured(members, live).into_iter().map(|member| member.name.clone()).collect();
     let able: Vec<Name> = all.iter().filter(|name| !blind.contains(*name)).cloned().collect();
@@ -77,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_alive_leads_a_majority() {
+    fn longest_running_member_leads_a_majority() {
         let members = names(3);
         let roles = |order: &[usize]| {
             members.iter().map(|me| role(&members, &live(&members, order), &BTreeSet::new(), me)).collect::<Vec<_>>()
@@ -89,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blind_member_leads_only_where_all_are() {
+    fn isolated_member_leads_only_if_all_are_isolated() {
         let members = names(3);
         let live = live(&members, &[0, 1, 2]);
         let roles = |blind: &[Name]| {
@@ -101,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_counts_for_nothing() {
+    fn unconfigured_member_is_ignored() {
         let members = names(3);
         let mut live = live(&members, &[0]);
         live.extend(["node-8:1", "node-9:1"].map(|name| LiveMember {
@@ -113,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn the_blind_get_no_daemons_unless_all_are() {
+    fn isolated_members_get_no_daemons_unless_all_are_isolated() {
         let live = [("a", 7), ("b", 3)].map(|(name, since_revision)| LiveMember {
             name: name.into(),
             since_revision,
@@ -132,7 +131,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn one_leads_as_long_as_a_majority_lives_and_nobody_else_sends(
+        fn majority_has_one_leader_and_minority_is_suspended(
             count in 1usize..6,
             order in Just((0..6usize).collect::<Vec<_>>()).prop_shuffle(),
             alive in 0usize..7,

@@ -1,4 +1,4 @@
-//! Decides which member has which daemon.
+//! Assigns daemons to members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,15 +6,14 @@ use crate::cluster::{Cluster, Relations};
 use crate::notation::Name;
 use crate::placement::blocks_among;
 
-/// The daemons that member `me` connects to and configures. The members in `able` share all daemons; the member that
-/// has been alive for longest is the first there.
+/// Returns the daemons that member `me` connects to and configures. All daemons are distributed among the members in
+/// `able`, which is sorted longest-running first.
 ///
-/// A *tree* is made of groups that collect from each other. One member has all aggregators of a tree, so that it
-/// decides on what it sees itself. The first tree goes to the first member in `able`, which leads, the second tree to
-/// the second member, and so on in turn.
+/// A *tree* consists of groups that collect from each other. One member manages all aggregators of a tree, so that it
+/// decides based on its own observations. Trees are assigned round-robin, starting with the leader.
 ///
-/// All other daemons are cut into blocks in counting order, one for each of `members` in the order given. The block of
-/// a member that is not in `able` is spread evenly over the others. The member gets its block back when it returns.
+/// The other daemons are split, in natural order, into one block for each of `members`. The block of a member that is
+/// not in `able` is spread evenly over the others. The member gets its block back when it returns.
 pub fn daemons_of(
     cluster: &Cluster,
     relations: &Relations,
@@ -39,7 +38,7 @@ pub fn daemons_of(
     mine
 }
 
-/// The number of the tree that each group belongs to. Two groups are in one tree if either collects from the other.
+/// Returns the tree number of each group. Two groups are in the same tree if either collects from the other.
 fn trees<'c>(cluster: &'c Cluster, relations: &Relations) -> BTreeMap<&'c Name, usize> {
     let mut neighbours: BTreeMap<&Name, BTreeSet<&Name>> = BTreeMap::new();
     for (above, group) in &cluster.groups {
@@ -104,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_member_has_the_tree_and_each_a_block_of_samplers() {
+    fn oldest_member_gets_the_tree_and_each_member_a_block_of_samplers() {
         let (cluster, members) = (cluster(8, 2), members(3));
         let all = shards(&cluster, &members, &members);
         assert_eq!(shown(&all), ["a-1 a-2 s-1 s-2 s-3", "s-4 s-5 s-6", "s-7 s-8"]);
@@ -114,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn trees_go_round_the_members_and_levels_stay_together() {
+    fn trees_are_assigned_round_robin_and_levels_stay_together() {
         let (first, second) = (cluster(4, 2), cluster(4, 1));
         let mut both = first;
         let renamed = |name: &Name| Name::from(format!("other-{name}"));
@@ -143,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn without_any_member_nobody_has_anything() {
+    fn daemons_are_unassigned_without_eligible_members() {
         let (cluster, members) = (cluster(4, 2), members(3));
         assert_eq!(shown(&shards(&cluster, &members, &[])), ["", "", ""]);
     }

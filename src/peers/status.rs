@@ -1,9 +1,9 @@
-//! Tells the operator about this instance and its peers, in the log and at its port.
+//! Reports the state of this instance and its peers, in the log and for the status server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use super::coordinator::{Coordinator, Liveness, Statement, Told};
+use super::coordinator::{Coordinator, Liveness, LoggedState, Statement};
 use super::role::{Role, configured, majority};
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::instances::{
@@ -21,9 +21,9 @@ fn log(event: impl Into<ClusterEvent>) {
 }
 
 impl Coordinator {
-    /// The name of this instance, and what operators are told of all.
+    /// Returns the name of this instance and the status of all members.
     pub fn maestros(&self, seen: &Liveness) -> (Name, Vec<Maestro>) {
-        let told = |member: &Name| Maestro {
+        let status = |member: &Name| Maestro {
             name: member.clone(),
             is_alive: seen.live.iter().any(|live| live.name == *member),
             leads: self.role != Role::Suspended
@@ -31,16 +31,16 @@ impl Coordinator {
             suspended: self.suspended(seen, member),
             silent: None,
         };
-        (self.me.clone(), self.members.iter().map(told).collect())
+        (self.me.clone(), self.members.iter().map(status).collect())
     }
 
-    /// Why a member does nothing, as far as this one knows.
+    /// Returns why a member is inactive, as far as this instance knows.
     fn suspended(&self, seen: &Liveness, member: &Name) -> Option<String> {
         if *member == self.me && self.role == Role::Suspended {
             return Some(self.reason(seen));
         }
-        let is_blind = self.blind.contains(member);
-        is_blind.then(|| "the instance cannot reach any of its daemons".to_owned())
+        let is_isolated = self.blind.contains(member);
+        is_isolated.then(|| "the instance cannot reach any of its daemons".to_owned())
     }
 
     /// Returns why this instance is suspended.
@@ -60,47 +60,47 @@ impl Coordinator {
         configured(&self.members, &seen.live).into_iter().map(|member| member.name.clone()).collect()
     }
 
-    /// Tells the operator what has changed among the members. Scripts look for `state changed A => B`.
-    pub(super) fn tell(&mut self, role: Role, seen: &Liveness) {
-        // The others have the daemons of this member from the moment when they can read in etcd that it is blind.
-        let is_blind = self.blind.contains(&self.me) && (self.told.is_blind || self.reachability.is_blind());
-        if is_blind && !self.told.is_blind {
-            let daemons = Some(self.reachability.given_up().len());
+    /// Logs changes of role and membership. Scripts search the log for `state changed A => B`.
+    pub(super) fn log_changes(&mut self, role: Role, seen: &Liveness) {
+        // The others take over this member's daemons as soon as they can read in etcd that it is isolated.
+        let is_isolated = self.blind.contains(&self.me) && (self.logged.is_isolated || self.reachability.is_isolated());
+        if is_isolated && !self.logged.is_isolated {
+            let daemons = Some(self.reachability.lost().len());
             log(InstanceIsolated { instance: self.me.clone(), daemons });
-        } else if self.told.is_blind && !is_blind {
+        } else if self.logged.is_isolated && !is_isolated {
             log(InstanceReconnected { instance: self.me.clone() });
         }
-        self.told.is_blind = is_blind;
+        self.logged.is_isolated = is_isolated;
         if seen.doubt == Some(Absence::Starting) {
             return;
         }
         let live = self.live(seen);
-        let before = self.told.role.map_or_else(|| "STARTING".to_owned(), |role| role.to_string());
+        let before = self.logged.role.map_or_else(|| "STARTING".to_owned(), |role| role.to_string());
         let instance = self.me.clone();
         let up = live.len();
         let all = self.members.len();
         let doubt = seen.doubt.as_ref().map(discriminant);
         if role == Role::Suspended {
-            if self.told.role != Some(Role::Suspended) {
+            if self.logged.role != Some(Role::Suspended) {
                 log(Suspended { instance, before, reason: self.reason(seen) });
-            } else if self.told.doubt != doubt {
+            } else if self.logged.doubt != doubt {
                 log(StillSuspended { instance, reason: self.reason(seen) });
             }
-        } else if self.told.role != Some(role) {
+        } else if self.logged.role != Some(role) {
             log(RoleChanged { instance, before, after: role.to_string(), up, all });
         } else {
-            for gone in self.told.live.difference(&live) {
+            for gone in self.logged.live.difference(&live) {
                 log(InstanceLeft { instance: gone.clone(), up, all });
             }
-            for new in live.difference(&self.told.live) {
+            for new in live.difference(&self.logged.live) {
                 log(InstanceJoined { instance: new.clone(), up, all });
             }
         }
-        self.told = Told { role: Some(role), live, doubt, is_blind };
+        self.logged = LoggedState { role: Some(role), live, doubt, is_isolated };
     }
 
-    /// Tells the operator what has changed in what another member says about itself.
-    pub(super) fn tell_of_member(&mut self, member: &Name, theirs: &Statement) {
+    /// Reports changes in another member's record, and settings that differ from this instance's.
+    pub(super) fn report_member_changes(&mut self, member: &Name, theirs: &Statement) {
         match (self.blind.contains(member), theirs.blind) {
             (false, true) => log(InstanceIsolated { instance: member.clone(), daemons: None }),
             (true, false) => log(InstanceReconnected { instance: member.clone() }),

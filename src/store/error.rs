@@ -1,4 +1,4 @@
-//! What can go wrong with the store, in words for an operator.
+//! Errors of the configuration store, with messages for operators.
 
 use std::path::PathBuf;
 
@@ -23,7 +23,7 @@ pub enum StoreError {
     #[error("etcd at {member} denied access: {cause}")]
     Denied { member: String, cause: Cause },
 
-    /// etcd cannot do what it was asked, and the other members could not either.
+    /// The request failed in a way that retrying on another member cannot fix.
     #[error("etcd at {member} returned an error: {cause}")]
     Failed { member: String, cause: Cause },
 
@@ -47,7 +47,7 @@ pub enum StoreError {
 
     #[error("etcd key {key} or its value is not valid UTF-8")]
     NotText {
-        /// The key, with what is not text replaced.
+        /// The key, with invalid UTF-8 replaced.
         key: String,
     },
 
@@ -63,7 +63,7 @@ pub enum StoreError {
     )]
     AnotherSave {
         prefix: String,
-        /// The other program, as it describes itself.
+        /// The description that the other program stored in the lock.
         owner: String,
     },
 
@@ -82,7 +82,7 @@ pub enum StoreError {
     )]
     Interrupted { prefix: String },
 
-    /// A program that does not know of the save lock completed a save in the middle of this one.
+    /// A program that ignores the save lock completed a save during this save.
     #[error(
         "another program wrote the configuration of {prefix} at the same time, so etcd may hold a mix of both \
          versions. Make sure that the other program has exited, then try again"
@@ -94,7 +94,7 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// The error in the words of a maestro that runs: it reads etcd.yaml again when it is told to.
+    /// Returns the message for a running maestro, which adds a hint to reload after editing etcd.yaml.
     pub(super) fn while_running(&self) -> String {
         match self {
             StoreError::Denied { .. } => format!("{self} (if you edit etcd.yaml, run `systemctl reload maestro`)"),

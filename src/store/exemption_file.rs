@@ -6,7 +6,7 @@ use std::{fmt, fs, io};
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 
-use super::exemptions::understood_in_file;
+use super::exemptions::parse_file_exemption;
 use super::{LocalCopies, StateKind};
 use crate::cluster::ExemptionMap;
 use crate::notation::Name;
@@ -28,7 +28,7 @@ pub struct UnreadableFile {
     pub salvaged: ExemptionMap,
 }
 
-/// Keeps other processes from changing drains and pauses until it is dropped.
+/// Prevents other processes from changing drains and pauses until it is dropped.
 #[derive(Debug)]
 pub struct ExemptionLock {
     _directory: fs::File,
@@ -44,7 +44,7 @@ impl ExemptionFile {
         &self.path
     }
 
-    /// All entries, including expired ones. A missing file has no entries.
+    /// Reads all entries, including expired ones. A missing file has no entries.
     ///
     /// # Errors
     /// [`UnreadableFile`]
@@ -93,7 +93,7 @@ fn parse_into(entries: &mut ExemptionMap, text: &[u8]) -> serde_json::Result<()>
 
         fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
             while let Some((daemon, value)) = map.next_entry::<Name, Value>()? {
-                self.0.insert(daemon, understood_in_file(value));
+                self.0.insert(daemon, parse_file_exemption(value));
             }
             Ok(())
         }
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_cut_anywhere_is_reported_with_the_entries_before_the_cut() {
+    fn truncated_file_is_reported_with_its_complete_entries() {
         let directory = tempfile::tempdir().unwrap();
         let file = file_in(directory.path());
         assert_eq!(file.read().unwrap(), ExemptionMap::new());
@@ -144,7 +144,7 @@ mod tests {
             let mut entries = ExemptionMap::new();
             parse_into(&mut entries, format!(r#"{{"n1":{entry},"n2":{since}}}"#).as_bytes()).unwrap();
             prop_assert_eq!(entries.len(), 2);
-            for drain in entries.values().chain([&crate::store::exemptions::understood(&entry)]) {
+            for drain in entries.values().chain([&crate::store::exemptions::parse_exemption(&entry)]) {
                 prop_assert!(!terms(drain, 0).contains(char::is_control));
                 for time_ms in drain.since_ms.into_iter().chain(drain.until_ms) {
                     let time = std::time::UNIX_EPOCH + std::time::Duration::from_millis(time_ms);

@@ -1,4 +1,4 @@
-//! Follows a configuration file, for running without etcd.
+//! Watches a configuration file by polling, for running without etcd.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,31 +10,30 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::notation::input::{self, SizeLimit};
 
-/// How often the file is looked at. Each look reads it, since a configuration is small, and modification times are
-/// coarse on some file systems.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the file is polled. Each poll reads the whole file, because a configuration is small and modification
+/// times are coarse on some file systems.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FileEvent {
-    /// The text of the file has changed; this is all of it.
+    /// The file has changed, and these are its full contents.
     Changed(String),
-    /// The file cannot be read, for this reason. This is reported once, while every further look tries to read it
-    /// again.
+    /// The file cannot be read, for this reason. Reported once, while polling continues.
     Unreadable(String),
 }
 
-/// Follows a file until the receiver is dropped. The first event is the present state of the file. A later change is
-/// reported once two looks, a second apart, have seen the same: before that, an editor may be in the middle of writing.
+/// Watches a file until the receiver is dropped. The first event is the current state of the file. A later change is
+/// reported only when two consecutive polls, a second apart, agree, because an editor may still be writing.
 ///
 /// Needs a running tokio runtime.
 pub fn watch_file(path: impl Into<PathBuf>) -> mpsc::Receiver<FileEvent> {
-    watch_file_every(LOOK_INTERVAL, path.into())
+    watch_file_every(POLL_INTERVAL, path.into())
 }
 
 fn watch_file_every(period: Duration, path: PathBuf) -> mpsc::Receiver<FileEvent> {
     let (events, receiver) = mpsc::channel(1);
     tokio::spawn(async move {
-        let mut looks = Looks::default();
+        let mut debouncer = Debouncer::default();
         let mut ticks = interval(period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -42,7 +41,7 @@ fn watch_file_every(period: Duration, path: PathBuf) -> mpsc::Receiver<FileEvent
                 () = events.closed() => return,
                 _ = ticks.tick() => {}
             }
-            if let Some(event) = looks.news(read_file(&path).await)
+            if let Some(event) = debouncer.on_poll(read_file(&path).await)
                 && events.send(event).await.is_err()
             {
                 return;
@@ -62,24 +61,24 @@ pub async fn read_file(path: &Path) -> FileEvent {
 }
 
 #[derive(Debug, Default)]
-struct Looks {
-    /// The last event that the receiver was sent.
-    told: Option<FileEvent>,
-    /// The outcome of the last look.
+struct Debouncer {
+    /// The last event that was sent to the receiver.
+    reported: Option<FileEvent>,
+    /// The result of the last poll.
     last: Option<FileEvent>,
 }
 
-impl Looks {
-    /// The event to send after a look that saw `now`, if there is one.
-    fn news(&mut self, now: FileEvent) -> Option<FileEvent> {
-        let is_first = self.told.is_none();
+impl Debouncer {
+    /// Records the poll result `now`, and returns the event to send, if any.
+    fn on_poll(&mut self, now: FileEvent) -> Option<FileEvent> {
+        let is_first = self.reported.is_none();
         let is_settled = self.last.as_ref() == Some(&now);
-        let is_known = self.told.as_ref() == Some(&now);
+        let is_known = self.reported.as_ref() == Some(&now);
         self.last = Some(now.clone());
         if is_known || !(is_first || is_settled) {
             return None;
         }
-        self.told = Some(now.clone());
+        self.reported = Some(now.clone());
         Some(now)
     }
 }
@@ -88,31 +87,31 @@ impl Looks {
 mod tests {
     use super::*;
 
-    /// The events after each look, `.` for none. A letter is a text, `-` a file that is not there.
-    fn told(looks: &str) -> String {
-        let mut state = Looks::default();
+    /// Returns the event after each poll, or `.` for none. A letter stands for file contents, `-` for a missing file.
+    fn reported(polls: &str) -> String {
+        let mut state = Debouncer::default();
         let event = |letter| match letter {
             '-' => FileEvent::Unreadable("no such file".to_owned()),
             letter => FileEvent::Changed(String::from(letter)),
         };
-        let letter = |told| match told {
+        let letter = |reported| match reported {
             None => '.',
             Some(FileEvent::Unreadable(_)) => '-',
             Some(FileEvent::Changed(text)) => text.chars().next().unwrap(),
         };
-        looks.chars().map(|look| letter(state.news(event(look)))).collect()
+        polls.chars().map(|poll| letter(state.on_poll(event(poll)))).collect()
     }
 
     #[test]
-    fn a_change_is_told_once_it_is_settled() {
-        for (looks, expected, why) in [
+    fn change_is_reported_once_it_is_stable() {
+        for (polls, expected, why) in [
             ("aa", "a.", "the first look is told at once"),
             ("--", "-.", "also where there is no file"),
             ("abccc", "a..c.", "a text that still changes is not whole"),
             ("a-aa", "a...", "a file that is replaced is not missing"),
             ("a--aa", "a.-.a", "a file that comes back is told"),
         ] {
-            assert_eq!(told(looks), expected, "{why}");
+            assert_eq!(reported(polls), expected, "{why}");
         }
     }
 

@@ -1,9 +1,8 @@
-//! Keeps the configuration of a cluster: in etcd, or in a plain file for running without etcd.
+//! Stores the configuration of a cluster in etcd, or reads it from a plain file. Unrelated to LDMS storage plugins.
 //!
-//! The store carries a configuration as a [`Tree`] of keys and texts, and decides nothing about it: only [`layout`]
-//! knows what the keys mean. [`EtcdStore`] saves, loads and watches trees; [`watch_file`] follows a file. Beside the
-//! configurations, [`StateStore`] keeps what maestro has to remember, and an [`Edition`] tells of each load.
-//! [`LocalCopies`] are for the time when etcd is away.
+//! The store treats a configuration as an opaque [`Tree`] of keys and values. Only [`layout`] knows what the keys mean.
+//! [`EtcdStore`] saves, loads and watches trees, and [`watch_file`] watches a file. [`StateStore`] persists maestro's
+//! own state, and an [`Edition`] records each load. [`LocalCopies`] caches configurations for etcd outages.
 
 mod edition;
 mod error;
@@ -12,9 +11,9 @@ mod etcd_keys;
 mod exemption_file;
 mod exemptions;
 mod file;
-mod folded;
 pub mod layout;
 mod local_copies;
+mod packed;
 pub mod tree;
 
 use std::sync::Arc;
@@ -34,7 +33,7 @@ pub use tree::{Change, Difference, Tree};
 
 pub use etcd_keys::{StateKey, StateKind};
 
-/// A whole configuration as one save left it.
+/// A complete configuration as of one save.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Snapshot {
     /// The configuration; shared, because it is large.

@@ -1,5 +1,5 @@
-//! Reads the files for TLS anew for each connection, since they are renewed while maestro runs, and warns of
-//! certificates that end soon.
+//! Rereads the TLS files for each connection, because they are renewed while maestro runs, and warns about certificates
+//! that expire soon.
 
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -18,7 +18,7 @@ use crate::facts::catalog::events::service::{CertificateExpiring, TlsFilesInvali
 use crate::notation::input::{self, SizeLimit};
 use crate::store::StoreError;
 
-/// The shortest time between two warnings that a certificate ends.
+/// The minimum time between two expiry warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(super) struct Certificates {
@@ -27,11 +27,11 @@ pub(super) struct Certificates {
 }
 
 struct State {
-    /// The contents of the files when they could last be used.
-    good: Contents,
-    /// Why they cannot be used now, as the operator was told.
-    trouble: Option<String>,
-    /// When the operator was last warned that a certificate ends.
+    /// The last valid contents of the files.
+    last_valid: Contents,
+    /// The last logged error, while the files are invalid.
+    last_error: Option<String>,
+    /// The time of the last expiry warning.
     warned_at: Option<Instant>,
 }
 
@@ -44,44 +44,44 @@ struct Contents {
 
 impl Certificates {
     pub(super) fn new(files: &TlsFiles) -> Result<Certificates, StoreError> {
-        let state = State { good: Contents::read(files)?, trouble: None, warned_at: None };
+        let state = State { last_valid: Contents::read(files)?, last_error: None, warned_at: None };
         Ok(Certificates { files: files.clone(), state: Mutex::new(state) })
     }
 
-    /// The options to connect with: what the files hold now, or what they held before if they cannot be used.
+    /// Returns the TLS options from the current files, or from their last valid contents if they are invalid.
     pub(super) async fn options(&self) -> TlsOptions {
         let found = self.read_usable().await;
         let mut state = self.state();
         match found {
             Ok(contents) => {
-                state.good = contents;
-                if state.trouble.take().is_some() {
+                state.last_valid = contents;
+                if state.last_error.take().is_some() {
                     ClusterEvent::from(TlsFilesValid {}).log();
                 }
             }
             Err(error) => {
-                let trouble = error.to_string();
-                if state.trouble.as_ref() != Some(&trouble) {
-                    ClusterEvent::from(TlsFilesInvalid { error: trouble.clone() }).log();
-                    state.trouble = Some(trouble);
+                let last_error = error.to_string();
+                if state.last_error.as_ref() != Some(&last_error) {
+                    ClusterEvent::from(TlsFilesInvalid { error: last_error.clone() }).log();
+                    state.last_error = Some(last_error);
                 }
             }
         }
-        state.good.options()
+        state.last_valid.options()
     }
 
-    /// Reads the files, and warns if they cannot be used or if a certificate ends soon.
-    pub(super) async fn look(&self) {
+    /// Reads the files, and warns if they are invalid or if a certificate expires soon.
+    pub(super) async fn check_files(&self) {
         self.options().await;
         let mut state = self.state();
         if state.warned_at.is_some_and(|warned_at| warned_at.elapsed() < WARNING_INTERVAL) {
             return;
         }
-        let own = match (&self.files.identity, &state.good.identity) {
+        let client = match (&self.files.identity, &state.last_valid.identity) {
             (Some((path, _)), Some((certificate, _))) => Some((path.as_path(), certificate.as_slice())),
             _ => None,
         };
-        let warnings = warnings((&self.files.ca, &state.good.ca), own, SystemTime::now());
+        let warnings = warnings((&self.files.ca, &state.last_valid.ca), client, SystemTime::now());
         for warning in &warnings {
             warning.log();
         }
@@ -90,13 +90,14 @@ impl Certificates {
         }
     }
 
-    /// That our own certificate has ended, if so: etcd only hangs up then.
-    pub(super) fn ended(&self) -> Option<String> {
+    /// Returns an error message if the client certificate has expired. In that case etcd closes the connection without
+    /// giving a reason.
+    pub(super) fn client_expiry_message(&self) -> Option<String> {
         let (path, _) = self.files.identity.as_ref()?;
         let state = self.state();
-        let end = ends(&state.good.identity.as_ref()?.0).min()?;
-        (end < SystemTime::now()).then(|| {
-            let date = humantime::format_rfc3339_seconds(end);
+        let expiry = expiry_times(&state.last_valid.identity.as_ref()?.0).min()?;
+        (expiry < SystemTime::now()).then(|| {
+            let date = humantime::format_rfc3339_seconds(expiry);
             format!("the client certificate in {} expired at {date}. Renew the certificate", path.display())
         })
     }
@@ -105,10 +106,10 @@ impl Certificates {
         let files = self.files.clone();
         let contents = match tokio::task::spawn_blocking(move || Contents::read(&files)).await {
             Ok(read) => read?,
-            // The program is ending.
+            // The runtime is shutting down.
             Err(_) => std::future::pending().await,
         };
-        let is_new = contents != self.state().good;
+        let is_new = contents != self.state().last_valid;
         if is_new {
             let authorities = Contents { ca: contents.ca.clone(), identity: None };
             authorities.check().await.map_err(|cause| unusable(&self.files.ca, cause))?;
@@ -120,7 +121,7 @@ impl Certificates {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // Nothing panics halfway through a change.
+        // Poisoning is harmless, because no update can panic halfway.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -142,7 +143,8 @@ impl Contents {
         }
     }
 
-    /// Whether the library takes them: it does so before it connects, and it connects only with the first request.
+    /// Checks that the client library accepts the contents. This opens no connection, because the library connects only
+    /// on the first request.
     async fn check(&self) -> Result<(), Cause> {
         let options = ConnectOptions::new().with_tls(self.options());
         match Client::connect(["https://localhost"], Some(options)).await {
@@ -152,8 +154,8 @@ impl Contents {
     }
 }
 
-/// Reads a file in PEM format, which has to hold a `certificate` or a `private key`.
-fn read_pem(path: &Path, wanted: &str) -> Result<Vec<u8>, StoreError> {
+/// Reads a PEM file that must contain the `expected` item: a `certificate` or a `private key`.
+fn read_pem(path: &Path, expected: &str) -> Result<Vec<u8>, StoreError> {
     let pem = input::read_file(path, SizeLimit::SETTINGS).map_err(|error| unusable(path, Cause::Io(error)))?;
     let text = String::from_utf8_lossy(&pem);
     let mut headers = text.lines().filter(|line| line.starts_with("-----BEGIN ")).peekable();
@@ -161,9 +163,9 @@ fn read_pem(path: &Path, wanted: &str) -> Result<Vec<u8>, StoreError> {
         return Err(unusable(path, Cause::Message("the file is not in PEM format".to_owned())));
     }
     // Keys have different headers: `PRIVATE KEY`, `EC PRIVATE KEY`, …
-    let label = format!("{}-----", wanted.to_uppercase());
+    let label = format!("{}-----", expected.to_uppercase());
     if !headers.any(|header| header.trim_end().ends_with(&label)) {
-        return Err(unusable(path, Cause::Message(format!("the file contains no {wanted}"))));
+        return Err(unusable(path, Cause::Message(format!("the file contains no {expected}"))));
     }
     Ok(pem)
 }
@@ -172,27 +174,27 @@ fn unusable(path: &Path, cause: Cause) -> StoreError {
     StoreError::TlsFile { path: path.to_owned(), cause }
 }
 
-/// How long before the end of a certificate its owner is warned.
-const NOTICE: Duration = Duration::from_secs(14 * DAY_S);
+/// How long before a certificate expires the warnings start.
+const WARNING_PERIOD: Duration = Duration::from_secs(14 * DAY_S);
 
 const DAY_S: u64 = 24 * 60 * 60;
 
-/// The warnings about two files in PEM format, each with its path: the authorities, and our own certificate.
-pub(super) fn warnings(ca: (&Path, &[u8]), own: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<ClusterEvent> {
-    // A file may hold many authorities, of which some have ended long ago: it is of use as long as one of them is. Of
-    // our own certificate and those that vouch for it, all are needed.
-    let last = (ca.0, ends(ca.1).max());
-    let first = own.map(|(path, pem)| (path, ends(pem).min()));
-    let ending = std::iter::once(last).chain(first).filter_map(|(path, end)| Some((path, end?)));
-    ending.filter_map(|(path, end)| warning(path, end, now)).collect()
+/// Returns the expiry warnings for the CA bundle and the client certificate, each given as a path and PEM data.
+pub(super) fn warnings(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<ClusterEvent> {
+    // A CA bundle may contain long-expired certificates, and is usable until its last certificate expires. The client's
+    // chain is usable only until its first certificate expires.
+    let last = (ca.0, expiry_times(ca.1).max());
+    let first = client.map(|(path, pem)| (path, expiry_times(pem).min()));
+    let expiries = std::iter::once(last).chain(first).filter_map(|(path, expiry)| Some((path, expiry?)));
+    expiries.filter_map(|(path, expiry)| warning(path, expiry, now)).collect()
 }
 
-fn warning(path: &Path, end: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
-    (end <= now + NOTICE).then(|| CertificateExpiring { path: path.to_owned(), expiry: end, now }.into())
+fn warning(path: &Path, expiry: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
+    (expiry <= now + WARNING_PERIOD).then(|| CertificateExpiring { path: path.to_owned(), expiry, now }.into())
 }
 
-/// When the certificates of a file in PEM format end.
-fn ends(pem: &[u8]) -> impl Iterator<Item = SystemTime> {
+/// Returns the expiry time of each certificate in the PEM data.
+fn expiry_times(pem: &[u8]) -> impl Iterator<Item = SystemTime> {
     let certificates = CertificateDer::pem_slice_iter(pem).filter_map(Result::ok);
     // The TLS library refuses or ignores a certificate that cannot be read here.
     certificates.filter_map(|der| {
@@ -206,7 +208,7 @@ mod tests {
     use super::*;
 
     const CA: &[u8] = include_bytes!("../../../tests/fixtures/tls/ca.pem");
-    const OWN: &[u8] = include_bytes!("../../../tests/fixtures/tls/client.pem");
+    const CLIENT: &[u8] = include_bytes!("../../../tests/fixtures/tls/client.pem");
 
     fn days(days: u64) -> Duration {
         Duration::from_secs(days * DAY_S)
@@ -214,23 +216,23 @@ mod tests {
 
     #[test]
     fn certificate_that_expires_within_two_weeks_is_reported_with_its_file_and_date() {
-        let end = ends(OWN).min().unwrap();
+        let expiry = expiry_times(CLIENT).min().unwrap();
         let reports_own = |now| {
-            let events = warnings((Path::new("ca.pem"), CA), Some((Path::new("client.pem"), OWN)), now);
+            let events = warnings((Path::new("ca.pem"), CA), Some((Path::new("client.pem"), CLIENT)), now);
             let mut entries = events.iter().filter_map(|event| event.details.get::<CertificateExpiring>());
-            entries.any(|entry| entry.path == Path::new("client.pem") && entry.expiry == end)
+            entries.any(|entry| entry.path == Path::new("client.pem") && entry.expiry == expiry)
         };
-        assert!(!reports_own(end - days(15)));
-        assert!(reports_own(end - days(13)));
-        assert!(reports_own(end + days(1)));
+        assert!(!reports_own(expiry - days(15)));
+        assert!(reports_own(expiry - days(13)));
+        assert!(reports_own(expiry + days(1)));
     }
 
     #[test]
-    fn a_file_of_authorities_is_of_use_as_long_as_one_of_them_is() {
+    fn ca_bundle_expires_with_its_last_certificate() {
         let other: &[u8] = include_bytes!("../../../tests/fixtures/tls/other-ca.pem");
-        let (one, two) = (ends(CA).max().unwrap(), ends(other).max().unwrap());
+        let (one, two) = (expiry_times(CA).max().unwrap(), expiry_times(other).max().unwrap());
         let both = [CA, other].concat();
-        let said = |now| warnings((Path::new("ca.pem"), &both), None, now).len();
-        assert_eq!((said(one.max(two) - days(15)), said(one.max(two) - days(13))), (0, 1));
+        let warning_count = |now| warnings((Path::new("ca.pem"), &both), None, now).len();
+        assert_eq!((warning_count(one.max(two) - days(15)), warning_count(one.max(two) - days(13))), (0, 1));
     }
 }

@@ -1,4 +1,4 @@
-//! Has etcd tell the changes of a range of keys.
+//! Wraps an etcd watch on a key prefix.
 
 use std::sync::Arc;
 
@@ -6,41 +6,42 @@ use etcd_client::{Client, Error, WatchOptions, WatchResponse, WatchStream};
 
 use super::errors::Cause;
 use super::members::Members;
-use super::session::{ANSWER_SIZE_LIMIT_BYTES, Session};
+use super::session::{MAX_RESPONSE_BYTES, Session};
 use crate::store::StoreError;
 
-/// The changes of some keys, as one member tells them.
-pub(super) struct Changes {
+/// A stream of key changes from one etcd member.
+pub(super) struct KeyWatch {
     stream: WatchStream,
     members: Arc<Members>,
     member: usize,
-    /// etcd cannot tell them, perhaps because it no longer knows what has happened: the keys have to be read again.
+    /// etcd cancelled the watch, for example after a compaction. The caller must read the keys again.
     pub(super) is_cancelled: bool,
 }
 
-impl Changes {
-    /// Follows the keys that begin with `root`, from what was written at `revision`.
-    pub(super) async fn of(session: &Session, root: &str, revision: i64) -> Result<Changes, StoreError> {
+impl KeyWatch {
+    /// Watches the keys with the prefix `root`, starting at `revision` (inclusive).
+    pub(super) async fn of(session: &Session, root: &str, revision: i64) -> Result<KeyWatch, StoreError> {
         let watch = |client: Client| async move {
-            let mut client = client.watch_client().max_decoding_message_size(ANSWER_SIZE_LIMIT_BYTES);
+            let mut client = client.watch_client().max_decoding_message_size(MAX_RESPONSE_BYTES);
             let options = WatchOptions::new().with_prefix().with_start_revision(revision);
             let mut stream = client.watch(root, Some(options)).await?;
-            // The first answer has no changes. It tells whether etcd accepts the login.
+            // The first response contains no changes. It shows whether etcd accepts the login.
             match stream.message().await? {
-                Some(answer) if !answer.canceled() => Ok(stream),
-                Some(answer) => Err(Error::WatchError(answer.cancel_reason().to_owned())),
+                Some(response) if !response.canceled() => Ok(stream),
+                Some(response) => Err(Error::WatchError(response.cancel_reason().to_owned())),
                 None => Err(Error::WatchError("etcd closed the watch".to_owned())),
             }
         };
         let (stream, members, member) = session.call_any(watch).await?;
-        Ok(Changes { stream, members, member, is_cancelled: false })
+        Ok(KeyWatch { stream, members, member, is_cancelled: false })
     }
 
     /// Waits for the next changes.
     ///
     /// # Errors
     ///
-    /// The watch has ended. It ends, too, when another member has answered a request in place of this one, which may hang.
+    /// Fails when the watch ends. The watch also ends when another member becomes the preferred one, because the
+    /// watched member may be hanging.
     pub(super) async fn next(&mut self) -> Result<WatchResponse, StoreError> {
         let mut preferred = self.members.preferred.subscribe();
         let cause = tokio::select! {

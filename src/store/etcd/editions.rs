@@ -1,13 +1,13 @@
-//! Keeps the editions of a cluster's configuration.
+//! Stores the editions (saved versions) of a cluster configuration in etcd.
 //!
 //! ```text
-//! /maestro/PREFIX/editions/NUMBER     what there is to say of an edition
-//! /maestro/PREFIX/yaml/NUMBER/PART    the text of its YAML
+//! /maestro/PREFIX/editions/NUMBER     the metadata of an edition
+//! /maestro/PREFIX/yaml/NUMBER/PART    its YAML file, in parts
 //! ```
 //!
-//! The first key is written in the transaction that completes the save. So there is an edition of each configuration
-//! that readers have had, and none of a save that did not end. It also tells which edition is the present one: the
-//! newest, if its key has the same revision as `last_updated`.
+//! The metadata is written in the transaction that completes the save. Every configuration that readers have seen
+//! therefore has an edition, and an unfinished save has none. The newest edition is the current one if its key has the
+//! same revision as `last_updated`.
 
 use etcd_client::{GetOptions, KeyValue, Txn, TxnOp};
 
@@ -18,51 +18,53 @@ use super::writer::{Writer, batches, delete_range};
 use crate::cluster::{Cluster, changes};
 use crate::spec;
 use crate::store::edition::oldest_kept;
-use crate::store::etcd_keys::{ClusterKeys, behind};
+use crate::store::etcd_keys::{ClusterKeys, prefix_end};
 use crate::store::{Difference, Draft, Edition, Origin, StoreError};
 
-/// The most bytes of a part of a YAML.
+/// The maximum size of one part of a YAML file.
 const PART_BYTES: usize = 1 << 20;
 
-/// The editions that etcd has, the newest first.
+/// Reads the editions, newest first.
 ///
-/// Another program may have saved the configuration that readers have. Then that comes first, under the number that it
-/// gets with the next save.
+/// If another program saved the current configuration, that configuration is listed first, with the number that the
+/// next save will give it.
 pub(super) async fn read(session: &Session, keys: &ClusterKeys) -> Result<Vec<Edition>, StoreError> {
     let all = TxnOp::get(keys.editions(), Some(GetOptions::new().with_prefix()));
-    let answer = session.transact(&Txn::new().and_then([TxnOp::get(keys.last_updated(), None), all])).await?;
-    let mut found = found(&answer);
+    let response = session.transact(&Txn::new().and_then([TxnOp::get(keys.last_updated(), None), all])).await?;
+    let mut found = found(&response);
     let last_updated = found.next().and_then(|mut found| found.pop());
     let entries = found.next().unwrap_or_default();
     let edition = |entry: &KeyValue| {
         let number = entry.key_str().ok()?.rsplit('/').next()?.parse().ok()?;
-        // An edition that a later version of maestro has written may be unreadable, but its key tells its number.
+        // An edition written by a later maestro release may be unreadable, but its key still contains its number.
         let known: Edition = serde_json::from_slice(entry.value()).unwrap_or_default();
         Some(Edition { number, ..known })
     };
     let mut editions: Vec<Edition> = entries.iter().rev().filter_map(edition).collect();
     let Some(last_updated) = last_updated else { return Ok(editions) };
     let newest = entries.last().filter(|entry| entry.mod_revision() == last_updated.mod_revision());
-    if let Some(present) = editions.first_mut().filter(|_| newest.is_some()) {
+    if newest.is_some()
+        && let Some(present) = editions.first_mut()
+    {
         present.is_present = true;
     } else {
         let seconds = last_updated.value_str().ok().and_then(|text| text.parse::<f64>().ok()).unwrap_or_default();
         let origin = Origin { at_ms: (seconds * 1e3) as u64, ..Origin::default() };
-        editions.insert(0, Edition { number: after(&editions), is_present: true, origin, ..Edition::default() });
+        editions.insert(0, Edition { number: next_number(&editions), is_present: true, origin, ..Edition::default() });
     }
     Ok(editions)
 }
 
-fn after(editions: &[Edition]) -> u32 {
+fn next_number(editions: &[Edition]) -> u32 {
     editions.first().map_or(1, |newest| newest.number + 1)
 }
 
 impl EtcdStore {
-    /// The YAML of an edition of the cluster `prefix`; `None` if etcd does not have it.
+    /// Returns the YAML file of an edition of the cluster `prefix`, or `None` if etcd does not have it.
     ///
     /// # Errors
     ///
-    /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and those of a connection.
+    /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and connection errors.
     pub async fn yaml(&self, prefix: &str, edition: u32) -> Result<Option<String>, StoreError> {
         let root = ClusterKeys::new(prefix)?.yaml(edition);
         let found = get(&self.session(), root.as_bytes(), &GetOptions::new().with_prefix()).await?;
@@ -72,12 +74,12 @@ impl EtcdStore {
     }
 }
 
-/// Writes the YAML of the edition that a save makes. Returns what has to be written when the save is completed, so that
-/// the edition is there. `before` is the cluster that readers have until then, if it can be read, and `change` what the
-/// save changes for them.
+/// Writes the YAML file of the edition that a save creates, and returns the operations that commit the edition when the
+/// save completes. `before` is the current cluster, if it is readable. `change` is the difference that readers will
+/// see.
 ///
-/// If another program has saved the configuration from before, that becomes an edition as well, with a YAML made from
-/// its keys.
+/// If another program saved the previous configuration, that configuration also becomes an edition, with a YAML file
+/// generated from its keys.
 pub(super) async fn prepare(
     writer: &mut Writer<'_>,
     draft: &Draft<'_>,
@@ -91,31 +93,33 @@ pub(super) async fn prepare(
     if change.is_empty()
         && let Some(present) = earlier.first().filter(|newest| newest.is_present)
     {
-        // It stays the present one if it is written together with `last_updated`.
+        // Rewriting the edition together with `last_updated` keeps it current.
         return Ok(vec![put(keys, present)]);
     }
-    let mut made = Vec::new();
-    if let Some(foreign) = foreign.filter(|_| !change.is_empty()) {
+    let mut created = Vec::new();
+    if !change.is_empty()
+        && let Some(foreign) = foreign
+    {
         let yaml = before.map(spec::write).unwrap_or_default();
-        made.push((Edition { yaml_bytes: yaml.len(), ..foreign }, yaml));
+        created.push((Edition { yaml_bytes: yaml.len(), ..foreign }, yaml));
     }
-    let number = made.first().map_or(after(&earlier), |(foreign, _)| foreign.number + 1);
-    made.push((Edition { number, ..drafted(draft, before, change) }, draft.yaml.to_owned()));
-    write_yaml(writer, &made).await?;
+    let number = created.first().map_or(next_number(&earlier), |(foreign, _)| foreign.number + 1);
+    created.push((Edition { number, ..from_draft(draft, before, change) }, draft.yaml.to_owned()));
+    write_yaml(writer, &created).await?;
 
-    let made: Vec<Edition> = made.into_iter().map(|(edition, _)| edition).collect();
-    let oldest = oldest_kept(made.iter().rev().chain(&earlier));
+    let created: Vec<Edition> = created.into_iter().map(|(edition, _)| edition).collect();
+    let oldest = oldest_kept(created.iter().rev().chain(&earlier));
     let too_old = [(keys.edition(0), keys.edition(oldest)), (keys.yaml(0), keys.yaml(oldest))];
     let too_old = too_old.map(|(start, end)| delete_range(start, end));
-    Ok(made.iter().map(|edition| put(keys, edition)).chain(too_old).collect())
+    Ok(created.iter().map(|edition| put(keys, edition)).chain(too_old).collect())
 }
 
-/// Writes the YAML of new editions, the oldest first.
+/// Writes the YAML files of new editions, which must be sorted oldest first.
 async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> Result<(), StoreError> {
     let keys = writer.keys;
     if let Some((first, _)) = editions.first() {
-        // A save that did not end may have left parts.
-        writer.write(vec![delete_range(keys.yaml(first.number), behind(&keys.yamls()))]).await?;
+        // An unfinished save may have left parts behind.
+        writer.write(vec![delete_range(keys.yaml(first.number), prefix_end(&keys.yamls()))]).await?;
     }
     let parts = editions.iter().flat_map(|(edition, yaml)| {
         let parts = yaml.as_bytes().chunks(PART_BYTES).enumerate();
@@ -127,8 +131,8 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
     Ok(())
 }
 
-/// The edition that a load makes, without its number.
-fn drafted(draft: &Draft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
+/// Builds the edition that a load creates, without its number.
+fn from_draft(draft: &Draft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
     let summary = match before {
         Some(before) => changes(before, draft.cluster),
         None => "replaced an unreadable configuration".to_owned(),

@@ -1,5 +1,4 @@
-//! Sorts the errors of etcd by what has to be done about them, and gives advice where a connection fails for a reason
-//! that does not explain itself.
+//! Classifies etcd errors by how to handle them, and adds advice to obscure connection errors.
 
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fmt, io};
@@ -57,100 +56,101 @@ fn summarize(failures: &[(String, Cause)]) -> String {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Meaning {
-    /// The login does not count any more: log in again, and ask the same.
+pub(super) enum ErrorClass {
+    /// The auth token is missing or invalid. Log in again and retry.
     LogInAgain,
-    /// There is no need to log in: etcd's authentication is off.
-    LoginNeedless,
-    /// The member lives and cannot do this at the moment: ask again, or ask another.
-    AskLater,
-    /// The member does not answer, or never does this: ask another.
-    AskAnother,
-    /// We may not do this, whichever member is asked.
+    /// Authentication is disabled, so no login is needed.
+    AuthDisabled,
+    /// The member is up but temporarily unable to serve the request. Retry later or on another member.
+    RetryLater,
+    /// The member is unresponsive or never serves this request. Retry on another member.
+    TryNextMember,
+    /// Access is denied, on every member.
     Denied,
     /// etcd refuses all writes for lack of space.
     NoSpace,
     /// etcd refuses all writes, because its members have different data.
     Corrupt,
-    /// etcd no longer keeps the revision that was asked for.
+    /// etcd has compacted the requested revision.
     Compacted,
-    /// This cannot be done, whichever member is asked.
-    Impossible,
+    /// The request fails on every member.
+    Permanent,
 }
 
-/// The texts by which etcd tells what its codes do not. Some versions send them with the code `Unknown`, and a watch that
-/// is cancelled has no code at all.
-const TEXTS: [(&str, Meaning); 12] = [
-    ("invalid auth token", Meaning::LogInAgain),
-    // With JWT, every change of any user or role outdates all logins. etcd 3.5 says it in the second way.
-    ("revision of auth store is old", Meaning::LogInAgain),
-    ("revision in header is old", Meaning::LogInAgain),
+/// Message fragments for errors that the gRPC code does not identify. Some etcd versions send them with the code
+/// `Unknown`, and a cancelled watch has no code at all.
+const KNOWN_MESSAGES: [(&str, ErrorClass); 12] = [
+    ("invalid auth token", ErrorClass::LogInAgain),
+    // With JWT, any change to a user or role invalidates all tokens. etcd 3.5 uses the second wording.
+    ("revision of auth store is old", ErrorClass::LogInAgain),
+    ("revision in header is old", ErrorClass::LogInAgain),
     // Authentication was off when we connected.
-    ("user name is empty", Meaning::LogInAgain),
-    ("authentication is not enabled", Meaning::LoginNeedless),
-    ("authentication failed", Meaning::Denied),
-    ("permission denied", Meaning::Denied),
-    ("too many requests", Meaning::AskLater),
-    ("not supported for learner", Meaning::AskAnother),
-    ("database space exceeded", Meaning::NoSpace),
-    ("corrupt cluster", Meaning::Corrupt),
-    ("required revision has been compacted", Meaning::Compacted),
+    ("user name is empty", ErrorClass::LogInAgain),
+    ("authentication is not enabled", ErrorClass::AuthDisabled),
+    ("authentication failed", ErrorClass::Denied),
+    ("permission denied", ErrorClass::Denied),
+    ("too many requests", ErrorClass::RetryLater),
+    ("not supported for learner", ErrorClass::TryNextMember),
+    ("database space exceeded", ErrorClass::NoSpace),
+    ("corrupt cluster", ErrorClass::Corrupt),
+    ("required revision has been compacted", ErrorClass::Compacted),
 ];
 
-/// Sorts an error of the client library.
-pub(super) fn meaning(error: &Error) -> Meaning {
+/// Classifies an error of the client library.
+pub(super) fn classify(error: &Error) -> ErrorClass {
     match error {
-        Error::GRpcStatus(status) => of_answer(i32::from(status.code()), status.message()),
-        Error::WatchError(reason) => of_cancelled_watch(reason),
-        // The library reports the others before it connects.
-        _ => Meaning::Impossible,
+        Error::GRpcStatus(status) => classify_status(i32::from(status.code()), status.message()),
+        Error::WatchError(reason) => classify_cancelled_watch(reason),
+        // The library returns the remaining errors before it connects.
+        _ => ErrorClass::Permanent,
     }
 }
 
-fn of_cancelled_watch(reason: &str) -> Meaning {
-    match of_text(reason) {
-        // etcd 3.5.1 says so also if the login is outdated.
-        Some(Meaning::Denied) => Meaning::LogInAgain,
-        Some(meaning) => meaning,
-        // The stream has ended before the first answer, as when a member stops. The library says it of a lease as well.
-        None => Meaning::AskAnother,
+fn classify_cancelled_watch(reason: &str) -> ErrorClass {
+    match classify_text(reason) {
+        // etcd 3.5.1 also reports "permission denied" for an outdated token.
+        Some(ErrorClass::Denied) => ErrorClass::LogInAgain,
+        Some(class) => class,
+        // The stream ended before the first response, for example because the member stopped. The library also returns
+        // this error for lease streams.
+        None => ErrorClass::TryNextMember,
     }
 }
 
-fn of_answer(code: i32, text: &str) -> Meaning {
-    of_text(text).unwrap_or(match code {
-        code::PERMISSION_DENIED => Meaning::Denied,
-        code::UNAUTHENTICATED => Meaning::LogInAgain,
+fn classify_status(code: i32, text: &str) -> ErrorClass {
+    classify_text(text).unwrap_or(match code {
+        code::PERMISSION_DENIED => ErrorClass::Denied,
+        code::UNAUTHENTICATED => ErrorClass::LogInAgain,
         code::INVALID_ARGUMENT
         | code::NOT_FOUND
         | code::RESOURCE_EXHAUSTED
         | code::FAILED_PRECONDITION
         | code::OUT_OF_RANGE
-        | code::UNIMPLEMENTED => Meaning::Impossible,
-        // Without a leader, for example. What the network or TLS has to say does not begin so.
-        code::UNAVAILABLE if text.starts_with(SERVER) => Meaning::AskLater,
-        _ => Meaning::AskAnother,
+        | code::UNIMPLEMENTED => ErrorClass::Permanent,
+        // For example, there is no leader. Network and TLS errors do not have this prefix.
+        code::UNAVAILABLE if text.starts_with(SERVER_PREFIX) => ErrorClass::RetryLater,
+        _ => ErrorClass::TryNextMember,
     })
 }
 
-fn of_text(text: &str) -> Option<Meaning> {
-    TEXTS.iter().find(|(part, _)| text.contains(part)).map(|(_, meaning)| *meaning)
+fn classify_text(text: &str) -> Option<ErrorClass> {
+    KNOWN_MESSAGES.iter().find(|(part, _)| text.contains(part)).map(|(_, class)| *class)
 }
 
-/// How etcd begins what it says itself.
-const SERVER: &str = "etcdserver: ";
+/// The prefix of error messages that come from the etcd server itself.
+const SERVER_PREFIX: &str = "etcdserver: ";
 
-/// An error of etcd in its words, for an operator.
+/// Returns the message of an etcd error, without technical prefixes.
 pub(super) fn reason(error: &Error) -> String {
     let text = match error {
         Error::GRpcStatus(status) => status.message(),
         Error::WatchError(reason) => reason,
         error => return error.to_string(),
     };
-    text.rsplit(SERVER).next().unwrap_or(text).to_owned()
+    text.rsplit(SERVER_PREFIX).next().unwrap_or(text).to_owned()
 }
 
-/// The codes of gRPC. The client library uses them, but does not export them.
+/// gRPC status codes. The client library uses them, but does not export them.
 mod code {
     pub(super) const INVALID_ARGUMENT: i32 = 3;
     pub(super) const NOT_FOUND: i32 = 5;
@@ -165,11 +165,11 @@ mod code {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tls {
-    /// In the clear.
+    /// Plain text.
     Off,
-    /// With TLS, without a certificate of our own.
+    /// TLS without a client certificate.
     Anonymous,
-    /// With TLS and a certificate of our own.
+    /// TLS with a client certificate.
     WithIdentity,
 }
 
@@ -185,20 +185,20 @@ pub(super) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
     }
 }
 
-/// The reason in plain words where the certificate of a member has ended. The TLS library counts the seconds since then.
-pub(super) fn ended(reason: &str) -> Option<String> {
+/// Returns a readable message if `reason` reports an expired server certificate. The TLS library gives the expiry time
+/// only in seconds.
+pub(super) fn server_expiry_message(reason: &str) -> Option<String> {
     let (_, end) = reason.split_once("not valid after ")?;
     let seconds = end.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()?;
     let date = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds));
     Some(format!("the etcd server certificate expired at {date}. Renew the certificate"))
 }
 
-/// Advice on a failure whose reason is in the words of the TLS or HTTP library; `None` if the reason says enough, as
-/// `connection refused` does. The keys in the advice are those of etcd.yaml.
+/// Returns advice on the etcd.yaml settings for an error message of the TLS or HTTP library. Returns `None` if the
+/// message is self-explanatory, such as `connection refused`.
 pub(super) fn advice_on(tls: Tls, reason: &str) -> Option<&'static str> {
     let contains = |texts: &[&str]| texts.iter().any(|text| reason.contains(text));
-    // A server that does not understand its client closes the connection. Which of these errors follows is a matter of
-    // chance.
+    // On a protocol mismatch, the server closes the connection. Which of these errors results depends on timing.
     let hung_up = contains(&["broken pipe", "connection closed", "connection reset", "frame with invalid size"]);
     match tls {
         Tls::Off if hung_up => Some("if etcd requires TLS, set `ca` in etcd.yaml"),
@@ -230,51 +230,51 @@ pub(super) fn advice_on(tls: Tls, reason: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    /// As etcd 3.4.23, 3.5.1 and the sources of later versions have them.
+    /// The messages come from etcd 3.4.23, etcd 3.5.1 and the source code of later versions.
     #[test]
-    fn each_answer_of_etcd_has_its_meaning() {
+    fn etcd_errors_are_classified() {
         for (code, text, expected) in [
-            (16, "etcdserver: invalid auth token", Meaning::LogInAgain),
-            (3, "etcdserver: revision of auth store is old", Meaning::LogInAgain),
-            (2, "auth: revision in header is old", Meaning::LogInAgain),
-            (3, "etcdserver: user name is empty", Meaning::LogInAgain),
-            (9, "etcdserver: authentication is not enabled", Meaning::LoginNeedless),
-            (3, "etcdserver: authentication failed, invalid user ID or password", Meaning::Denied),
-            (7, "etcdserver: permission denied", Meaning::Denied),
-            (8, "etcdserver: too many requests", Meaning::AskLater),
-            (14, "etcdserver: no leader", Meaning::AskLater),
-            (14, "etcdserver: leader changed", Meaning::AskLater),
-            (14, "etcdserver: request timed out, possibly due to previous leader failure", Meaning::AskLater),
-            (14, "tcp connect error", Meaning::AskAnother),
-            (9, "etcdserver: rpc not supported for learner", Meaning::AskAnother),
-            (15, "etcdserver: corrupt cluster", Meaning::Corrupt),
-            (8, "etcdserver: mvcc: database space exceeded", Meaning::NoSpace),
-            (11, "etcdserver: mvcc: required revision has been compacted", Meaning::Compacted),
-            (3, "etcdserver: request is too large", Meaning::Impossible),
-            (5, "etcdserver: requested lease not found", Meaning::Impossible),
+            (16, "etcdserver: invalid auth token", ErrorClass::LogInAgain),
+            (3, "etcdserver: revision of auth store is old", ErrorClass::LogInAgain),
+            (2, "auth: revision in header is old", ErrorClass::LogInAgain),
+            (3, "etcdserver: user name is empty", ErrorClass::LogInAgain),
+            (9, "etcdserver: authentication is not enabled", ErrorClass::AuthDisabled),
+            (3, "etcdserver: authentication failed, invalid user ID or password", ErrorClass::Denied),
+            (7, "etcdserver: permission denied", ErrorClass::Denied),
+            (8, "etcdserver: too many requests", ErrorClass::RetryLater),
+            (14, "etcdserver: no leader", ErrorClass::RetryLater),
+            (14, "etcdserver: leader changed", ErrorClass::RetryLater),
+            (14, "etcdserver: request timed out, possibly due to previous leader failure", ErrorClass::RetryLater),
+            (14, "tcp connect error", ErrorClass::TryNextMember),
+            (9, "etcdserver: rpc not supported for learner", ErrorClass::TryNextMember),
+            (15, "etcdserver: corrupt cluster", ErrorClass::Corrupt),
+            (8, "etcdserver: mvcc: database space exceeded", ErrorClass::NoSpace),
+            (11, "etcdserver: mvcc: required revision has been compacted", ErrorClass::Compacted),
+            (3, "etcdserver: request is too large", ErrorClass::Permanent),
+            (5, "etcdserver: requested lease not found", ErrorClass::Permanent),
         ] {
-            assert_eq!(of_answer(code, text), expected, "{text}");
+            assert_eq!(classify_status(code, text), expected, "{text}");
         }
     }
 
     #[test]
-    fn a_watch_that_is_refused_may_need_a_new_login() {
+    fn refused_watch_triggers_a_new_login() {
         for reason in [
             "rpc error: code = InvalidArgument desc = etcdserver: revision of auth store is old",
             "rpc error: code = PermissionDenied desc = etcdserver: permission denied",
         ] {
-            assert_eq!(of_cancelled_watch(reason), Meaning::LogInAgain, "{reason}");
+            assert_eq!(classify_cancelled_watch(reason), ErrorClass::LogInAgain, "{reason}");
         }
         let error = Error::WatchError("rpc error: code = PermissionDenied desc = etcdserver: permission denied".into());
         assert_eq!(reason(&error), "permission denied");
     }
 
     #[test]
-    fn the_certificate_of_a_member_that_has_ended_is_called_so() {
+    fn expired_server_certificate_is_reported_with_its_date() {
         let reason = "invalid peer certificate: certificate expired: verification time 1798056076 (UNIX), but certificate is \
                       not valid after 1798052325 (3751 seconds ago)";
-        assert!(ended(reason).unwrap().contains("2026-12-23T18:58:45Z"));
-        assert_eq!(ended("connection refused"), None);
+        assert!(server_expiry_message(reason).unwrap().contains("2026-12-23T18:58:45Z"));
+        assert_eq!(server_expiry_message("connection refused"), None);
     }
 
     #[test]
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_that_tells_enough_gets_no_advice() {
+    fn self_explanatory_error_gets_no_advice() {
         for tls in [Tls::Off, Tls::Anonymous, Tls::WithIdentity] {
             for reason in ["connection refused", "no response within 2 s", "no leader"] {
                 assert_eq!(advice_on(tls, reason), None, "{reason}");

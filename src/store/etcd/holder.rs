@@ -1,4 +1,5 @@
-//! The process that holds a key in etcd, as the value of the key tells others.
+//! Identifies the process that holds an etcd key. The identity is stored as the value of the key, and is read from
+//! `/proc`.
 
 use std::fmt;
 use std::fs;
@@ -15,13 +16,13 @@ use crate::notation::address::{host_and_port, ip};
 pub(super) struct Holder {
     process: i32,
     pub(super) host: String,
-    /// Which start of the machine the process belongs to.
+    /// The boot ID of the machine.
     boot: String,
-    /// The containers of a machine have numbers of their own for their processes.
+    /// The PID namespace. Each container on a machine has its own PIDs.
     process_namespace: String,
-    /// When the process started, in the ticks of its machine. A later process may have the same number.
+    /// The start time of the process in clock ticks since boot, which detects PID reuse.
     started_ticks: u64,
-    /// Where it can be asked how things are, `HOST:PORT`, if it can.
+    /// The address of the status server as `HOST:PORT`, if the process has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) address: Option<String>,
 }
@@ -60,46 +61,46 @@ impl Holder {
         }
     }
 
-    /// Whether its machine is this one, so that both have the same loopback addresses.
+    /// Returns whether the holder runs on this machine, and so shares its loopback addresses.
     pub(super) fn is_here(&self) -> bool {
         let here = Holder::this();
         self.host == here.host && self.boot == here.boot
     }
 
-    /// Where it can be asked how things are, as others see it: a process that listens everywhere is asked at `host`.
+    /// Returns the address at which others reach the status server. A wildcard address is replaced by `host`.
     pub(super) fn address(&self, host: &str) -> Option<String> {
         let (listens, port) = host_and_port(self.address.as_deref()?)?;
         let is_everywhere = ip(listens).is_some_and(|ip| ip.is_unspecified());
         Some(format!("{}:{port}", if is_everywhere { host } else { listens }))
     }
 
-    /// The process that a key names; `None` if the key's value is a text of another program.
+    /// Parses the value of a key. Returns `None` if another program wrote the value in a different format.
     pub(super) fn read(value: &[u8]) -> Option<Holder> {
         serde_json::from_slice(value).ok()
     }
 
-    /// How the value of a key describes its holder to an operator.
+    /// Returns a description of the holder for operators, given the value of its key.
     pub(super) fn describe(value: &[u8]) -> String {
         Holder::read(value).map_or_else(|| String::from_utf8_lossy(value).into_owned(), |holder| holder.to_string())
     }
 
-    /// The value of a key that this process holds.
-    pub(super) fn written(&self) -> String {
+    /// Returns the value to store in a key that this process holds.
+    pub(super) fn to_json(&self) -> String {
         serde_json::to_string(self).unwrap_or_else(|_| self.to_string())
     }
 
-    /// The properties that have to be the same for two processes to see each other.
+    /// Returns the properties that two processes must share to see each other's PIDs.
     fn machine(&self) -> [&str; 3] {
         [&self.host, &self.boot, &self.process_namespace]
     }
 
-    /// Whether it is certain that the process has ended. Nothing is certain of the processes of other machines.
+    /// Returns whether the process has certainly exited. Always `false` for a process on another machine.
     pub(super) fn is_gone(&self) -> bool {
         let here = Holder::this();
         if here.machine().contains(&"") || self.machine() != here.machine() {
             return false;
         }
-        // The files of a process may be hidden from other users, but its number is not.
+        // `/proc` may hide the processes of other users, but `kill` still reveals whether the PID exists.
         kill(Pid::from_raw(self.process), None) == Err(Errno::ESRCH)
             || started_ticks(self.process).is_some_and(|started| started != self.started_ticks)
     }
@@ -107,17 +108,18 @@ impl Holder {
 
 impl fmt::Display for Holder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.host.is_empty() {
-            true => write!(f, "process {}", self.process),
-            false => write!(f, "process {} on {}", self.process, self.host),
+        if self.host.is_empty() {
+            write!(f, "process {}", self.process)
+        } else {
+            write!(f, "process {} on {}", self.process, self.host)
         }
     }
 }
 
-/// When a process started; 0 if it has ended and its parent has not noticed yet. `None` if the system does not tell.
+/// Returns the start time of a process in clock ticks, 0 for a zombie, or `None` if `/proc` does not provide it.
 fn started_ticks(process: i32) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    // The name of the program comes second, in brackets, and may hold anything.
+    // The second field is the program name in parentheses, which may contain any character.
     let (_, fields) = status.rsplit_once(") ")?;
     let mut fields = fields.split(' ');
     match fields.next()? {
@@ -133,29 +135,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_of_this_machine_is_gone_when_it_has_ended() {
+    fn local_process_is_gone_after_exit() {
         let this = Holder::this();
         assert!(!this.is_gone());
         assert!(Holder { started_ticks: this.started_ticks + 1, ..this.clone() }.is_gone());
         let mut child = Command::new("true").spawn().unwrap();
         child.wait().unwrap();
-        let ended = Holder { process: child.id().cast_signed(), ..this };
-        assert!(ended.is_gone());
-        // Of other machines, of an earlier start of this one and of other containers it is not known.
+        let exited = Holder { process: child.id().cast_signed(), ..this };
+        assert!(exited.is_gone());
+        // The state of a process on another machine, from an earlier boot or in another container is unknown.
         for elsewhere in [
-            Holder { host: "elsewhere".into(), ..ended.clone() },
-            Holder { boot: "before".into(), ..ended.clone() },
-            Holder { process_namespace: "pid:[1]".into(), ..ended },
+            Holder { host: "elsewhere".into(), ..exited.clone() },
+            Holder { boot: "before".into(), ..exited.clone() },
+            Holder { process_namespace: "pid:[1]".into(), ..exited },
         ] {
             assert!(!elsewhere.is_gone(), "{elsewhere:?}");
         }
     }
 
     #[test]
-    fn the_value_of_a_key_describes_its_holder() {
+    fn key_value_describes_its_holder() {
         let this = Holder::this();
-        assert_eq!(Holder::read(this.written().as_bytes()), Some(this.clone()));
-        assert_eq!(Holder::describe(this.written().as_bytes()), this.to_string());
+        assert_eq!(Holder::read(this.to_json().as_bytes()), Some(this.clone()));
+        assert_eq!(Holder::describe(this.to_json().as_bytes()), this.to_string());
         assert_eq!(Holder::describe(b"process 4711 on node-1"), "process 4711 on node-1");
     }
 }

@@ -14,24 +14,24 @@ use crate::store::etcd_keys::ClusterKeys;
 /// How long a lock outlives a program that died holding it, in seconds.
 const LEASE_SECONDS: i64 = 10;
 
-/// The lease is renewed when this much time has passed.
+/// The time between lease renewals.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How long a save waits for another one: somewhat longer than the lock of a dead program lasts.
-const PATIENCE: Duration = Duration::from_secs(LEASE_SECONDS as u64 + 5);
+/// How long a save waits for the lock: slightly longer than the lock of a dead program lasts.
+const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(LEASE_SECONDS as u64 + 5);
 
-/// How long etcd may take to release the lock; the operator is waiting for the program to end.
-const RELEASE_DEADLINE: Duration = Duration::from_secs(2);
+/// The timeout for releasing the lock. It is short because the operator is waiting for the program to exit.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often a waiting save tries to take the lock.
-const LOOK_INTERVAL: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// How far a save has come.
+/// The progress of a save.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
-    /// Another save of the same cluster is running, and this one waits for its end.
+    /// This save is waiting for another save of the same cluster to finish.
     Waiting {
-        /// The other save, as it describes itself.
+        /// The description that the other program stored in the lock.
         owner: String,
     },
     Reading {
@@ -44,7 +44,7 @@ pub enum Progress {
     },
 }
 
-/// The right to change a cluster's configuration. It is bound to a lease, so it ends soon after the program does.
+/// The exclusive lock on a cluster's configuration. It is bound to a lease, so it expires soon after the program dies.
 pub(super) struct SaveLock {
     key: String,
     prefix: String,
@@ -53,26 +53,26 @@ pub(super) struct SaveLock {
 }
 
 impl SaveLock {
-    /// Waits for the lock, and reports which program has it.
+    /// Waits for the lock, and reports the current holder to `on_progress`.
     ///
     /// # Errors
     ///
-    /// [`StoreError::AnotherSave`] if another program keeps it.
+    /// [`StoreError::AnotherSave`] if another program does not release the lock in time.
     pub(super) async fn acquire(
         session: &Session,
         keys: &ClusterKeys,
         on_progress: &mut (impl FnMut(Progress) + Send),
     ) -> Result<SaveLock, StoreError> {
-        let give_up = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + ACQUIRE_TIMEOUT;
         let lease =
             session.call(|mut client: Client| async move { client.lease_grant(LEASE_SECONDS, None).await }).await?.id();
         let mut lock = SaveLock { key: keys.save_lock(), prefix: keys.prefix(), lease, renewed: Instant::now() };
         loop {
             match lock.try_acquire(session).await {
                 Ok(None) => return Ok(lock),
-                Ok(Some(owner)) if Instant::now() < give_up => {
+                Ok(Some(owner)) if Instant::now() < deadline => {
                     on_progress(Progress::Waiting { owner });
-                    sleep(LOOK_INTERVAL).await;
+                    sleep(POLL_INTERVAL).await;
                 }
                 outcome => {
                     lock.release(session).await;
@@ -80,11 +80,11 @@ impl SaveLock {
                     return Err(StoreError::AnotherSave { prefix: keys.prefix(), owner });
                 }
             }
-            lock.keep(session).await?;
+            lock.renew_if_due(session).await?;
         }
     }
 
-    /// Takes the lock. If another program has it, returns how that program describes itself.
+    /// Tries to take the lock. Returns `None` on success, or the description of the program that holds it.
     async fn try_acquire(&self, session: &Session) -> Result<Option<String>, StoreError> {
         let take = Txn::new()
             .when([Compare::version(&*self.key, CompareOp::Equal, 0)])
@@ -94,30 +94,30 @@ impl SaveLock {
                 Some(PutOptions::new().with_lease(self.lease)),
             )])
             .or_else([TxnOp::get(&*self.key, None)]);
-        let answer = session.transact(&take).await?;
-        if answer.succeeded() {
+        let response = session.transact(&take).await?;
+        if response.succeeded() {
             return Ok(None);
         }
-        let holder = found(&answer).flatten().next();
+        let holder = found(&response).flatten().next();
         Ok(match holder {
-            // An earlier try of ours succeeded, but its answer was lost.
+            // An earlier attempt succeeded, but its response was lost.
             Some(holder) if holder.lease() == self.lease => None,
             Some(holder) => Some(String::from_utf8_lossy(holder.value()).into_owned()),
             None => Some(String::new()),
         })
     }
 
-    /// The condition for a transaction that only the holder of the lock may make.
+    /// Returns the transaction condition that this lock is still held.
     pub(super) fn is_held(&self) -> Compare {
         Compare::lease(&*self.key, CompareOp::Equal, self.lease)
     }
 
-    /// Renews the lease when it is time to.
+    /// Renews the lease if the renewal is due.
     ///
     /// # Errors
     ///
     /// [`StoreError::LockLost`] if it has expired.
-    pub(super) async fn keep(&mut self, session: &Session) -> Result<(), StoreError> {
+    pub(super) async fn renew_if_due(&mut self, session: &Session) -> Result<(), StoreError> {
         if self.renewed.elapsed() < RENEWAL_INTERVAL {
             return Ok(());
         }
@@ -129,11 +129,11 @@ impl SaveLock {
         Ok(())
     }
 
-    /// Releases the lock. If that fails, the lock ends with its lease.
+    /// Releases the lock. If that fails, the lock expires with its lease.
     pub(super) async fn release(self, session: &Session) {
         let lease = self.lease;
         let revoked = session.call(|mut client: Client| async move { client.lease_revoke(lease).await });
-        match timeout(RELEASE_DEADLINE, revoked).await {
+        match timeout(RELEASE_TIMEOUT, revoked).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
                 tracing::debug!(key = self.key, %error, "cannot release the save lock, which will expire instead");

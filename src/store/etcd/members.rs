@@ -1,4 +1,4 @@
-//! The members of etcd: how each is reached, which one is asked first, and what it means when one fails.
+//! The members of the etcd cluster: how to connect to each, which one is tried first, and how failures are classified.
 
 use std::error::Error as _;
 use std::fmt;
@@ -11,44 +11,44 @@ use tokio::time::sleep;
 
 use super::certificates::Certificates;
 use super::connection::Connection;
-use super::errors::{Cause, Meaning, Tls, advice_on, ended, meaning, reason, root_cause};
+use super::errors::{Cause, ErrorClass, Tls, advice_on, classify, reason, root_cause, server_expiry_message};
 use super::{EtcdOptions, Login};
 use crate::store::StoreError;
 
 /// How long a member may take to accept a connection and to report its state.
-pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
-/// After this much silence, a ping goes out on a connection that waits for an answer, as a watch always does. etcd
-/// disconnects clients that ping more often than every five seconds.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The idle time after which a connection with a pending request, such as a watch, is pinged. etcd disconnects clients
+/// that ping more often than every five seconds.
 const PING_INTERVAL: Duration = Duration::from_secs(8);
-/// A member that does not answer a ping within this time is given up.
-const PING_DEADLINE: Duration = Duration::from_secs(4);
-/// How often the files for TLS are looked at while no connection needs them.
-const LOOK_INTERVAL: Duration = Duration::from_hours(1);
+/// The connection is closed if the member does not answer a ping within this time.
+const PING_TIMEOUT: Duration = Duration::from_secs(4);
+/// How often the TLS files are checked, in addition to the check on each new connection.
+const TLS_CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
-/// The part of a store that all its sessions share.
+/// The state that all sessions of a store share.
 pub(super) struct Etcd {
-    /// They are replaced when etcd.yaml has changed.
+    /// Replaced when etcd.yaml changes.
     pub(super) members: watch::Sender<Arc<Members>>,
     /// Notified when etcd has refused a write for lack of space.
     pub(super) out_of_space: Notify,
 }
 
-/// The members of etcd, each known by its place in the list of endpoints.
+/// The etcd members, each identified by its index in `endpoints`.
 pub(super) struct Members {
     pub(super) endpoints: Vec<String>,
     certificates: Option<Certificates>,
     login: Option<Login>,
-    /// The member that is asked first: the last one that has answered in place of another.
+    /// The member that is tried first. It changes whenever another member responds instead.
     pub(super) preferred: watch::Sender<usize>,
 }
 
-/// Why a request got no result.
+/// The reason why a request to one member failed.
 pub(super) enum Fault {
-    /// The member does not answer: another one may.
-    Silent(Cause),
-    /// The member lives and cannot at the moment: it may soon, and another one may at once.
+    /// The member is not responding. Another member may respond.
+    Unresponsive(Cause),
+    /// The member is up but temporarily unable to serve the request. A retry or another member may succeed.
     Busy(Cause),
-    /// An answer that would be the same from every member.
+    /// An error that every member would return.
     Refused(StoreError),
 }
 
@@ -63,13 +63,13 @@ impl Etcd {
         self.members.borrow().clone()
     }
 
-    /// Looks at the files for TLS for ever, and warns of what is wrong with them before a connection needs them.
-    pub(super) async fn look_after_certificates(&self) {
+    /// Checks the TLS files periodically, to warn about problems before a connection needs the files. Never returns.
+    pub(super) async fn monitor_certificates(&self) {
         loop {
             if let Some(certificates) = &self.members().certificates {
-                certificates.look().await;
+                certificates.check_files().await;
             }
-            sleep(LOOK_INTERVAL).await;
+            sleep(TLS_CHECK_INTERVAL).await;
         }
     }
 }
@@ -84,12 +84,12 @@ impl Members {
         Ok(Arc::new(Members { endpoints, certificates, login, preferred: watch::Sender::new(0) }))
     }
 
-    /// Connects to one member, and waits for its first answer.
+    /// Connects to one member, and waits for its first response.
     pub(super) async fn connect(&self, member: usize) -> Result<Connection, Error> {
         let mut options = ConnectOptions::new()
-            .with_connect_timeout(CONNECT_DEADLINE)
-            .with_keep_alive(PING_INTERVAL, PING_DEADLINE)
-            // A member that has lost its leader says so instead of letting a watch wait for ever.
+            .with_connect_timeout(CONNECT_TIMEOUT)
+            .with_keep_alive(PING_INTERVAL, PING_TIMEOUT)
+            // A member without a leader then returns an error instead of letting a watch wait forever.
             .with_require_leader(true);
         let mut scheme = "http";
         if let Some(certificates) = &self.certificates {
@@ -99,27 +99,29 @@ impl Members {
         Connection::new(Client::connect([url], Some(options)).await?, self.login.clone()).await
     }
 
-    /// No member answers, each for a reason of its own.
+    /// Builds the error for a request that failed on all members, from the cause for each.
     pub(super) fn unreachable(&self, failures: Vec<(usize, Cause)>) -> StoreError {
         let failures = failures.into_iter().map(|(member, cause)| (self.endpoints[member].clone(), cause)).collect();
         StoreError::Unreachable { members: self.endpoints.join(", "), cause: Cause::PerMember(failures) }
     }
 
-    /// The meaning of an error that a member has answered with.
+    /// Classifies an error from a request to `member`.
     pub(super) fn fault(&self, member: usize, error: Error) -> Fault {
         let member = self.endpoints[member].clone();
         let error = Box::new(error);
         let identity = self.certificates.as_ref().and_then(|certificates| certificates.files.identity.as_ref());
-        Fault::Refused(match meaning(&error) {
-            // A new login did not last either: users are being changed.
-            Meaning::LogInAgain if self.login.is_some() => return Fault::Busy(Cause::Etcd(error)),
-            Meaning::AskLater => return Fault::Busy(Cause::Etcd(error)),
-            Meaning::AskAnother => return Fault::Silent(Cause::Diagnosed { diagnosis: self.diagnose(&error), error }),
-            Meaning::LogInAgain | Meaning::Denied => StoreError::Denied { member, cause: Cause::Etcd(error) },
-            Meaning::NoSpace => StoreError::NoSpace { member },
-            Meaning::Corrupt => StoreError::Corrupt { member },
-            Meaning::LoginNeedless | Meaning::Compacted | Meaning::Impossible => match (&*error, identity) {
-                // For example if a certificate and a key do not belong together.
+        Fault::Refused(match classify(&error) {
+            // The new token was rejected too, so users or roles are being changed.
+            ErrorClass::LogInAgain if self.login.is_some() => return Fault::Busy(Cause::Etcd(error)),
+            ErrorClass::RetryLater => return Fault::Busy(Cause::Etcd(error)),
+            ErrorClass::TryNextMember => {
+                return Fault::Unresponsive(Cause::Diagnosed { diagnosis: self.diagnose(&error), error });
+            }
+            ErrorClass::LogInAgain | ErrorClass::Denied => StoreError::Denied { member, cause: Cause::Etcd(error) },
+            ErrorClass::NoSpace => StoreError::NoSpace { member },
+            ErrorClass::Corrupt => StoreError::Corrupt { member },
+            ErrorClass::AuthDisabled | ErrorClass::Compacted | ErrorClass::Permanent => match (&*error, identity) {
+                // For example, the certificate does not match the key.
                 (Error::TransportError(_), Some((path, _))) => {
                     StoreError::TlsFile { path: path.clone(), cause: Cause::Tls(error) }
                 }
@@ -141,8 +143,10 @@ impl Members {
             Some(_) => Tls::WithIdentity,
         };
         match advice_on(tls, &reason) {
-            Some(advice) => certificates.and_then(Certificates::ended).unwrap_or(format!("{reason} ({advice})")),
-            None => ended(&reason).unwrap_or(reason),
+            Some(advice) => {
+                certificates.and_then(Certificates::client_expiry_message).unwrap_or(format!("{reason} ({advice})"))
+            }
+            None => server_expiry_message(&reason).unwrap_or(reason),
         }
     }
 }

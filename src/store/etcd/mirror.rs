@@ -1,6 +1,5 @@
-//! Mirrors what etcd holds of one cluster, and keeps it up to date with the events of a watch. A large cluster has
-//! hundreds of thousands of keys: reading them again for each change would take longer than everything else that the
-//! change needs.
+//! An in-memory copy of the etcd keys of one cluster, updated from watch events. A large cluster has hundreds of
+//! thousands of keys, and rereading them would dominate the time that a change takes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,29 +8,28 @@ use etcd_client::EventType;
 
 use super::read::Contents;
 use crate::store::etcd_keys::ClusterKeys;
-use crate::store::folded::Folded;
+use crate::store::packed::PackedTree;
 use crate::store::{Snapshot, Tree};
 
-/// Every key of a cluster and its text at one revision, even in the middle of a save.
+/// All keys and values of a cluster at one revision, which may be in the middle of a save.
 #[derive(Debug)]
 pub(super) struct Mirror {
-    /// Empty while it is folded.
+    /// Empty while the tree is packed.
     tree: Arc<Tree>,
-    folded: Option<Folded>,
+    packed: Option<PackedTree>,
     revision: i64,
-    /// The sections that have been written to since the last configuration that was given; `None` if the mirror did not
-    /// begin with that configuration.
+    /// The sections that were written since the last delivered configuration. `None` if the mirror was not created from
+    /// that configuration.
     written: Option<BTreeSet<String>>,
     /// Whether nothing has been written or deleted since the last save.
     is_saved: bool,
 }
 
-/// A configuration, and how it differs from the one before.
+/// A new configuration, and where it differs from the previous one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct News {
+pub(super) struct ConfigUpdate {
     pub(super) snapshot: Snapshot,
-    /// The sections (first steps of keys) that may differ from the configuration given before; `None` if that is not
-    /// known.
+    /// The sections (first key segments) that may differ from the previous configuration, or `None` if unknown.
     pub(super) sections: Option<BTreeSet<String>>,
 }
 
@@ -58,37 +56,37 @@ pub enum Lost {
     Part,
 }
 
-/// A key or its value is not text, so the mirror has no place for it.
+/// A key or value is not valid UTF-8, so the mirror cannot store it.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct NotText;
 
 impl Mirror {
-    /// The mirror of the configuration that was given last.
+    /// Creates a mirror of the last delivered configuration.
     pub(super) fn of_snapshot(snapshot: &Snapshot) -> Mirror {
         let tree = Arc::clone(&snapshot.tree);
-        Mirror { tree, folded: None, revision: snapshot.revision, written: Some(BTreeSet::new()), is_saved: true }
+        Mirror { tree, packed: None, revision: snapshot.revision, written: Some(BTreeSet::new()), is_saved: true }
     }
 
-    /// The mirror of what was read, at the revision of the reading.
+    /// Creates a mirror of `contents`, at the revision of the read.
     pub(super) fn of_contents(contents: Contents) -> Mirror {
         let is_saved = contents.last_updated.is_some();
-        Mirror { tree: Arc::new(contents.tree), folded: None, revision: contents.revision, written: None, is_saved }
+        Mirror { tree: Arc::new(contents.tree), packed: None, revision: contents.revision, written: None, is_saved }
     }
 
-    /// Takes less memory until the next event, unless somebody is saving.
-    pub(super) fn fold(&mut self) {
-        if self.is_saved && self.folded.is_none() {
-            self.folded = Some(Folded::from(&*std::mem::take(&mut self.tree)));
+    /// Packs the tree to save memory until the next event, unless a save is in progress.
+    pub(super) fn pack(&mut self) {
+        if self.is_saved && self.packed.is_none() {
+            self.packed = Some(PackedTree::from(&*std::mem::take(&mut self.tree)));
         }
     }
 
-    fn unfold(&mut self) {
-        if let Some(folded) = self.folded.take() {
-            self.tree = Arc::new(folded.unfold());
+    fn unpack(&mut self) {
+        if let Some(packed) = self.packed.take() {
+            self.tree = Arc::new(packed.unpack());
         }
     }
 
-    /// Whether etcd holds something else than the last save has left, and how much: nothing, or a part.
+    /// Returns how much of the configuration is lost, or `None` if etcd holds exactly what the last save wrote.
     pub(super) fn lost(&self) -> Option<Lost> {
         let how_much = if self.tree.is_empty() { Lost::All } else { Lost::Part };
         (!self.is_saved).then_some(how_much)
@@ -99,29 +97,29 @@ impl Mirror {
         self.revision
     }
 
-    /// Takes in the next events of a watch: all events of one or several revisions, in their order. Events that the
-    /// mirror already has are ignored. Returns the configuration as the last save among the events left it, whatever
-    /// has been written since.
+    /// Applies watch events, which must be all events of one or more revisions, in order. Events that the mirror
+    /// already contains are ignored. Returns the configuration as of the last save that the events complete, without
+    /// later writes.
     ///
     /// # Errors
     ///
-    /// [`NotText`]; the mirror cannot be used any more.
+    /// [`NotText`], after which the mirror is unusable.
     pub(super) fn apply<'e>(
         &mut self,
         keys: &ClusterKeys,
         events: impl IntoIterator<Item = KeyEvent<'e>>,
-    ) -> Result<Option<News>, NotText> {
-        self.unfold();
+    ) -> Result<Option<ConfigUpdate>, NotText> {
+        self.unpack();
         let known = self.revision;
         let mut saved = None;
-        let mut news: Option<News> = None;
+        let mut update: Option<ConfigUpdate> = None;
         for KeyEvent { revision, key, text } in events.into_iter().filter(|event| event.revision > known) {
             if let Some(saved) = saved.take_if(|saved| *saved < revision) {
-                news = Some(self.news(saved, news));
+                update = Some(self.make_update(saved, update));
             }
             self.revision = self.revision.max(revision);
             if key == keys.last_updated().as_bytes() {
-                // Deleting the key does not save anything.
+                // Deleting `last_updated` does not complete a save.
                 saved = text.map(|_| revision).or(saved);
                 self.is_saved = text.is_some();
                 continue;
@@ -140,19 +138,19 @@ impl Mirror {
             };
         }
         Ok(match saved {
-            Some(saved) => Some(self.news(saved, news)),
-            None => news,
+            Some(saved) => Some(self.make_update(saved, update)),
+            None => update,
         })
     }
 
-    /// The present content as one configuration. `untold` is an earlier configuration that is no longer given by
-    /// itself.
-    fn news(&mut self, revision: i64, untold: Option<News>) -> News {
+    /// Returns the current contents as an update. `undelivered` is a superseded update, whose changed sections
+    /// are merged in.
+    fn make_update(&mut self, revision: i64, undelivered: Option<ConfigUpdate>) -> ConfigUpdate {
         let mut sections = self.written.replace(BTreeSet::new());
-        if let Some(untold) = untold {
-            sections = sections.zip(untold.sections).map(|(later, before)| &later | &before);
+        if let Some(undelivered) = undelivered {
+            sections = sections.zip(undelivered.sections).map(|(later, before)| &later | &before);
         }
-        News { snapshot: Snapshot { tree: Arc::clone(&self.tree), revision }, sections }
+        ConfigUpdate { snapshot: Snapshot { tree: Arc::clone(&self.tree), revision }, sections }
     }
 }
 
@@ -195,24 +193,24 @@ mod tests {
     }
 
     proptest! {
-        /// However etcd portions the events, each portion gives what was there when its last save was complete.
+        /// However etcd batches the events, each batch yields the contents as of its last completed save.
         #[test]
-        fn what_it_gives_is_what_was_there_at_the_save(
+        fn update_matches_the_contents_at_the_last_save(
             transactions in transactions(),
-            portions in proptest::collection::vec(1usize..6, 20),
+            batch_sizes in proptest::collection::vec(1usize..6, 20),
         ) {
             let start = Snapshot { tree: Arc::new([("a/a".to_owned(), "x".to_owned())].into()), revision: 10 };
             let mut mirror = Mirror::of_snapshot(&start);
             let mut truth = (*start.tree).clone();
-            let mut given = truth.clone();
+            let mut delivered = truth.clone();
             let mut revision = start.revision;
             let mut rest = transactions.as_slice();
-            for size in portions {
-                let (portion, later) = rest.split_at(size.min(rest.len()));
+            for size in batch_sizes {
+                let (batch, later) = rest.split_at(size.min(rest.len()));
                 rest = later;
                 let mut events = Vec::new();
                 let mut expected = None;
-                for transaction in portion {
+                for transaction in batch {
                     revision += 1;
                     events.extend(events_of(revision, transaction));
                     for (key, text) in &transaction.0 {
@@ -225,22 +223,22 @@ mod tests {
                         expected = Some(Snapshot { tree: Arc::new(truth.clone()), revision });
                     }
                 }
-                let news = mirror.apply(&keys(), events.iter().map(borrowed)).unwrap();
-                mirror.fold();
-                prop_assert_eq!(news.as_ref().map(|news| &news.snapshot), expected.as_ref());
-                if let Some(news) = news {
-                    let sections = news.sections.unwrap();
-                    let missed = differing(&given, &news.snapshot.tree).find(|section| !sections.contains(*section));
+                let update = mirror.apply(&keys(), events.iter().map(borrowed)).unwrap();
+                mirror.pack();
+                prop_assert_eq!(update.as_ref().map(|update| &update.snapshot), expected.as_ref());
+                if let Some(update) = update {
+                    let sections = update.sections.unwrap();
+                    let missed = differing(&delivered, &update.snapshot.tree).find(|section| !sections.contains(*section));
                     prop_assert_eq!(missed, None);
-                    given = (*news.snapshot.tree).clone();
+                    delivered = (*update.snapshot.tree).clone();
                 }
             }
-            mirror.unfold();
+            mirror.unpack();
             prop_assert_eq!(&*mirror.tree, &truth);
         }
     }
 
-    /// The sections that differ.
+    /// Returns the sections that differ.
     fn differing<'t>(before: &'t Tree, after: &'t Tree) -> impl Iterator<Item = &'t str> {
         let keys = before.keys().chain(after.keys());
         keys.filter(|key| before.get(*key) != after.get(*key)).filter_map(|key| key.split('/').next())
@@ -253,16 +251,16 @@ mod tests {
         let written: &[(i64, &[u8])] =
             &[(2, b"/orion/plugins/a"), (3, b"/orion/last_updated"), (4, b"/orion/daemons/b/c")];
         let events = written.iter().map(|(revision, key)| KeyEvent { revision: *revision, key, text: Some(b"1") });
-        let news = mirror.apply(&keys(), events).unwrap().unwrap();
-        assert_eq!(news.sections, Some(["plugins".to_owned()].into()));
+        let update = mirror.apply(&keys(), events).unwrap().unwrap();
+        assert_eq!(update.sections, Some(["plugins".to_owned()].into()));
         let saved = KeyEvent { revision: 5, key: b"/orion/last_updated", text: Some(b"2") };
-        let news = mirror.apply(&keys(), [saved]).unwrap().unwrap();
-        assert_eq!(news.sections, Some(["daemons".to_owned()].into()));
+        let update = mirror.apply(&keys(), [saved]).unwrap().unwrap();
+        assert_eq!(update.sections, Some(["daemons".to_owned()].into()));
     }
 
-    /// After a reading, the mirror may hold something else than the configuration that was given before.
+    /// After a full read, the mirror may differ from the last delivered configuration.
     #[test]
-    fn after_a_reading_any_section_may_differ_once() {
+    fn first_update_after_a_full_read_has_unknown_sections() {
         let mut mirror =
             Mirror { written: None, ..Mirror::of_snapshot(&Snapshot { tree: Arc::default(), revision: 1 }) };
         for (revision, sections) in [(2, None), (3, Some(BTreeSet::new()))] {
@@ -272,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_not_mirrored() {
+    fn invalid_utf8_is_rejected() {
         let start = Snapshot { tree: Arc::default(), revision: 1 };
         for (key, text) in [(&b"/orion/\xff"[..], &b"x"[..]), (b"/orion/a", b"\xff")] {
             let event = KeyEvent { revision: 2, key, text: Some(text) };

@@ -1,8 +1,8 @@
-//! Keeps configurations in etcd.
+//! Stores cluster configurations in etcd.
 //!
-//! All members of the etcd cluster are equal: the store asks one of them, and the next one as well when that does not
-//! answer. A configuration is saved by difference, with `last_updated` last, and read as it was when `last_updated` was
-//! written. So a reader sees a whole configuration or none, even while a save is running or after a save died half way.
+//! All etcd members are equivalent: a request goes to one member, and also to the next if the first does not respond. A
+//! save writes only the changed keys, and `last_updated` last. A load reads at the revision of `last_updated`. A reader
+//! therefore sees a complete configuration or none, even during a save or after a save was aborted.
 
 mod certificates;
 mod changes;
@@ -42,15 +42,15 @@ pub use watch::WatchEvent;
 use super::etcd_keys::ClusterKeys;
 use super::{Edition, Snapshot, StoreError};
 pub use errors::Cause;
-use errors::{Meaning, meaning};
+use errors::{ErrorClass, classify};
 use members::{Etcd, Members};
-use session::{Patience, Session};
+use session::{Session, Timeouts};
 
 /// The configurations of clusters in etcd. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct EtcdStore {
     etcd: Arc<Etcd>,
-    /// Where the process that uses this store listens, if it is a maestro that does.
+    /// The address of this process's status server, if it has one.
     address: Option<String>,
     /// The connections that all operations share. Without them, each operation connects on its own.
     shared: Option<Session>,
@@ -58,17 +58,17 @@ pub struct EtcdStore {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
-    /// The size of its database.
+    /// The size of the etcd database.
     pub size_bytes: u64,
-    /// Whether it refuses all writes for lack of space.
+    /// Whether etcd refuses all writes for lack of space.
     pub is_full: bool,
-    /// Whether it refuses them because its members have different data.
+    /// Whether etcd refuses all writes because its members have different data.
     pub is_corrupt: bool,
 }
 
 impl EtcdStore {
-    /// Prepares access to etcd. Reads the TLS files, but does not connect: only the operations show whether etcd
-    /// answers.
+    /// Creates a store. Reads the TLS files, but does not connect, so an unreachable etcd is detected only by the first
+    /// operation.
     ///
     /// # Errors
     ///
@@ -83,50 +83,51 @@ impl EtcdStore {
     ///
     /// # Errors
     ///
-    /// Those of [`EtcdStore::new`].
+    /// The errors of [`EtcdStore::new`].
     pub fn for_command(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
         let store = EtcdStore::new(options)?;
-        Ok(EtcdStore { shared: Some(Session::new(&store.etcd, Patience::OF_COMMANDS)), ..store })
+        Ok(EtcdStore { shared: Some(Session::new(&store.etcd, Timeouts::FOR_COMMANDS)), ..store })
     }
 
-    /// The same store for a maestro that can be asked at `address`, `HOST:PORT`. It tells others so when it takes a place
-    /// with [`EtcdStore::join`] or [`EtcdStore::claim`].
+    /// Returns a copy of the store that publishes `address` (`HOST:PORT`) as this instance's status server in
+    /// [`EtcdStore::join`] and [`EtcdStore::claim`].
     pub fn listening_at(&self, address: Option<String>) -> EtcdStore {
         EtcdStore { address, ..self.clone() }
     }
 
-    /// `HOST:PORT` of each member.
+    /// Returns the `HOST:PORT` of each etcd member.
     pub fn endpoints(&self) -> Vec<String> {
         self.etcd.members().endpoints.clone()
     }
 
-    /// Reaches etcd with other options from now on. They hold for every later request of this store and its clones;
-    /// watches go on. If there is an error, the former options stay in force.
+    /// Replaces the connection options for all later requests of this store and its clones. Watches keep running. On
+    /// error, the previous options stay active.
     ///
     /// # Errors
     ///
-    /// Those of [`EtcdStore::new`].
+    /// The errors of [`EtcdStore::new`].
     pub fn reconfigure(&self, options: &EtcdOptions) -> Result<(), StoreError> {
         self.etcd.members.send_replace(Members::new(options)?);
         Ok(())
     }
 
-    /// The configuration of the cluster `prefix` as its last completed save left it; `None` if etcd has nothing of it.
+    /// Loads the configuration of the cluster `prefix` as of its last completed save. Returns `None` if etcd has no
+    /// keys for it.
     ///
     /// # Errors
     ///
     /// [`StoreError::HalfSaved`] if only the remains of an incomplete save are left; [`StoreError::InvalidPrefix`],
-    /// [`StoreError::NotText`]; and those of a connection.
+    /// [`StoreError::NotText`]; and connection errors.
     pub async fn load(&self, prefix: &str) -> Result<Option<Snapshot>, StoreError> {
         read::load(&self.session(), &ClusterKeys::new(prefix)?).await
     }
 
-    /// The last editions of the configuration of the cluster `prefix`, the newest first. One is the present one if the
-    /// cluster is there.
+    /// Returns the retained editions of the cluster `prefix`, newest first. If the cluster exists, one of them is
+    /// marked as current.
     ///
     /// # Errors
     ///
-    /// [`StoreError::InvalidPrefix`], and those of a connection.
+    /// [`StoreError::InvalidPrefix`], and connection errors.
     pub async fn editions(&self, prefix: &str) -> Result<Vec<Edition>, StoreError> {
         editions::read(&self.session(), &ClusterKeys::new(prefix)?).await
     }
@@ -138,12 +139,12 @@ impl EtcdStore {
         }
     }
 
-    /// Whether etcd refuses all writes for lack of space. It does so from the moment when its space ran out until an
-    /// operator has lifted its alarm. If no member answers, nothing is known, and the result is `false`.
+    /// Returns whether etcd refuses all writes for lack of space, which lasts until an operator disarms the alarm.
+    /// Returns `false` if no member responds.
     pub async fn is_out_of_space(&self) -> bool {
         match self.space().await {
             Ok(Some(space)) => space.is_full,
-            // A user without the rights for `Status` learns it from a refused write. This lease ends by itself.
+            // Without permission for `Status`, probe with a write. The lease expires automatically.
             Ok(None) => {
                 let write =
                     self.session().call(|mut client: Client| async move { client.lease_grant(1, None).await }).await;
@@ -153,15 +154,15 @@ impl EtcdStore {
         }
     }
 
-    /// How much space etcd has; `None` if it tells that only to administrators.
+    /// Returns the database size and alarms of etcd, or `None` if etcd reports them only to administrators.
     ///
     /// # Errors
     ///
-    /// Those of a connection.
+    /// Connection errors.
     pub async fn space(&self) -> Result<Option<Space>, StoreError> {
-        let ask = |mut client: Client| async move {
+        let query = |mut client: Client| async move {
             match client.status().await {
-                Err(error) if meaning(&error) == Meaning::Denied => Ok(None),
+                Err(error) if classify(&error) == ErrorClass::Denied => Ok(None),
                 status => status.map(Some),
             }
         };
@@ -171,10 +172,10 @@ impl EtcdStore {
             is_full: has_alarm(&status, "NOSPACE"),
             is_corrupt: has_alarm(&status, "CORRUPT"),
         };
-        Ok(self.session().call(ask).await?.map(space))
+        Ok(self.session().call(query).await?.map(space))
     }
 
     fn session(&self) -> Session {
-        self.shared.clone().unwrap_or_else(|| Session::new(&self.etcd, Patience::USUAL))
+        self.shared.clone().unwrap_or_else(|| Session::new(&self.etcd, Timeouts::DEFAULT))
     }
 }

@@ -1,28 +1,28 @@
-//! The clock by which leases are reckoned.
+//! The clock that measures the validity of leases.
 
 use std::ops::Add;
 use std::time::Duration;
 
 use nix::time::{ClockId, clock_gettime};
 
-/// A clock that goes on while this machine sleeps, because etcd's goes on as well. The clock of [`std::time::Instant`]
-/// stands still meanwhile on Linux: after waking, a lease that has long ended would look valid.
+/// A clock that keeps running while this machine is suspended, as etcd's clock does. On Linux, [`std::time::Instant`]
+/// stops during a suspend, so an expired lease would look valid after the resume.
 #[cfg(target_os = "linux")]
 const CLOCK: ClockId = ClockId::CLOCK_BOOTTIME;
 #[cfg(not(target_os = "linux"))]
 const CLOCK: ClockId = ClockId::CLOCK_MONOTONIC;
 
-/// A moment in the life of a lease.
+/// A point in time on the lease clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment(Duration);
 
 impl Moment {
     pub fn now() -> Moment {
-        // A system without this clock would have no valid lease.
+        // On a system without this clock, no lease is ever valid.
         Moment(clock_gettime(CLOCK).map_or(Duration::MAX, Duration::from))
     }
 
-    /// How long it is from now until this moment; zero if it has passed.
+    /// Returns the time remaining until this instant, or zero if it has passed.
     pub fn from_now(self) -> Duration {
         self.0.saturating_sub(Moment::now().0)
     }
@@ -42,11 +42,11 @@ mod tests {
 
     use super::*;
 
-    /// A machine cannot be sent to sleep for a test. But a time namespace can set the clock that goes on ahead of the
-    /// one that stands still, as a sleep does.
+    /// A test cannot suspend the machine. Instead, a time namespace advances the boot clock relative to the monotonic
+    /// clock, as a suspend does.
     #[test]
     #[ignore = "needs time namespaces; tests/run.sh runs it where the system allows them"]
-    fn the_time_that_a_machine_has_slept_counts() {
+    fn clock_includes_suspended_time() {
         const SLEPT: Duration = Duration::from_secs(1_000_000);
         if std::env::var_os("HAS_SLEPT").is_some() {
             println!("woken at {}", Moment::now().0.as_secs());

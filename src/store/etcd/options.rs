@@ -1,3 +1,5 @@
+//! The options for connecting to etcd: endpoints, TLS files and credentials.
+
 use std::fmt;
 use std::path::PathBuf;
 
@@ -6,7 +8,7 @@ pub struct EtcdOptions {
     /// The members of the etcd cluster as `host:port`, an IPv6 address in brackets. All of them are tried, in this
     /// order at first.
     pub endpoints: Vec<String>,
-    /// The files for TLS; without them, the connection is in the clear.
+    /// The TLS files. Without them, the connection is unencrypted.
     pub tls: Option<TlsFiles>,
     /// The login, if etcd's authentication is enabled.
     pub login: Option<Login>,
@@ -17,7 +19,7 @@ pub struct EtcdOptions {
 pub struct TlsFiles {
     /// Certificates of the authorities that signed the members' certificates.
     pub ca: PathBuf,
-    /// Our certificate and its key, if the members ask for one.
+    /// The client certificate and its key, if etcd requires them.
     pub identity: Option<(PathBuf, PathBuf)>,
 }
 
@@ -25,7 +27,7 @@ pub struct TlsFiles {
 #[derive(Clone)]
 pub struct Login {
     pub user: String,
-    /// Never shown.
+    /// Omitted from the `Debug` output.
     pub password: String,
 }
 

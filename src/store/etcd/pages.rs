@@ -1,57 +1,57 @@
-//! Reads ranges of keys, many of them as they were at one moment, a page at a time.
+//! Reads key ranges from etcd. Large ranges are read in pages, all at the same revision.
 
 use etcd_client::{Client, GetOptions, GetResponse, KeyValue, TxnOpResponse, TxnResponse};
 
-use super::errors::{Cause, Meaning, meaning};
-use super::session::{ANSWER_SIZE_LIMIT_BYTES, Session};
+use super::errors::{Cause, ErrorClass, classify};
+use super::session::{MAX_RESPONSE_BYTES, Session};
 use crate::store::StoreError;
-use crate::store::etcd_keys::behind;
+use crate::store::etcd_keys::prefix_end;
 
-/// How often a reading begins anew because etcd has dropped its revision.
-pub(super) const ATTEMPTS: usize = 3;
+/// The maximum number of attempts at a read whose revision etcd compacts before the read finishes.
+pub(super) const MAX_ATTEMPTS: usize = 3;
 
-/// How many keys the first page has at most. With 100 bytes a key, this is about one megabyte.
+/// The maximum number of keys in the first page. At 100 bytes per key, this is about one megabyte.
 const FIRST_PAGE_KEYS: i64 = 10_000;
-/// How many pages follow at most. For each, etcd counts all the keys that are left: with pages of one size, reading would
-/// take four times as long for twice as many keys.
+/// The maximum number of further pages. etcd counts all remaining keys for each page, so a fixed page size would make
+/// the read time quadratic in the number of keys.
 const MORE_PAGES: i64 = 16;
 
 pub(super) struct Pages {
     start: Vec<u8>,
     end: Vec<u8>,
-    /// The revision that is read; 0 before the first page if it is to be the present one.
+    /// The revision to read. Before the first page, 0 means the current revision.
     revision: i64,
-    keys_a_page: i64,
-    is_over: bool,
+    page_size: i64,
+    is_done: bool,
 }
 
 pub(super) enum Page {
     Of(Vec<KeyValue>),
     End,
-    /// etcd no longer keeps the revision.
+    /// etcd has compacted the revision.
     Compacted,
 }
 
 impl Pages {
-    /// The keys that begin with `root`, at a revision (0: now).
+    /// Prepares to read the keys with the prefix `root` at `revision`, where 0 means the current revision.
     pub(super) fn of(root: &str, revision: i64) -> Pages {
-        let end = behind(root).into_bytes();
-        Pages { start: root.into(), end, revision, keys_a_page: FIRST_PAGE_KEYS, is_over: false }
+        let end = prefix_end(root).into_bytes();
+        Pages { start: root.into(), end, revision, page_size: FIRST_PAGE_KEYS, is_done: false }
     }
 
     pub(super) async fn next(&mut self, session: &Session) -> Result<Page, StoreError> {
-        if self.is_over {
+        if self.is_done {
             return Ok(Page::End);
         }
-        let options = GetOptions::new().with_range(&*self.end).with_limit(self.keys_a_page);
-        let answer = get(session, &self.start, &options.with_revision(self.revision)).await?;
-        let Some(mut answer) = answer else { return Ok(Page::Compacted) };
+        let options = GetOptions::new().with_range(&*self.end).with_limit(self.page_size);
+        let response = get(session, &self.start, &options.with_revision(self.revision)).await?;
+        let Some(mut response) = response else { return Ok(Page::Compacted) };
         if self.revision == 0 {
-            self.revision = revision_of(&answer);
+            self.revision = revision_of(&response);
         }
-        self.keys_a_page = self.keys_a_page.max(answer.count() / MORE_PAGES);
-        self.is_over = !answer.more();
-        let entries = answer.take_kvs();
+        self.page_size = self.page_size.max(response.count() / MORE_PAGES);
+        self.is_done = !response.more();
+        let entries = response.take_kvs();
         if let Some(last) = entries.last() {
             self.start = last.key().to_vec();
             self.start.push(0);
@@ -60,14 +60,15 @@ impl Pages {
     }
 }
 
-/// The keys that begin with `root` and their values, as they were at one moment, and the revision of that.
+/// Reads all entries with the prefix `root` at the current revision, and returns them with that revision.
 ///
 /// # Errors
 ///
-/// Those of [`Session::call`], and [`StoreError::Failed`] if etcd drops each revision before it is read.
+/// The errors of [`Session::call`], and [`StoreError::Failed`] if etcd compacts the revision in every attempt.
 pub(super) async fn read_all(session: &Session, root: &str) -> Result<(Vec<KeyValue>, i64), StoreError> {
-    'attempts: for _ in 0..ATTEMPTS {
-        let (mut pages, mut entries) = (Pages::of(root, 0), Vec::new());
+    'attempts: for _ in 0..MAX_ATTEMPTS {
+        let mut pages = Pages::of(root, 0);
+        let mut entries = Vec::new();
         loop {
             match pages.next(session).await? {
                 Page::Of(page) => entries.extend(page),
@@ -81,7 +82,7 @@ pub(super) async fn read_all(session: &Session, root: &str) -> Result<(Vec<KeyVa
     Err(StoreError::Failed { member: session.endpoints(), cause })
 }
 
-/// Reads a range of keys; `None` if etcd no longer keeps the revision.
+/// Reads a range of keys. Returns `None` if etcd has compacted the revision.
 pub(super) async fn get(
     session: &Session,
     start: &[u8],
@@ -89,22 +90,22 @@ pub(super) async fn get(
 ) -> Result<Option<GetResponse>, StoreError> {
     session
         .call(|client: Client| async move {
-            let mut kv = client.kv_client().max_decoding_message_size(ANSWER_SIZE_LIMIT_BYTES);
+            let mut kv = client.kv_client().max_decoding_message_size(MAX_RESPONSE_BYTES);
             match kv.get(start, Some(options.clone())).await {
-                Err(error) if meaning(&error) == Meaning::Compacted => Ok(None),
-                answer => answer.map(Some),
+                Err(error) if classify(&error) == ErrorClass::Compacted => Ok(None),
+                response => response.map(Some),
             }
         })
         .await
 }
 
-pub(super) fn revision_of(answer: &GetResponse) -> i64 {
-    answer.header().map_or(0, etcd_client::ResponseHeader::revision)
+pub(super) fn revision_of(response: &GetResponse) -> i64 {
+    response.header().map_or(0, etcd_client::ResponseHeader::revision)
 }
 
-/// What each reading of a transaction has found.
-pub(super) fn found(answer: &TxnResponse) -> impl Iterator<Item = Vec<KeyValue>> {
-    answer.op_responses().into_iter().map(|response| match response {
+/// Returns the entries that each operation of a transaction read.
+pub(super) fn found(response: &TxnResponse) -> impl Iterator<Item = Vec<KeyValue>> {
+    response.op_responses().into_iter().map(|response| match response {
         TxnOpResponse::Get(mut found) => found.take_kvs(),
         _ => Vec::new(),
     })

@@ -6,13 +6,13 @@ use etcd_client::{Client, GetOptions, KeyValue};
 
 use super::EtcdStore;
 use super::lock::SaveLock;
-use super::pages::{ATTEMPTS, Page, Pages, get, revision_of};
+use super::pages::{MAX_ATTEMPTS, Page, Pages, get, revision_of};
 use super::session::Session;
-use crate::store::etcd_keys::{ClusterKeys, behind, first_step};
+use crate::store::etcd_keys::{ClusterKeys, first_segment, prefix_end};
 use crate::store::{Snapshot, StoreError, Tree};
 
 pub(super) async fn load(session: &Session, keys: &ClusterKeys) -> Result<Option<Snapshot>, StoreError> {
-    for _ in 0..ATTEMPTS {
+    for _ in 0..MAX_ATTEMPTS {
         let Some(revision) = last_updated(session, keys).await?.saved else {
             let is_empty = count(session, keys, 0).await? == Some(0);
             return if is_empty { Ok(None) } else { Err(half_saved(keys)) };
@@ -20,8 +20,8 @@ pub(super) async fn load(session: &Session, keys: &ClusterKeys) -> Result<Option
         if let Some(contents) = read_at(session, keys, revision, None, |_| {}).await? {
             return Ok(Some(Snapshot { tree: Arc::new(contents.tree), revision }));
         }
-        // etcd no longer keeps that revision, but the present content may still be the same.
-        let contents = read_now(session, keys, None, |_| {}).await?;
+        // etcd has compacted that revision, but the current contents may still be the same.
+        let contents = read_current(session, keys, None, |_| {}).await?;
         let Some(revision) = contents.last_updated else { continue };
         return if contents.is_as_saved() {
             Ok(Some(Snapshot { tree: Arc::new(contents.tree), revision }))
@@ -33,38 +33,38 @@ pub(super) async fn load(session: &Session, keys: &ClusterKeys) -> Result<Option
 }
 
 impl EtcdStore {
-    /// The configuration of the cluster `prefix` as it was saved at a revision; `None` if etcd no longer keeps it.
+    /// Loads the configuration that the cluster `prefix` had at `revision`. Returns `None` if etcd has compacted it.
     ///
     /// # Errors
     ///
-    /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and those of a connection.
+    /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and connection errors.
     pub async fn load_former(&self, prefix: &str, revision: i64) -> Result<Option<Tree>, StoreError> {
         let contents = read_at(&self.session(), &ClusterKeys::new(prefix)?, revision, None, |_| {}).await?;
         Ok(contents.map(|contents| contents.tree))
     }
 
-    /// How many percent the configuration that was saved at `revision` may remove from the one before, if the
-    /// operator said so with [`SaveTerms::max_removed`](super::SaveTerms::max_removed).
+    /// Returns the percentage of the previous configuration that the one saved at `revision` may remove, if the
+    /// operator set [`SaveTerms::max_removed`](super::SaveTerms::max_removed).
     ///
     /// # Errors
     ///
-    /// [`StoreError::InvalidPrefix`], and those of a connection.
+    /// [`StoreError::InvalidPrefix`], and connection errors.
     pub async fn max_removed(&self, prefix: &str, revision: i64) -> Result<Option<u8>, StoreError> {
         let key = ClusterKeys::new(prefix)?.max_removed();
-        let answer = get(&self.session(), key.as_bytes(), &GetOptions::new()).await?;
-        let entry = answer.as_ref().and_then(|answer| answer.kvs().first());
-        // The word that allows large removals holds for one configuration, not for a later one.
+        let response = get(&self.session(), key.as_bytes(), &GetOptions::new()).await?;
+        let entry = response.as_ref().and_then(|response| response.kvs().first());
+        // The permission for a large removal applies only to the configuration that it was saved with.
         let entry = entry.filter(|entry| entry.mod_revision() == revision);
         Ok(entry.and_then(|entry| entry.value_str().ok()?.parse().ok()))
     }
 
-    /// The names of the clusters whose configuration etcd holds, in order.
+    /// Returns the sorted names of the clusters that have a configuration in etcd.
     ///
     /// # Errors
     ///
-    /// Those of a connection.
+    /// Connection errors.
     pub async fn clusters(&self) -> Result<Vec<String>, StoreError> {
-        // Jumps from cluster to cluster, past the other keys of each: a few requests for each cluster, however large.
+        // Skip from prefix to prefix, so that each cluster takes only a few requests regardless of its size.
         let session = &self.session();
         let mut prefixes = Vec::new();
         let mut start = b"/".to_vec();
@@ -73,7 +73,7 @@ impl EtcdStore {
         while let Some(found) = get(session, &start, &options).await?
             && let Some(first) = found.kvs().first()
         {
-            let Some(prefix) = first_step(first.key()) else {
+            let Some(prefix) = first_segment(first.key()) else {
                 start = [first.key(), b"\0"].concat();
                 continue;
             };
@@ -82,7 +82,7 @@ impl EtcdStore {
             {
                 prefixes.push(prefix.to_owned());
             }
-            start = behind(&format!("/{prefix}/")).into_bytes();
+            start = prefix_end(&format!("/{prefix}/")).into_bytes();
         }
         prefixes.sort();
         Ok(prefixes)
@@ -100,31 +100,34 @@ pub(super) async fn last_updated(session: &Session, keys: &ClusterKeys) -> Resul
     let get = |mut client: Client| async move {
         client.get(keys.last_updated(), Some(GetOptions::new().with_keys_only())).await
     };
-    let answer = session.call(get).await?;
-    Ok(LastUpdated { saved: answer.kvs().first().map(etcd_client::KeyValue::mod_revision), now: revision_of(&answer) })
+    let response = session.call(get).await?;
+    Ok(LastUpdated {
+        saved: response.kvs().first().map(etcd_client::KeyValue::mod_revision),
+        now: revision_of(&response),
+    })
 }
 
 /// Everything under a cluster's prefix at one revision.
 pub(super) struct Contents {
-    /// The configuration, whole or not.
+    /// The configuration, which may be incomplete.
     pub(super) tree: Tree,
     /// The revision at which `last_updated` was written.
     pub(super) last_updated: Option<i64>,
     /// The newest revision of any other key.
-    youngest: i64,
-    /// Whether a save had begun and not ended.
+    max_mod_revision: i64,
+    /// Whether a save had started but not completed.
     pub(super) has_unfinished_save: bool,
     /// The revision that this content belongs to.
     pub(super) revision: i64,
 }
 
 impl Contents {
-    /// Whether nothing has been written since `last_updated`. Keys that somebody has deleted by hand go unnoticed.
+    /// Returns whether no key was written after `last_updated`. Manually deleted keys are not detected.
     pub(super) fn is_as_saved(&self) -> bool {
-        !self.has_unfinished_save && self.last_updated.is_some_and(|saved| self.youngest <= saved)
+        !self.has_unfinished_save && self.last_updated.is_some_and(|saved| self.max_mod_revision <= saved)
     }
 
-    fn take_in(
+    fn add_page(
         &mut self,
         page: Vec<KeyValue>,
         keys: &ClusterKeys,
@@ -142,20 +145,20 @@ impl Contents {
                 (Ok(relative), Ok(text)) => texts.push((relative, text)),
                 _ => return Err(StoreError::NotText { key: String::from_utf8_lossy(&key).into_owned() }),
             };
-            self.youngest = self.youngest.max(written);
+            self.max_mod_revision = self.max_mod_revision.max(written);
         }
         Ok(())
     }
 }
 
-/// Reads the present content, and keeps a lock meanwhile. `on_page` gets the number of keys so far.
-pub(super) async fn read_now(
+/// Reads the current contents, renewing `lock` meanwhile. `on_page` receives the number of keys read so far.
+pub(super) async fn read_current(
     session: &Session,
     keys: &ClusterKeys,
     mut lock: Option<&mut SaveLock>,
     mut on_page: impl FnMut(usize),
 ) -> Result<Contents, StoreError> {
-    for _ in 0..ATTEMPTS {
+    for _ in 0..MAX_ATTEMPTS {
         let now = last_updated(session, keys).await?.now;
         if let Some(contents) = read_at(session, keys, now, lock.as_deref_mut(), &mut on_page).await? {
             return Ok(contents);
@@ -164,17 +167,17 @@ pub(super) async fn read_now(
     Err(half_saved(keys))
 }
 
-/// The number of keys at a revision (0: now); `None` if etcd no longer keeps the revision.
+/// Counts the keys at `revision`, where 0 means the current one. Returns `None` if etcd has compacted the revision.
 pub(super) async fn count(session: &Session, keys: &ClusterKeys, revision: i64) -> Result<Option<i64>, StoreError> {
-    let Some((first, behind)) = keys.range() else {
+    let Some((first, end)) = keys.range() else {
         let contents = read_at(session, keys, revision, None, |_| {}).await?;
         return Ok(contents.map(|contents| contents.tree.len().try_into().unwrap_or(i64::MAX)));
     };
-    let options = GetOptions::new().with_range(behind).with_revision(revision).with_count_only();
-    Ok(get(session, first.as_bytes(), &options).await?.map(|answer| answer.count()))
+    let options = GetOptions::new().with_range(end).with_revision(revision).with_count_only();
+    Ok(get(session, first.as_bytes(), &options).await?.map(|response| response.count()))
 }
 
-/// Reads the content at a revision; `None` if etcd no longer keeps it.
+/// Reads the contents at `revision`. Returns `None` if etcd has compacted it.
 async fn read_at(
     session: &Session,
     keys: &ClusterKeys,
@@ -187,11 +190,12 @@ async fn read_at(
     let mut contents = Contents {
         tree: Tree::new(),
         last_updated: None,
-        youngest: 0,
+        max_mod_revision: 0,
         has_unfinished_save: marker.count() > 0,
         revision,
     };
-    let (mut pages, mut texts) = (Pages::of(keys.root(), revision), Vec::new());
+    let mut pages = Pages::of(keys.root(), revision);
+    let mut texts = Vec::new();
     let mut next = pages.next(session).await?;
     loop {
         let page = match next {
@@ -199,13 +203,13 @@ async fn read_at(
             Page::End => break,
             Page::Compacted => return Ok(None),
         };
-        // etcd prepares the next page meanwhile.
-        let (following, taken) = tokio::join!(pages.next(session), async { contents.take_in(page, keys, &mut texts) });
-        taken?;
+        // Fetch the next page while processing this one.
+        let (following, added) = tokio::join!(pages.next(session), async { contents.add_page(page, keys, &mut texts) });
+        added?;
         next = following?;
         on_page(texts.len());
         if let Some(lock) = &mut lock {
-            lock.keep(session).await?;
+            lock.renew_if_due(session).await?;
         }
     }
     contents.tree = texts.into_iter().collect();

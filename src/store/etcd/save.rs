@@ -1,7 +1,7 @@
-//! Saves a configuration by difference.
+//! Saves a configuration by writing only the keys that differ.
 //!
-//! Readers look at the revision at which `last_updated` was written, so they see what a save writes only when it is
-//! complete. The key of the unfinished save is for readers that can no longer read at that revision.
+//! Readers read at the revision of `last_updated`, so they see a save only when it is complete. The `unfinished-save`
+//! key lets them detect an incomplete save after etcd has compacted that revision.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use etcd_client::TxnOp;
 
 use super::lock::{Progress, SaveLock};
-use super::read::{Contents, count, load, read_now};
+use super::read::{Contents, count, load, read_current};
 use super::session::Session;
 use super::writer::{Writer, batches};
 use super::{EtcdStore, editions};
@@ -28,39 +28,37 @@ pub struct SaveReport {
     pub revision: i64,
 }
 
-/// Is given the cluster that readers have, and says why a new configuration must not replace it, if it must not. What
-/// cannot be read as a cluster may always be replaced.
+/// A check that receives the current cluster, and returns a reason if the new configuration must not replace it. An
+/// unreadable configuration can always be replaced.
 pub type Objection<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
 
-/// Whether a configuration may replace the one before, and what is noted of it. Without terms, it always may, and
-/// nothing is.
+/// The preconditions and metadata of a save. By default, the save is unconditional and records no edition.
 #[derive(Clone, Copy, Default)]
 pub struct SaveTerms<'a> {
-    /// The check that may speak against it.
+    /// A check that can reject the save.
     pub objection: Option<&'a Objection<'a>>,
-    /// How many percent the new configuration may remove from that of a running maestro, if the operator said so.
-    /// `last_updated` is then written also if nothing differs, so that every maestro hears of it.
+    /// The percentage of a running maestro's configuration that the new one may remove, if the operator specified it.
+    /// If set, `last_updated` is written even when nothing differs, so that every instance is notified.
     pub max_removed: Option<u8>,
-    /// The contents of the edition that the save makes. It is there as soon as readers see the configuration, and not
-    /// before.
+    /// The edition to record. It is committed atomically with the configuration.
     pub draft: Option<&'a Draft<'a>>,
 }
 
 impl EtcdStore {
-    /// Makes `tree` the configuration of the cluster `prefix` if the `terms` allow it, writing only what differs. If
-    /// nothing differs, `last_updated` is not touched either, since there is nothing to tell a running maestro.
+    /// Saves `tree` as the configuration of the cluster `prefix` if `terms` allow it, writing only the keys that
+    /// differ. If nothing differs, `last_updated` is not written either, so running instances are not notified.
     ///
-    /// A save that dies half way leaves readers with the configuration from before; saving again completes it.
-    /// While another save of the same cluster is running, this one waits a little for its end.
+    /// After an aborted save, readers still see the previous configuration, and saving again completes the save. If
+    /// another save of the same cluster is running, this one waits for it for a limited time.
     ///
-    /// It gives up as soon as `stop` is ready, and releases the lock. Readers then have the configuration from before,
-    /// and the next save need not wait.
+    /// When `stop` resolves, the save is aborted and the lock is released. Readers keep the previous configuration, and
+    /// the next save does not have to wait.
     ///
     /// # Errors
     ///
     /// [`StoreError::Objected`] if the terms forbid it; [`StoreError::Interrupted`] if it was stopped;
     /// [`StoreError::AnotherSave`], [`StoreError::LockLost`] and [`StoreError::Overtaken`] if programs save at the same
-    /// time; [`StoreError::InvalidPrefix`] and [`StoreError::InvalidKey`]; and those of a connection.
+    /// time; [`StoreError::InvalidPrefix`] and [`StoreError::InvalidKey`]; and connection errors.
     pub async fn save_on_terms(
         &self,
         prefix: &str,
@@ -69,21 +67,22 @@ impl EtcdStore {
         mut on_progress: impl FnMut(Progress) + Send,
         stop: impl Future<Output = ()>,
     ) -> Result<SaveReport, StoreError> {
-        let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
+        let session = &self.session();
+        let keys = &ClusterKeys::new(prefix)?;
         tree.keys().try_for_each(|key| keys.check(key))?;
         let mut lock = None;
-        let written = tokio::select! {
+        let staged = tokio::select! {
             biased;
             () = stop => Err(StoreError::Interrupted { prefix: keys.prefix() }),
-            written = async {
+            staged = async {
                 let lock = lock.insert(SaveLock::acquire(session, keys, &mut on_progress).await?);
                 write_difference(session, keys, lock, tree, terms, on_progress).await
-            } => written,
+            } => staged,
         };
-        let Some(mut lock) = lock else { return written.map(|written| written.report) };
-        // From here on, the save cannot be stopped: an operator who stops a save is told that readers do not see it.
-        let outcome = match written {
-            Ok(Written { mut report, replaces: Some(replaces), mut to_complete }) => {
+        let Some(mut lock) = lock else { return staged.map(|staged| staged.report) };
+        // From here on, `stop` is ignored, because an interrupted save promises that readers do not see it.
+        let outcome = match staged {
+            Ok(StagedSave { mut report, replaces: Some(replaces), mut to_complete }) => {
                 let mut writer = Writer { session, keys, lock: &mut lock, replaces };
                 let max_removed = terms.max_removed.map(|percent| percent.to_string());
                 to_complete.extend(max_removed.map(|percent| TxnOp::put(keys.max_removed(), percent, None)));
@@ -92,20 +91,20 @@ impl EtcdStore {
                     report
                 })
             }
-            written => written.map(|written| written.report),
+            staged => staged.map(|staged| staged.report),
         };
         lock.release(session).await;
         outcome
     }
 }
 
-/// The keys that were written, before readers see them.
-struct Written {
+/// A save whose keys are written but not yet visible to readers.
+struct StagedSave {
     report: SaveReport,
-    /// The revision of the `last_updated` that has to be replaced (0: there is none); `None` if readers already see
-    /// what they should.
+    /// The revision of the `last_updated` key to replace, or 0 if the key is missing. `None` if readers already see the
+    /// new configuration.
     replaces: Option<i64>,
-    /// The operations that make readers see it.
+    /// The operations to include in the transaction that completes the save.
     to_complete: Vec<TxnOp>,
 }
 
@@ -116,38 +115,38 @@ async fn write_difference(
     tree: &Tree,
     terms: SaveTerms<'_>,
     mut on_progress: impl FnMut(Progress) + Send,
-) -> Result<Written, StoreError> {
-    let present = read_now(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;
-    let seen_at = seen_at(session, keys, &present).await?;
-    // An earlier save may have died half way.
-    let former = match seen_at {
-        Some(_) => Cow::Borrowed(&present.tree),
-        None => Cow::Owned(what_readers_have(session, keys).await?),
+) -> Result<StagedSave, StoreError> {
+    let current = read_current(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;
+    let visible_revision = visible_revision(session, keys, &current).await?;
+    // An earlier save may have been aborted.
+    let previous = match visible_revision {
+        Some(_) => Cow::Borrowed(&current.tree),
+        None => Cow::Owned(load_visible(session, keys).await?),
     };
     let is_cluster_needed = terms.objection.is_some() || terms.draft.is_some();
-    let before = if is_cluster_needed { layout::read(&former).ok() } else { None };
+    let before = if is_cluster_needed { layout::read(&previous).ok() } else { None };
     if let Some(reason) = terms.objection.zip(before.as_ref()).and_then(|(objection, before)| objection(before)) {
         return Err(StoreError::Objected { prefix: keys.prefix(), reason });
     }
-    let difference = Difference::between(&present.tree, tree);
+    let difference = Difference::between(&current.tree, tree);
     let mut report = SaveReport {
         added: difference.added.len(),
         changed: difference.changed.len(),
         removed: difference.removed.len(),
-        unchanged: present.tree.len() - difference.changed.len() - difference.removed.len(),
+        unchanged: current.tree.len() - difference.changed.len() - difference.removed.len(),
         revision: 0,
     };
     if difference.is_empty()
         && terms.max_removed.is_none()
-        && let Some(revision) = seen_at
+        && let Some(revision) = visible_revision
     {
         report.revision = revision;
-        return Ok(Written { report, replaces: None, to_complete: Vec::new() });
+        return Ok(StagedSave { report, replaces: None, to_complete: Vec::new() });
     }
 
-    // Comparing millions of keys takes some seconds.
-    lock.keep(session).await?;
-    let replaces = present.last_updated.unwrap_or(0);
+    // Comparing millions of keys takes several seconds, so the lease may be due for renewal.
+    lock.renew_if_due(session).await?;
+    let replaces = current.last_updated.unwrap_or(0);
     let mut writer = Writer { session, keys, lock, replaces };
     writer.begin().await?;
     let total = difference.len();
@@ -162,16 +161,17 @@ async fn write_difference(
     }
     let to_complete = match terms.draft {
         Some(draft) => {
-            let change = if seen_at.is_some() { difference } else { Difference::between(&former, tree) };
+            let change = if visible_revision.is_some() { difference } else { Difference::between(&previous, tree) };
             editions::prepare(&mut writer, draft, before.as_ref(), &change).await?
         }
         None => Vec::new(),
     };
-    Ok(Written { report, replaces: Some(replaces), to_complete })
+    Ok(StagedSave { report, replaces: Some(replaces), to_complete })
 }
 
-/// The configuration that readers have now, where it is not the present content. It is empty if they have none.
-async fn what_readers_have(session: &Session, keys: &ClusterKeys) -> Result<Tree, StoreError> {
+/// Loads the configuration that readers see, which differs from the current keys after an aborted save. Returns an
+/// empty tree if readers see none.
+async fn load_visible(session: &Session, keys: &ClusterKeys) -> Result<Tree, StoreError> {
     match load(session, keys).await {
         Ok(seen) => Ok(seen.map(|seen| Arc::unwrap_or_clone(seen.tree)).unwrap_or_default()),
         Err(StoreError::HalfSaved { .. }) => Ok(Tree::new()),
@@ -179,11 +179,18 @@ async fn what_readers_have(session: &Session, keys: &ClusterKeys) -> Result<Tree
     }
 }
 
-/// The revision of `last_updated`, if a reader finds the present content there.
-async fn seen_at(session: &Session, keys: &ClusterKeys, present: &Contents) -> Result<Option<i64>, StoreError> {
-    let Some(saved) = present.last_updated.filter(|_| present.is_as_saved()) else { return Ok(None) };
+/// Returns the revision of `last_updated` if the contents at that revision equal `current`.
+async fn visible_revision(
+    session: &Session,
+    keys: &ClusterKeys,
+    current: &Contents,
+) -> Result<Option<i64>, StoreError> {
+    let saved = match current.last_updated {
+        Some(saved) if current.is_as_saved() => saved,
+        _ => return Ok(None),
+    };
     // Nothing was written since, so if the number of keys is the same, the keys are the same.
     let then = count(session, keys, saved).await?;
-    let now = count(session, keys, present.revision).await?;
+    let now = count(session, keys, current.revision).await?;
     Ok((then.is_none() || then == now).then_some(saved))
 }

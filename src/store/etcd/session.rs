@@ -1,7 +1,8 @@
-//! Asks etcd: first the preferred member, and the next one as soon as that is late or has failed. The first answer counts.
-//! So a member that hangs costs little time, and an etcd that is slow as a whole is still heard.
+//! Sends hedged requests to etcd: first to the preferred member, and to the next member as soon as the previous one is
+//! slow or fails. The first response wins. A hanging member thus costs little time, and a uniformly slow etcd still
+//! works.
 //!
-//! The client library can spread its requests over all members, but then every request that meets a dead one fails.
+//! The load balancing of the client library is not used, because it fails every request that reaches a dead member.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,60 +16,59 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, Request};
 use super::errors::Cause;
-use super::members::{CONNECT_DEADLINE, Etcd, Fault, Members};
+use super::members::{CONNECT_TIMEOUT, Etcd, Fault, Members};
 use crate::store::StoreError;
 
-/// The pause after no member has answered.
-const PAUSE: Duration = Duration::from_millis(200);
-/// No answer that occurs here is larger: even a page of the longest values that etcd takes is far smaller.
-pub(super) const ANSWER_SIZE_LIMIT_BYTES: usize = 1 << 30;
+/// The delay before a retry after all members have failed.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// The maximum response size. Even a page of the longest values that etcd accepts is far smaller.
+pub(super) const MAX_RESPONSE_BYTES: usize = 1 << 30;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Patience {
-    /// For a member to accept a connection and to report its state.
+pub(super) struct Timeouts {
+    /// The time for a member to accept a connection and to report its status.
     pub(super) connect: Duration,
-    /// For a member to answer one request.
+    /// The time for a member to respond to one request.
     pub(super) request: Duration,
-    /// Until the next member is asked as well.
-    pub(super) late: Duration,
-    /// For any member, once one has answered.
+    /// The delay before the request is also sent to the next member.
+    pub(super) hedge_delay: Duration,
+    /// How long a request is retried while all members fail, provided that etcd has responded before.
     pub(super) recovery: Duration,
 }
 
-impl Patience {
-    pub(super) const USUAL: Patience = Patience {
-        connect: CONNECT_DEADLINE,
-        // etcd itself gives up a write after five seconds and two election timeouts: seven seconds by default.
+impl Timeouts {
+    pub(super) const DEFAULT: Timeouts = Timeouts {
+        connect: CONNECT_TIMEOUT,
+        // etcd itself times out a write after five seconds plus two election timeouts: seven seconds by default.
         request: Duration::from_secs(8),
-        // A page of the largest cluster is read sooner.
-        late: Duration::from_secs(4),
+        // Reading a page of the largest cluster takes less time than this.
+        hedge_delay: Duration::from_secs(4),
         // Enough for etcd to elect a leader.
         recovery: Duration::from_secs(10),
     };
 
     /// For a command of `maestro_ctrl`. When hundreds of commands read a large cluster together, etcd is slow, and
     /// repeating a request would add to its load. Pings still detect a member that hangs.
-    pub(super) const OF_COMMANDS: Patience =
-        Patience { connect: Duration::from_secs(5), request: Duration::from_mins(1), ..Patience::USUAL };
+    pub(super) const FOR_COMMANDS: Timeouts =
+        Timeouts { connect: Duration::from_secs(5), request: Duration::from_mins(1), ..Timeouts::DEFAULT };
 
-    /// For an instance among others, which has to be heard through a slow etcd as long as its lease holds.
-    pub(super) const OF_INSTANCES: Patience =
-        Patience { connect: Patience::USUAL.request, late: Duration::from_secs(1), ..Patience::USUAL };
+    /// For the membership tasks, which must keep working with a slow etcd as long as the lease is valid.
+    pub(super) const FOR_MEMBERSHIP: Timeouts =
+        Timeouts { connect: Timeouts::DEFAULT.request, hedge_delay: Duration::from_secs(1), ..Timeouts::DEFAULT };
 }
 
-/// A conversation with etcd, over connections of its own. Several requests may be on their way at the same time.
-/// Clones share the connections.
+/// A set of connections to the etcd members. Requests may run concurrently. Clones share the connections.
 #[derive(Clone)]
 pub(super) struct Session {
     etcd: Arc<Etcd>,
-    patience: Patience,
+    timeouts: Timeouts,
     links: Arc<Mutex<Option<Arc<Links>>>>,
-    /// Whether any member has answered yet, even if only that it cannot at the moment. An etcd that never has is down
-    /// or does not exist, which is reported at once. An etcd that has answered gets time to recover.
-    has_answered: Arc<AtomicBool>,
+    /// Whether any member has responded yet, even with an error. An etcd that has never responded is down or does not
+    /// exist, which is reported immediately. Otherwise etcd gets time to recover.
+    has_responded: Arc<AtomicBool>,
 }
 
-/// The members, and the connection to each as far as there is one.
+/// The members, and the connection to each member if one is open.
 type Links = (Arc<Members>, Vec<Mutex<Option<Arc<Connection>>>>);
 
 impl fmt::Debug for Session {
@@ -78,11 +78,11 @@ impl fmt::Debug for Session {
 }
 
 impl Session {
-    pub(super) fn new(etcd: &Arc<Etcd>, patience: Patience) -> Session {
-        Session { etcd: Arc::clone(etcd), patience, links: Arc::default(), has_answered: Arc::default() }
+    pub(super) fn new(etcd: &Arc<Etcd>, timeouts: Timeouts) -> Session {
+        Session { etcd: Arc::clone(etcd), timeouts, links: Arc::default(), has_responded: Arc::default() }
     }
 
-    /// Sends a request, and returns the first answer.
+    /// Sends a request, and returns the first response.
     ///
     /// # Errors
     ///
@@ -91,24 +91,27 @@ impl Session {
         Ok(self.call_any(request).await?.0)
     }
 
-    /// Makes a transaction, as [`Session::call`] does.
+    /// Executes a transaction through [`Session::call`].
     pub(super) async fn transact(&self, transaction: &Txn) -> Result<TxnResponse, StoreError> {
         self.call(|mut client: Client| async move { client.txn(transaction.clone()).await }).await
     }
 
-    /// The same as [`Session::call`], and says which of which members has answered.
+    /// Like [`Session::call`], but also returns the member list and the index of the member that responded.
     pub(super) async fn call_any<T>(&self, request: impl Request<T>) -> Result<(T, Arc<Members>, usize), StoreError> {
-        let give_up = Instant::now() + self.patience.recovery;
+        let deadline = Instant::now() + self.timeouts.recovery;
         loop {
             let links = &*self.links().await;
-            let (members, request) = (&links.0, &request);
+            let members = &links.0;
+            let request = &request;
             let first = *members.preferred.borrow();
             let mut rest = (first..members.endpoints.len()).chain(0..first);
-            let (mut asked, mut silent) = (FuturesUnordered::new(), Vec::new());
+            let mut in_flight = FuturesUnordered::new();
+            let mut failures = Vec::new();
             loop {
-                asked.extend(rest.next().map(|member| async move { (member, self.ask(links, member, request).await) }));
-                let Ok(answer) = timeout(self.patience.late, asked.next()).await else { continue };
-                match answer {
+                in_flight
+                    .extend(rest.next().map(|member| async move { (member, self.send(links, member, request).await) }));
+                let Ok(response) = timeout(self.timeouts.hedge_delay, in_flight.next()).await else { continue };
+                match response {
                     None => break,
                     Some((member, Ok(value))) => {
                         if member != first {
@@ -116,7 +119,9 @@ impl Session {
                         }
                         return Ok((value, Arc::clone(members), member));
                     }
-                    Some((member, Err(Fault::Silent(cause) | Fault::Busy(cause)))) => silent.push((member, cause)),
+                    Some((member, Err(Fault::Unresponsive(cause) | Fault::Busy(cause)))) => {
+                        failures.push((member, cause))
+                    }
                     Some((_, Err(Fault::Refused(error)))) => {
                         if let StoreError::NoSpace { .. } = error {
                             self.etcd.out_of_space.notify_one();
@@ -125,46 +130,47 @@ impl Session {
                     }
                 }
             }
-            if !self.has_answered.load(Ordering::Relaxed) || Instant::now() >= give_up {
-                return Err(members.unreachable(silent));
+            if !self.has_responded.load(Ordering::Relaxed) || Instant::now() >= deadline {
+                return Err(members.unreachable(failures));
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 
-    /// All members, for a message.
+    /// Returns the comma-separated endpoints of all members, for messages.
     pub(super) fn endpoints(&self) -> String {
         self.etcd.members().endpoints.join(", ")
     }
 
-    /// The connections to the members that are configured now.
+    /// Returns the connections to the currently configured members.
     async fn links(&self) -> Arc<Links> {
-        let (members, mut links) = (self.etcd.members(), self.links.lock().await);
+        let members = self.etcd.members();
+        let mut links = self.links.lock().await;
         links.take_if(|links| !Arc::ptr_eq(&links.0, &members));
         let none = members.endpoints.iter().map(|_| Mutex::default()).collect();
         Arc::clone(links.get_or_insert(Arc::new((members, none))))
     }
 
-    /// Sends a request to one member, and to no other.
-    async fn ask<T>(&self, (members, links): &Links, member: usize, request: &impl Request<T>) -> Result<T, Fault> {
-        let answer = async {
+    /// Sends a request to one member only, connecting first if necessary.
+    async fn send<T>(&self, (members, links): &Links, member: usize, request: &impl Request<T>) -> Result<T, Fault> {
+        let response = async {
             let mut link = links[member].lock().await;
             let connection = match link.clone() {
                 Some(connection) => connection,
-                None => Arc::new(within(self.patience.connect, members, member, members.connect(member)).await?),
+                None => Arc::new(within(self.timeouts.connect, members, member, members.connect(member)).await?),
             };
             *link = Some(Arc::clone(&connection));
             drop(link);
-            let answer = within(self.patience.request, members, member, connection.ask(request)).await;
-            if let Err(Fault::Silent(_)) = answer {
-                // Another request may have connected anew already.
+            let response = within(self.timeouts.request, members, member, connection.send(request)).await;
+            if let Err(Fault::Unresponsive(_)) = response {
+                // Another request may have reconnected already.
                 links[member].lock().await.take_if(|link| Arc::ptr_eq(link, &connection));
             }
-            answer
+            response
         };
-        let answer = answer.await;
-        self.has_answered.fetch_or(!matches!(answer, Err(Fault::Silent(_))), Ordering::Relaxed);
-        answer
+        let response = response.await;
+        self.has_responded.fetch_or(!matches!(response, Err(Fault::Unresponsive(_))), Ordering::Relaxed);
+        response
     }
 }
 
@@ -172,10 +178,10 @@ async fn within<T>(
     deadline: Duration,
     members: &Members,
     member: usize,
-    answer: impl Future<Output = Result<T, Error>>,
+    response: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Fault> {
-    match timeout(deadline, answer).await {
-        Ok(answer) => answer.map_err(|error| members.fault(member, error)),
-        Err(_) => Err(Fault::Silent(Cause::Timeout(deadline))),
+    match timeout(deadline, response).await {
+        Ok(response) => response.map_err(|error| members.fault(member, error)),
+        Err(_) => Err(Fault::Unresponsive(Cause::Timeout(deadline))),
     }
 }

@@ -1,4 +1,5 @@
-//! Keeps maestro's own state of a cluster: small texts by kind and name, apart from the configuration.
+//! Stores maestro's own state of a cluster in etcd: small text values by kind and name, separate from the
+//! configuration.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +8,10 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::EtcdStore;
-use super::changes::Changes;
+use super::changes::KeyWatch;
 use super::pages::read_all;
 use super::session::Session;
-use super::watch::pause;
+use super::watch::retry_delay;
 use super::writer::batches;
 use crate::store::StoreError;
 use crate::store::etcd_keys::{ClusterKeys, StateKey, StateKind};
@@ -25,10 +26,10 @@ pub struct State {
     pub revision: i64,
 }
 
-/// A condition for a write, without which nothing is written: the key exists, and is still the one that was created at that revision.
+/// A precondition for a write: `key` must exist and must have been created at `create_revision`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FencingToken {
-    /// The key, as etcd has it.
+    /// The absolute etcd key.
     pub key: String,
     pub create_revision: i64,
 }
@@ -40,7 +41,7 @@ pub struct StateStore {
 }
 
 impl EtcdStore {
-    /// maestro's own state of the cluster `prefix`, apart from its configuration.
+    /// Returns the store for maestro's own state of the cluster `prefix`.
     ///
     /// # Errors
     ///
@@ -49,8 +50,8 @@ impl EtcdStore {
         Ok(StateStore { session: self.session(), keys: ClusterKeys::new(prefix)? })
     }
 
-    /// Follows a kind of maestro's own state of the cluster `prefix`, until the receiver is dropped: all of it now, and
-    /// again whenever any of it has changed. While etcd is away, nothing is sent.
+    /// Watches one kind of state of the cluster `prefix` until the receiver is dropped. Sends all entries immediately,
+    /// and again after each change. Sends nothing while etcd is unreachable.
     ///
     /// Needs a running tokio runtime.
     ///
@@ -65,11 +66,11 @@ impl EtcdStore {
 }
 
 impl StateStore {
-    /// All state of a kind, as it was at one moment. Keys that maestro would not have written are skipped.
+    /// Reads all entries of a kind at one revision. Keys that maestro would not have written are skipped.
     ///
     /// # Errors
     ///
-    /// Those of a connection.
+    /// Connection errors.
     pub async fn read(&mut self, kind: StateKind) -> Result<State, StoreError> {
         let (found, revision) = read_all(&self.session, &self.keys.state_root(kind)).await?;
         let mut state = State { revision, ..State::default() };
@@ -93,7 +94,7 @@ impl StateStore {
             if let Err(error) = changed {
                 tracing::debug!(cluster = self.keys.prefix(), %error, failures, "cannot watch {} keys", kind.word());
                 failures += 1;
-                sleep(pause(failures)).await;
+                sleep(retry_delay(failures)).await;
             } else {
                 failures = 0;
             }
@@ -104,29 +105,29 @@ impl StateStore {
     async fn send_and_wait(&mut self, kind: StateKind, states: &mpsc::Sender<State>) -> Result<(), StoreError> {
         let state = self.read(kind).await?;
         let next = state.revision + 1;
-        // Without a receiver, the caller ends.
+        // If the receiver was dropped, the caller returns.
         let _ = states.send(state).await;
-        let mut changes = Changes::of(&self.session, &self.keys.state_root(kind), next).await?;
+        let mut changes = KeyWatch::of(&self.session, &self.keys.state_root(kind), next).await?;
         while changes.next().await?.events().is_empty() {}
         Ok(())
     }
 
-    /// Writes changes, in transactions as large as etcd takes. So others may see a part of a large change. If the token
-    /// fails in the middle, the part before stays written. A text has to stay below a mebibyte.
+    /// Writes changes in transactions as large as etcd accepts, so a large change is not atomic. If the token becomes
+    /// invalid midway, the earlier transactions stay applied. Each value must be smaller than 1 MiB.
     ///
-    /// A transaction may reach etcd twice, if the answer to the first was lost.
+    /// A transaction may reach etcd twice if the first response was lost.
     ///
     /// # Errors
     ///
-    /// [`StoreError::Superseded`] if the fencing token does not hold, and those of a connection.
+    /// [`StoreError::Superseded`] if the fencing token is invalid, and connection errors.
     pub async fn write(&mut self, changes: &StateChanges, token: Option<&FencingToken>) -> Result<(), StoreError> {
         let changes = changes.iter().map(|(key, text)| (self.keys.state_entry(key), text.as_deref()));
         let holds =
             |token: &FencingToken| Compare::create_revision(&*token.key, CompareOp::Equal, token.create_revision);
         for batch in batches(changes.collect::<Vec<_>>(), None) {
             let transaction = Txn::new().when(token.map(holds).into_iter().collect::<Vec<_>>()).and_then(batch);
-            let answer = self.session.transact(&transaction).await?;
-            if !answer.succeeded() {
+            let response = self.session.transact(&transaction).await?;
+            if !response.succeeded() {
                 return Err(StoreError::Superseded { prefix: self.keys.prefix() });
             }
         }
@@ -139,7 +140,7 @@ impl StateStore {
     ///
     /// # Errors
     ///
-    /// Those of a connection.
+    /// Connection errors.
     pub async fn write_if_unchanged(
         &mut self,
         changes: &StateChanges,
@@ -154,13 +155,13 @@ impl StateStore {
                 Some(kind) => vec![unchanged(&self.keys.state_root(kind)).with_prefix()],
                 None => keys.by_ref().take(batch.len()).map(unchanged).collect(),
             };
-            let answer = self.session.transact(&Txn::new().when(conditions).and_then(batch)).await?;
-            if !answer.succeeded() {
+            let response = self.session.transact(&Txn::new().when(conditions).and_then(batch)).await?;
+            if !response.succeeded() {
                 return Ok(false);
             }
             if whole_kind.is_some() {
-                // The next transaction must not take this one for the write of another client.
-                revision = answer.header().map_or(revision, etcd_client::ResponseHeader::revision);
+                // The next transaction must not mistake this one for a write by another client.
+                revision = response.header().map_or(revision, etcd_client::ResponseHeader::revision);
             }
         }
         Ok(true)

@@ -1,8 +1,7 @@
-//! Follows a configuration through changes and outages.
+//! Watches a configuration in etcd, and resumes after outages.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-
 use std::time::Duration;
 
 use etcd_client::{EventType, WatchResponse};
@@ -10,9 +9,9 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::EtcdStore;
-use super::changes::Changes;
-use super::mirror::{KeyEvent, Lost, Mirror, News, NotText};
-use super::read::{LastUpdated, last_updated, load, read_now};
+use super::changes::KeyWatch;
+use super::mirror::{ConfigUpdate, KeyEvent, Lost, Mirror, NotText};
+use super::read::{LastUpdated, last_updated, load, read_current};
 use super::session::Session;
 use crate::notation::ExponentialBackoff;
 use crate::store::etcd_keys::ClusterKeys;
@@ -21,13 +20,13 @@ use crate::store::{Snapshot, StoreError};
 const RETRY_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_millis(200), max: Duration::from_secs(5) };
 
-/// A shorter outage is not told: etcd elects a leader, or its only member is restarted.
+/// Shorter outages are not reported. They occur when etcd elects a leader or its only member restarts.
 const SHORT_OUTAGE: Duration = Duration::from_secs(3);
 
-/// How long a configuration may be incomplete before that is told: somebody may be saving it.
-const SAVING: Duration = Duration::from_secs(5);
+/// How long a configuration may be incomplete before that is reported. A save may be in progress.
+const INCOMPLETE_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// The most events that wait for a slow receiver. Further changes wait in the connection to etcd.
+/// The maximum number of events queued for a slow receiver. Further changes wait in the connection to etcd.
 const QUEUE_LENGTH: usize = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,23 +34,23 @@ pub enum WatchEvent {
     /// The configuration has changed. Several saves in short succession may be one change.
     Changed {
         snapshot: Snapshot,
-        /// The sections (first steps of keys) that may differ from the configuration that the receiver had before;
-        /// `None` if any may.
+        /// The sections (first key segments) that may differ from the receiver's previous configuration, or `None` if
+        /// any section may differ.
         sections: Option<BTreeSet<String>>,
     },
-    /// The configuration cannot be read, for this reason. This is reported once; the watch goes on trying.
+    /// The configuration cannot be read, for this reason. Reported once per outage, while the watch keeps retrying.
     Unavailable(String),
-    /// The configuration can be read again. What has changed meanwhile follows.
+    /// The configuration can be read again. `Changed` follows if it changed during the outage.
     Available,
-    /// etcd answers, and holds the configuration no more, or only a part of it. `Changed` follows when it is saved again.
+    /// etcd responds, but has lost all or part of the configuration. `Changed` follows when it is saved again.
     Lost(Lost),
 }
 
 impl EtcdStore {
-    /// Follows the configuration of the cluster `prefix` until the receiver is dropped; an outage of etcd is an event,
-    /// not an end. `seen` is the snapshot that the caller already has; without it, the first event is the present
-    /// configuration. Each changed key is taken in as soon as etcd reports it. So a configuration is ready as soon as
-    /// its save is complete, however large it is.
+    /// Watches the configuration of the cluster `prefix` until the receiver is dropped. An etcd outage is reported as
+    /// an event and does not end the watch. `seen` is the snapshot that the caller already has. Without it, the first
+    /// event is the current configuration. Key changes are applied incrementally, so even a large configuration is
+    /// ready as soon as its save completes.
     ///
     /// Needs a running tokio runtime.
     ///
@@ -60,15 +59,16 @@ impl EtcdStore {
     /// [`StoreError::InvalidPrefix`]
     pub fn watch(&self, prefix: &str, seen: Option<Snapshot>) -> Result<mpsc::Receiver<WatchEvent>, StoreError> {
         let (events, receiver) = mpsc::channel(QUEUE_LENGTH);
-        let (keys, store) = (ClusterKeys::new(prefix)?, self.clone());
+        let keys = ClusterKeys::new(prefix)?;
+        let store = self.clone();
         let mirror = seen.as_ref().map(Mirror::of_snapshot);
         let seen = seen.map(|snapshot| snapshot.revision);
         let watch = Watch { store: self.clone(), keys, seen, mirror, is_available: true, events };
         tokio::spawn(async move {
             tokio::select! {
                 () = watch.run() => {}
-                // A watch lasts for months over one connection, and certificates end meanwhile.
-                () = store.etcd.look_after_certificates() => {}
+                // A watch can use one connection for months, during which certificates may expire.
+                () = store.etcd.monitor_certificates() => {}
             }
         });
         Ok(receiver)
@@ -82,12 +82,12 @@ struct Watch {
     seen: Option<i64>,
     /// A copy of what etcd holds. Without it, the whole configuration is read for each change.
     mirror: Option<Mirror>,
-    /// The last thing that the receiver was told about etcd: whether it is available.
+    /// The availability of etcd that was last reported to the receiver.
     is_available: bool,
     events: mpsc::Sender<WatchEvent>,
 }
 
-/// Why changes are followed no further.
+/// The reason why a watch stopped.
 pub(super) enum Stop {
     ReceiverGone,
     Failed(StoreError),
@@ -112,7 +112,7 @@ impl Watch {
             };
             let Stop::Failed(error) = stop else { return };
             if was_following {
-                // A broken connection is not an outage yet: the next member, or the same one, may answer at once.
+                // A broken connection is not an outage yet, because the next attempt may succeed immediately.
                 failures = 0;
                 followed_at = Instant::now();
             } else if self.is_available && followed_at.elapsed() > SHORT_OUTAGE {
@@ -125,69 +125,69 @@ impl Watch {
             failures += 1;
             tokio::select! {
                 () = receiver.closed() => return,
-                () = sleep(pause(failures)) => {}
+                () = sleep(retry_delay(failures)) => {}
             }
         }
     }
 
-    /// Delivers the configuration if the receiver has another one, then every change, until something fails. Sets
-    /// `was_following` as soon as no change can be missed any more.
+    /// Delivers the current configuration if the receiver does not have it, then every change, until an error occurs.
+    /// Sets `was_following` once the watch is established.
     async fn follow(&mut self, was_following: &mut bool) -> Result<Infallible, Stop> {
         let session = self.store.session();
-        let (news, begin) = self.catch_up(&session).await?;
-        let mut changes = Changes::of(&session, self.keys.root(), begin).await?;
+        let (update, begin) = self.catch_up(&session).await?;
+        let mut changes = KeyWatch::of(&session, self.keys.root(), begin).await?;
         *was_following = true;
         if !self.is_available {
             self.is_available = true;
-            self.tell(WatchEvent::Available).await?;
+            self.send(WatchEvent::Available).await?;
         }
-        self.deliver(news).await?;
-        let mut told = None;
+        self.deliver(update).await?;
+        let mut reported = None;
         loop {
             if let Some(mirror) = &mut self.mirror {
-                mirror.fold();
+                mirror.pack();
             }
-            let lost = self.mirror.as_ref().and_then(Mirror::lost).filter(|_| self.seen.is_some());
+            let lost = if self.seen.is_some() { self.mirror.as_ref().and_then(Mirror::lost) } else { None };
             let change = tokio::select! {
                 change = changes.next() => change,
-                () = sleep(SAVING), if lost != told => {
-                    told = lost;
+                () = sleep(INCOMPLETE_GRACE_PERIOD), if lost != reported => {
+                    reported = lost;
                     if let Some(lost) = lost {
-                        self.tell(WatchEvent::Lost(lost)).await?;
+                        self.send(WatchEvent::Lost(lost)).await?;
                     }
                     continue;
                 }
             };
-            // etcd may no longer know what has happened since, but it knows the present content.
+            // After a cancellation, the missed events may be compacted, so the mirror must be rebuilt from a full read.
             self.mirror.take_if(|_| changes.is_cancelled);
             let change = change?;
-            let news = match self
+            let update = match self
                 .mirror
                 .as_mut()
                 .map(|mirror| mirror.apply(&self.keys, change.events().iter().filter_map(KeyEvent::of)))
             {
-                Some(Ok(news)) => news,
+                Some(Ok(update)) => update,
                 Some(Err(NotText)) | None => {
                     self.mirror = None;
-                    self.read_what_is_saved(&session, &change).await?
+                    self.load_if_saved(&session, &change).await?
                 }
             };
-            self.deliver(news).await?;
+            self.deliver(update).await?;
         }
     }
 
-    /// Returns the configuration if the receiver has another one, and the revision from which changes have to be
-    /// followed.
-    async fn catch_up(&mut self, session: &Session) -> Result<(Option<News>, i64), StoreError> {
+    /// Returns the current configuration if the receiver does not have it, and the revision at which to start the
+    /// watch.
+    async fn catch_up(&mut self, session: &Session) -> Result<(Option<ConfigUpdate>, i64), StoreError> {
         let LastUpdated { saved, now } = last_updated(session, &self.keys).await?;
-        // Any other revision counts, not only a newer one: an etcd restored from a backup has gone back in time.
+        // An older revision also counts as a change, because etcd may have been restored from a backup.
         if saved.is_some()
             && saved != self.seen
             && let Some(snapshot) = load(session, &self.keys).await?
         {
             self.mirror = Some(Mirror::of_snapshot(&snapshot));
             let begin = snapshot.revision + 1;
-            return Ok((Some(News { snapshot, sections: None }), begin));
+            return Ok((Some(ConfigUpdate { snapshot, sections: None }), begin));
         }
         // The mirror is kept only if it ends with the last save: in the middle of a save, a restored etcd may hold
         // other keys.
@@ -196,22 +196,22 @@ impl Watch {
             self.mirror = Some(mirror);
             return Ok((None, begin));
         }
-        self.mirror = match read_now(session, &self.keys, None, |_| {}).await {
+        self.mirror = match read_current(session, &self.keys, None, |_| {}).await {
             Ok(contents) if contents.last_updated == saved => Some(Mirror::of_contents(contents)),
-            // Either a save has been completed meanwhile, and is yet to be delivered. Or something is not text: this is
-            // an error once it is saved, but somebody may be about to correct it.
+            // Either a save has completed meanwhile and has yet to be delivered, or a key is not valid UTF-8. The
+            // latter is an error only once it is saved, because it may be corrected before then.
             Ok(_) | Err(StoreError::NotText { .. }) => None,
             Err(error) => return Err(error),
         };
         Ok((None, self.mirror.as_ref().map_or(now, Mirror::revision) + 1))
     }
 
-    /// Without a mirror: reads the configuration if the change completes a save.
-    async fn read_what_is_saved(
+    /// Loads the configuration if `change` completes a save. Used when there is no mirror.
+    async fn load_if_saved(
         &mut self,
         session: &Session,
         change: &WatchResponse,
-    ) -> Result<Option<News>, StoreError> {
+    ) -> Result<Option<ConfigUpdate>, StoreError> {
         let last_updated = self.keys.last_updated();
         let saves = |event: &etcd_client::Event| {
             let is_put = event.event_type() == EventType::Put;
@@ -222,23 +222,22 @@ impl Watch {
         }
         let snapshot = load(session, &self.keys).await?;
         self.mirror = snapshot.as_ref().map(Mirror::of_snapshot);
-        Ok(snapshot.map(|snapshot| News { snapshot, sections: None }))
+        Ok(snapshot.map(|snapshot| ConfigUpdate { snapshot, sections: None }))
     }
 
-    async fn deliver(&mut self, news: Option<News>) -> Result<(), Stop> {
-        let Some(News { snapshot, sections }) = news else { return Ok(()) };
+    async fn deliver(&mut self, update: Option<ConfigUpdate>) -> Result<(), Stop> {
+        let Some(ConfigUpdate { snapshot, sections }) = update else { return Ok(()) };
         self.seen = Some(snapshot.revision);
-        self.tell(WatchEvent::Changed { snapshot, sections }).await
+        self.send(WatchEvent::Changed { snapshot, sections }).await
     }
 
-    async fn tell(&self, event: WatchEvent) -> Result<(), Stop> {
+    async fn send(&self, event: WatchEvent) -> Result<(), Stop> {
         self.events.send(event).await.map_err(|_| Stop::ReceiverGone)
     }
 }
 
-/// The pause after so many failures in a row. It varies at random, so that many instances do not come back at the same
-/// moment.
-pub(super) fn pause(failures: u32) -> Duration {
+/// Returns the backoff after a number of consecutive failures. Jitter keeps instances from retrying simultaneously.
+pub(super) fn retry_delay(failures: u32) -> Duration {
     RETRY_BACKOFF.delay(failures).mul_f64(rand::random_range(0.5..=1.0))
 }
 
@@ -247,10 +246,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_grow_up_to_a_limit() {
+    fn retry_delay_grows_up_to_a_limit() {
         for (failures, longest_ms) in [(1, 200), (2, 400), (4, 1_600), (10, 5_000), (u32::MAX, 5_000)] {
             let longest = Duration::from_millis(longest_ms);
-            assert!((longest / 2..=longest).contains(&pause(failures)), "{failures}");
+            assert!((longest / 2..=longest).contains(&retry_delay(failures)), "{failures}");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Changes or deletes a cluster's keys under the save lock, in portions that etcd takes as one transaction, and only
-//! as long as no other program completes a save.
+//! Changes or deletes a cluster's keys under the save lock, in batches that fit into one etcd transaction. Writes fail
+//! as soon as another program completes a save.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -8,17 +8,17 @@ use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp};
 use super::EtcdStore;
 use super::lock::SaveLock;
 use super::pages::found;
-use super::read::{last_updated, read_now};
+use super::read::{last_updated, read_current};
 use super::session::Session;
 use crate::store::StoreError;
 use crate::store::etcd_keys::ClusterKeys;
 
-/// The right to change the configuration that readers have.
+/// Writes to a cluster's configuration while holding the save lock.
 pub(super) struct Writer<'a> {
     pub(super) session: &'a Session,
     pub(super) keys: &'a ClusterKeys,
     pub(super) lock: &'a mut SaveLock,
-    /// The revision of the `last_updated` that is there now; 0 where there is none.
+    /// The current revision of `last_updated`, or 0 if the key is missing.
     pub(super) replaces: i64,
 }
 
@@ -28,7 +28,7 @@ impl Writer<'_> {
         self.write(vec![TxnOp::put(self.keys.unfinished_save(), "", None)]).await
     }
 
-    /// Writes what readers do not see yet.
+    /// Executes operations that stay invisible to readers until the save completes.
     pub(super) async fn write(&mut self, operations: Vec<TxnOp>) -> Result<(), StoreError> {
         match self.transact(operations).await? {
             Outcome::Done { .. } => Ok(()),
@@ -36,7 +36,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Ends the save, together with operations that belong to it. Returns the revision at which readers see it.
+    /// Completes the save atomically with the operations `together_with`. Returns the revision at which readers see it.
     pub(super) async fn complete(&mut self, together_with: Vec<TxnOp>) -> Result<i64, StoreError> {
         let time = seconds_since_epoch();
         let mut operations = together_with;
@@ -44,21 +44,20 @@ impl Writer<'_> {
         operations.push(TxnOp::delete(self.keys.unfinished_save(), None));
         match self.transact(operations).await? {
             Outcome::Done { revision } => Ok(revision),
-            // The first try succeeded, but its answer was lost.
+            // The first attempt succeeded, but its response was lost.
             Outcome::Refused { last_updated: Some((text, revision)), .. } if text == time => Ok(revision),
             Outcome::Refused { error, .. } => Err(error),
         }
     }
 
-    /// Deletes all at once that etcd has of the cluster, but for what instances of maestro say of themselves: that
-    /// ends with their leases.
+    /// Deletes all keys of the cluster, atomically for readers. The membership keys remain until their leases expire.
     pub(super) async fn delete_all(&mut self) -> Result<(), StoreError> {
-        let mut ranges: Vec<(String, String)> = self.keys.state_but_instances().collect();
+        let mut ranges: Vec<(String, String)> = self.keys.deletable_ranges().collect();
         if let Some(configuration) = self.keys.range() {
             ranges.push(configuration);
         } else {
-            // Readers have it as it was until `last_updated` has gone.
-            let present = read_now(self.session, self.keys, Some(&mut *self.lock), |_| {}).await?;
+            // Readers see the previous configuration until `last_updated` is deleted.
+            let present = read_current(self.session, self.keys, Some(&mut *self.lock), |_| {}).await?;
             self.begin().await?;
             for batch in batches(present.tree.keys().map(|key| (self.keys.absolute(key), None::<&str>)), None) {
                 self.write(batch).await?;
@@ -67,26 +66,26 @@ impl Writer<'_> {
         }
         match self.transact(ranges.into_iter().map(|(start, end)| delete_range(start, end)).collect()).await? {
             Outcome::Done { .. } => Ok(()),
-            // The first try succeeded, but its answer was lost.
+            // The first attempt succeeded, but its response was lost.
             Outcome::Refused { last_updated: None, .. } if self.replaces != 0 => Ok(()),
             Outcome::Refused { error, .. } => Err(error),
         }
     }
 
-    /// Makes a transaction. Making it twice does no harm, so it may be repeated with another member.
+    /// Executes a transaction. It is idempotent, so it can be retried on another member.
     async fn transact(&mut self, operations: Vec<TxnOp>) -> Result<Outcome, StoreError> {
-        self.lock.keep(self.session).await?;
+        self.lock.renew_if_due(self.session).await?;
         let last_updated = self.keys.last_updated();
         let nobody_else_saved = Compare::mod_revision(&*last_updated, CompareOp::Equal, self.replaces);
         let transaction = Txn::new()
             .when([self.lock.is_held(), nobody_else_saved])
             .and_then(operations)
             .or_else([TxnOp::get(last_updated, None)]);
-        let answer = self.session.transact(&transaction).await?;
-        if answer.succeeded() {
-            return Ok(Outcome::Done { revision: answer.header().map_or(0, etcd_client::ResponseHeader::revision) });
+        let response = self.session.transact(&transaction).await?;
+        if response.succeeded() {
+            return Ok(Outcome::Done { revision: response.header().map_or(0, etcd_client::ResponseHeader::revision) });
         }
-        let last_updated = found(&answer).flatten().next();
+        let last_updated = found(&response).flatten().next();
         let last_updated =
             last_updated.map(|entry| (String::from_utf8_lossy(entry.value()).into_owned(), entry.mod_revision()));
         let prefix = self.keys.prefix();
@@ -111,33 +110,34 @@ enum Outcome {
     },
 }
 
-/// Deletes the keys from `start` to before `end`.
+/// Returns the operation that deletes the keys in `start..end`.
 pub(super) fn delete_range(start: String, end: String) -> TxnOp {
     TxnOp::delete(start, Some(DeleteOptions::new().with_range(end)))
 }
 
-/// The text of `last_updated`, as the Python maestro writes it.
+/// Returns the current time as a value for `last_updated`, in the format of the Python maestro.
 fn seconds_since_epoch() -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     format!("{}.{:06}", now.as_secs(), now.subsec_micros())
 }
 
-/// etcd refuses a transaction of more than 128 operations, unless its option `--max-txn-ops` says otherwise. One place
-/// is left for what a writer adds to each of its transactions.
+/// etcd refuses a transaction of more than 128 operations, unless `--max-txn-ops` is set. One operation is reserved for
+/// the write that a caller adds to each transaction.
 const OPERATIONS_PER_TRANSACTION: usize = 127;
 
-/// The most bytes of keys and texts in one transaction; etcd refuses a request of more than 1.5 MiB.
+/// The maximum size of the keys and values in one transaction. etcd refuses a request of more than 1.5 MiB.
 const TRANSACTION_SIZE_BYTES: usize = 1 << 20;
 
-/// The operations that give these texts to keys, and delete keys without one, in portions that etcd takes. A text that is
-/// too large by itself is a portion of its own. The entries disappear with the `lease`, if there is one.
+/// Converts changes into batches of operations that each fit into one transaction. A value of `None` deletes the key.
+/// An oversized value gets its own batch. The written keys are attached to `lease`, if given.
 pub(super) fn batches<T: AsRef<[u8]>>(
     changes: impl IntoIterator<Item = (String, Option<T>)>,
     lease: Option<i64>,
 ) -> impl Iterator<Item = Vec<TxnOp>> {
     let mut changes = changes.into_iter().peekable();
     std::iter::from_fn(move || {
-        let (mut batch, mut batch_bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut batch_bytes = 0;
         while let Some((key, text)) = changes.next_if(|(key, text)| {
             batch_bytes += key.len() + text.as_ref().map_or(0, |text| text.as_ref().len());
             batch.is_empty() || (batch.len() < OPERATIONS_PER_TRANSACTION && batch_bytes <= TRANSACTION_SIZE_BYTES)
@@ -152,15 +152,16 @@ pub(super) fn batches<T: AsRef<[u8]>>(
 }
 
 impl EtcdStore {
-    /// Deletes the cluster `prefix` with its editions and all state of maestro, at one moment. A maestro that is at
-    /// work does not take notice.
+    /// Deletes the cluster `prefix` atomically, with its editions and all of maestro's state. A running maestro keeps
+    /// its configuration.
     ///
     /// # Errors
     ///
     /// [`StoreError::AnotherSave`], [`StoreError::LockLost`] and [`StoreError::Overtaken`] if programs save it at the
-    /// same time; [`StoreError::InvalidPrefix`], and those of a connection.
+    /// same time; [`StoreError::InvalidPrefix`], and connection errors.
     pub async fn delete(&self, prefix: &str) -> Result<(), StoreError> {
-        let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
+        let session = &self.session();
+        let keys = &ClusterKeys::new(prefix)?;
         let mut lock = SaveLock::acquire(session, keys, &mut |_| {}).await?;
         let deleted = match last_updated(session, keys).await {
             Ok(last_updated) => {
@@ -183,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_has_as_many_operations_as_etcd_takes() {
+    fn batches_respect_the_operation_limit() {
         assert_eq!(sizes(&vec!["x".to_owned(); 300]), [127, 127, 46]);
     }
 

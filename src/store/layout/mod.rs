@@ -1,5 +1,5 @@
-//! Lays a cluster out in keys and values as the Python maestro does. So a cluster that either program's `maestro_ctrl`
-//! has loaded can be run by either program's `maestro`.
+//! Converts a cluster to and from the keys and values that the Python maestro uses. Either program's `maestro` can
+//! therefore run a cluster that either program's `maestro_ctrl` has loaded.
 //!
 //! | key | holds |
 //! |---|---|
@@ -12,12 +12,12 @@
 //! | `samplers/<group>/…`, `advertisers/<group>/…` | plugins and advertisers of samplers |
 //! | `plugins/<plugin>/…` | plugin instances, times as written |
 //!
-//! What is absent has no key. What the Python layout has no place for gets a key of its own, but only if the rest does
-//! not show it (`daemons/<daemon>/group`, `plugins/<plugin>/instance`, …). So the usual cluster is the same key for
-//! key.
+//! Absent settings have no key. A setting that the Python layout lacks gets an extra key, but only if it cannot be
+//! inferred from the other keys (`daemons/<daemon>/group`, `plugins/<plugin>/instance`, …). A typical cluster thus has
+//! identical keys in both programs.
 //!
-//! The layout of 2024 is read too. There, daemons are one step deeper, below the hostlist that names them, and plugins
-//! are defined where samplers and stores use them.
+//! The layout of 2024 can also be read. It nests daemons one level deeper, below the hostlist that names them, and
+//! defines plugins inline in samplers and stores.
 
 mod cursor;
 mod error;
@@ -35,8 +35,8 @@ pub use write::write;
 use crate::cluster::{AggregatorGroup, Daemon, SamplerGroup, Updater};
 use crate::notation::{Interval, Name, hostlist};
 
-/// Tells the hostlist that a daemon was named by, as far as the rest of the cluster shows it: by the producers that are
-/// its endpoints, else by the groups that it is in. A daemon that occurs nowhere else is named by its own name.
+/// Returns a function that infers the group (the hostlist that named it) of a daemon: from the producers that collect
+/// from the daemon, otherwise from the groups that contain it. The fallback is the daemon's own name.
 fn groups_of_daemons<'c>(
     groups: &'c BTreeMap<Name, AggregatorGroup>,
     samplers: &'c BTreeMap<Name, SamplerGroup>,
@@ -52,24 +52,25 @@ fn groups_of_daemons<'c>(
     move |daemon| by_daemon.get(daemon).map_or(daemon, |group| group).clone()
 }
 
-/// The updater of the group that a producer's copy belongs to.
+/// Finds the updater of the group that matches a producer's copy.
 ///
-/// The Python program leaves out an updater's offset of zero, but keeps it in the copies.
+/// The Python maestro omits an updater's offset of zero, but keeps it in the copies.
 fn updater_of_copy<'u>(updaters: &'u [Updater], copy: &Updater) -> Option<&'u Updater> {
     let equal_to = |copy: &Updater| {
         let is_equal = |updater: &&Updater| Updater { name: copy.name.clone(), ..(*updater).clone() } == *copy;
         updaters.iter().find(is_equal)
     };
-    equal_to(copy).or_else(|| equal_to(&Updater { offset: None, ..copy.clone() }).filter(|_| is_zero(&copy.offset)))
+    equal_to(copy)
+        .or_else(|| if is_zero(&copy.offset) { equal_to(&Updater { offset: None, ..copy.clone() }) } else { None })
 }
 
 fn is_zero(offset: &Option<Interval>) -> bool {
     offset.as_ref().and_then(Interval::us) == Some(0)
 }
 
-/// Whether an updater's offset of zero can be left out, as the Python program always does: a producer's copy shows it,
-/// and can only be a copy of this updater.
-fn copies_tell_offset_of_zero(updater: &Updater, group: &AggregatorGroup) -> bool {
+/// Returns whether an updater's offset of zero can be omitted, as the Python maestro always does. That requires a
+/// producer's copy that contains the offset and matches no other updater.
+fn can_omit_zero_offset(updater: &Updater, group: &AggregatorGroup) -> bool {
     let without_offset = |updater: &Updater| Updater { name: Name::from(""), offset: None, ..updater.clone() };
     let is_like_this = |other: &&Updater| {
         (other.offset.is_none() || is_zero(&other.offset)) && without_offset(other) == without_offset(updater)
@@ -79,8 +80,8 @@ fn copies_tell_offset_of_zero(updater: &Updater, group: &AggregatorGroup) -> boo
         && group.producers.values().any(|producer| producer.updaters.contains(&updater.name))
 }
 
-/// The daemons that an advertiser's `names` stand for: owners of endpoints, or daemons. Any other names are the
-/// operator's own, and stand for the whole group.
+/// Returns the daemons that an advertiser's `names` refer to, as endpoint names or daemon names. Any other names are
+/// custom names, and refer to the whole group.
 fn advertising_daemons(
     names: &str,
     group: &[Name],
@@ -99,8 +100,8 @@ fn advertising_daemons(
     advertising
 }
 
-/// Whether the section `advertisers` says everything about a group. To the Python program, aggregators that advertise
-/// themselves and run no plugins are not samplers.
+/// Returns whether the section `advertisers` fully describes a group. The Python maestro does not treat aggregators
+/// that advertise themselves and run no plugins as samplers.
 fn is_all_in_advertisers(group: &SamplerGroup, aggregators: Option<&AggregatorGroup>) -> bool {
     group.plugins.is_empty()
         && matches!(group.advertisers.as_slice(), [advertiser] if !advertiser.daemons.is_empty())
@@ -112,7 +113,7 @@ fn owners_of_endpoints<'c>(daemons: &'c BTreeMap<Name, Daemon>) -> BTreeMap<&'c 
     daemons.values().flat_map(owned).collect()
 }
 
-/// The members of a group, in order, by the hostlist that is its name.
+/// Returns the sorted members of a group by expanding its name as a hostlist.
 fn members_of(group: &str) -> Vec<Name> {
     let mut members: Vec<Name> = hostlist::expand(group).unwrap_or_default().into_iter().map(Name::from).collect();
     members.sort();

@@ -1,16 +1,16 @@
-//! What several instances of maestro share in etcd: which of them are alive, and what they publish.
+//! Membership of maestro instances in etcd: which instances are alive, and what they publish to each other. In this
+//! module, a *member* is a maestro instance, not an etcd server.
 //!
 //! ```text
-//! /maestro/PREFIX/instances/live/HOST:PORT               exists while the member is alive, on its lease
-//! /maestro/PREFIX/instances/live/alone                   the same for a maestro that works alone
-//! /maestro/PREFIX/instances/itself/HOST:PORT             what the member says of itself, on the same lease
-//! /maestro/PREFIX/instances/samplers/HOST:PORT/SAMPLER   what the member says of a sampler, on the same lease
+//! /maestro/PREFIX/instances/live/HOST:PORT               the live key: exists while the member's lease is valid
+//! /maestro/PREFIX/instances/live/alone                   the live key of a standalone instance
+//! /maestro/PREFIX/instances/itself/HOST:PORT             the member's own record, on the same lease
+//! /maestro/PREFIX/instances/samplers/HOST:PORT/SAMPLER   the member's report on a sampler, on the same lease
 //! /maestro/PREFIX/instances/writing/HOST:PORT            keeps the member's writes in order, on the same lease
 //! ```
 //!
-//! When a member dies, what it has published goes with its lease. Every write is a transaction that holds only while
-//! the writer's key under `live` is the one that the writer created. So a member that etcd has given up can write
-//! nothing.
+//! When a member dies, its published values expire with its lease. Every write is a transaction that succeeds only
+//! while the live key is the one that the writer created. A member whose lease has expired therefore cannot write.
 
 mod follow;
 mod instances;
@@ -28,38 +28,37 @@ use tokio::task::JoinSet;
 
 pub use self::instances::Instance;
 pub use self::keeper::LiveKey;
-use self::own::{ALONE, Own, Place};
+use self::own::{ALONE, LocalMember, MemberKey};
 use self::publish::Publisher;
 use super::moment::Moment;
-use super::session::{Patience, Session};
+use super::session::{Session, Timeouts};
 use crate::notation::Name;
 use crate::store::etcd_keys::ClusterKeys;
 use crate::store::{EtcdStore, StoreError};
 
-/// The most publications that wait for their reader.
-const PUBLICATIONS_WAITING: usize = 1024;
+/// The capacity of the channel of incoming publications.
+const PUBLICATION_QUEUE_LENGTH: usize = 1024;
 
 /// Whether etcd counts this instance as alive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Presence {
-    /// etcd does not, or we do not know.
+    /// The instance is not registered, or its state is unknown.
     Absent(Absence),
-    /// etcd does.
+    /// The instance is registered.
     Present {
-        /// The revision at which we came to life, which is our place in the order of the members. It is a new one each
-        /// time.
+        /// The revision at which the instance registered, which orders the members. Each registration has a new one.
         since_revision: i64,
-        /// Until when no other instance can have taken our place. This is extended again and again.
+        /// No other instance can have replaced this one before this time. Each heartbeat extends it.
         valid_until: Moment,
-        /// The members that are alive, including us.
+        /// The live members, including this one.
         live: Vec<LiveMember>,
-        /// Why the last try to extend the validity failed; `None` if it succeeded.
+        /// The error of the last heartbeat, or `None` if it succeeded.
         trouble: Option<String>,
     },
 }
 
 impl Presence {
-    /// Whether it is certain that no other instance has taken our place yet.
+    /// Returns whether it is certain that no other instance has replaced this one.
     pub fn is_valid(&self) -> bool {
         matches!(self, Presence::Present { valid_until, .. } if Moment::now() < *valid_until)
     }
@@ -68,18 +67,18 @@ impl Presence {
 /// Why etcd does not count this instance as alive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Absence {
-    /// The first try has not ended yet.
+    /// The first attempt to register has not finished.
     Starting,
-    /// Another maestro has the place. The text says which one.
+    /// A conflicting instance is registered. The text describes that instance.
     Occupied(String),
-    /// Nobody has the place, but etcd does not let us take it, for this reason.
+    /// No conflicting instance is registered, but etcd refused the registration for this reason.
     Refused(String),
-    /// etcd does not say who has the place, for this reason.
+    /// The registration state could not be determined, for this reason.
     Unknown(String),
 }
 
 impl fmt::Display for Absence {
-    /// The reason; nothing before the first try.
+    /// Writes the reason, or nothing for `Starting`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Absence::Starting => Ok(()),
@@ -91,11 +90,11 @@ impl fmt::Display for Absence {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LiveMember {
-    /// Its name, `HOST:PORT`.
+    /// The member's name, `HOST:PORT`.
     pub name: Name,
-    /// etcd's revision at which it came to life. The members are ordered by it.
+    /// The etcd revision at which the member registered. Members are ordered by it.
     pub since_revision: i64,
-    /// Where it can be asked how things are, `HOST:PORT`, if it can.
+    /// The address of its status server as `HOST:PORT`, if it has one.
     pub address: Option<String>,
 }
 
@@ -103,34 +102,33 @@ pub struct LiveMember {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
     Itself,
-    /// One of its samplers.
+    /// One of the member's samplers.
     Sampler(Name),
 }
 
-/// A value that another member has changed.
+/// A change to a value that a member has published.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Publication {
     pub member: Name,
     pub topic: Topic,
-    /// The value; `None` when it is gone.
+    /// The new value, or `None` if it was removed.
     pub value: Option<Value>,
 }
 
-/// The place of this maestro among the instances. When this is dropped, our lease runs out.
+/// The membership of this maestro instance. After a drop, its lease expires.
 #[derive(Debug)]
 pub struct Membership {
-    /// Our place, which tells whether we are alive, and which other members are.
+    /// The registration, which reports whether this instance and the other members are alive.
     pub live: LiveKey,
     publications: mpsc::Receiver<Publication>,
-    publisher: mpsc::UnboundedSender<publish::Order>,
-    /// They follow and publish, and end with this.
-    _others: JoinSet<()>,
+    publisher: mpsc::UnboundedSender<publish::PublishRequest>,
+    /// The follower and publisher tasks, which are aborted on drop.
+    _tasks: JoinSet<()>,
 }
 
 impl EtcdStore {
-    /// Takes the place of `member` among the instances of maestro that share the cluster `prefix`, and keeps it with
-    /// leases of the length `lease`. etcd counts them in whole seconds, and none is
-    /// shorter than 1.5 of its election timeouts: two seconds by default.
+    /// Registers this instance as `member` of the cluster `prefix`, and keeps it registered with leases of the duration
+    /// `lease`. etcd counts leases in whole seconds, with a minimum of 1.5 election timeouts (two seconds by default).
     ///
     /// Needs a running tokio runtime.
     ///
@@ -139,21 +137,21 @@ impl EtcdStore {
     /// [`StoreError::InvalidPrefix`]
     pub fn join(&self, prefix: &str, member: &Name, lease: Duration) -> Result<Membership, StoreError> {
         let own = self.own(prefix, member.clone())?;
-        let session = || Session::new(&self.etcd, Patience::OF_INSTANCES);
-        let (publication_sender, publications) = mpsc::channel(PUBLICATIONS_WAITING);
-        let (publisher, orders) = mpsc::unbounded_channel();
-        let look = Arc::new(Notify::new());
-        let (live, lives) = LiveKey::keep(&self.etcd, own.clone(), lease, Arc::clone(&look));
-        let follow = follow::Follower::new(session(), own.clone(), look, publication_sender);
-        let publish = Publisher::new(session(), own, lives, orders);
-        let mut others = JoinSet::new();
-        others.spawn(follow.run());
-        others.spawn(publish.run());
-        Ok(Membership { live, publications, publisher, _others: others })
+        let session = || Session::new(&self.etcd, Timeouts::FOR_MEMBERSHIP);
+        let (publication_sender, publications) = mpsc::channel(PUBLICATION_QUEUE_LENGTH);
+        let (publisher, requests) = mpsc::unbounded_channel();
+        let membership_changed = Arc::new(Notify::new());
+        let (live, live_leases) = LiveKey::spawn(&self.etcd, own.clone(), lease, Arc::clone(&membership_changed));
+        let follow = follow::Follower::new(session(), own.clone(), membership_changed, publication_sender);
+        let publish = Publisher::new(session(), own, live_leases, requests);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(follow.run());
+        tasks.spawn(publish.run());
+        Ok(Membership { live, publications, publisher, _tasks: tasks })
     }
 
-    /// Takes the cluster `prefix` for a maestro that works alone, and keeps it with leases of the length `lease`. As long
-    /// as another maestro has the cluster, alone or as a member, this one waits.
+    /// Registers a standalone instance for the cluster `prefix`, and keeps it registered with leases of the duration
+    /// `lease`. The registration waits while any other instance, standalone or not, is registered for the cluster.
     ///
     /// Needs a running tokio runtime.
     ///
@@ -161,11 +159,11 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`]
     pub fn claim(&self, prefix: &str, lease: Duration) -> Result<LiveKey, StoreError> {
-        Ok(LiveKey::keep(&self.etcd, self.own(prefix, ALONE.into())?, lease, Arc::default()).0)
+        Ok(LiveKey::spawn(&self.etcd, self.own(prefix, ALONE.into())?, lease, Arc::default()).0)
     }
 
-    fn own(&self, prefix: &str, me: Name) -> Result<Own, StoreError> {
-        Ok(Own { keys: ClusterKeys::new(prefix)?, me, address: self.address.clone() })
+    fn own(&self, prefix: &str, me: Name) -> Result<LocalMember, StoreError> {
+        Ok(LocalMember { keys: ClusterKeys::new(prefix)?, me, address: self.address.clone() })
     }
 }
 
@@ -175,11 +173,10 @@ impl Membership {
         self.publications.recv().await
     }
 
-    /// Publishes a value in place of the earlier one on a topic, or removes that with `None`. It is written only if we
-    /// are still the member that came to life at `since_revision`. A value that a later one replaces may never be
-    /// written.
+    /// Replaces the published value on a topic, or removes it if `value` is `None`. The write happens only while the
+    /// registration from `since_revision` lasts. A value that a later call replaces may never be written.
     pub fn publish(&self, since_revision: i64, topic: Topic, value: Option<Value>) {
-        // The publisher ends only together with `self`, so this does not fail before.
-        let _ = self.publisher.send(publish::Order { since_revision, topic, value });
+        // The send cannot fail, because the publisher task lives as long as `self`.
+        let _ = self.publisher.send(publish::PublishRequest { since_revision, topic, value });
     }
 }

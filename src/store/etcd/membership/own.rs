@@ -1,4 +1,4 @@
-//! What our keys in etcd are called, and which others exclude them.
+//! The etcd keys of this instance, and the rules for which other instances conflict with it.
 
 use etcd_client::{Compare, CompareOp};
 
@@ -8,40 +8,40 @@ use crate::store::etcd::holder::Holder;
 use crate::store::etcd_keys::ClusterKeys;
 use crate::store::tree::{escape, unescape};
 
-/// The name of a maestro that works alone. Those of members are `HOST:PORT`.
+/// The name of a standalone instance. Members are named `HOST:PORT`.
 pub(super) const ALONE: &str = "alone";
 
 #[derive(Debug, Clone)]
-pub(super) struct Own {
+pub(super) struct LocalMember {
     pub(super) keys: ClusterKeys,
     pub(super) me: Name,
-    /// Where we can be asked how things are.
+    /// The address of the status server.
     pub(super) address: Option<String>,
 }
 
 /// The purpose of a key under `/maestro/PREFIX/instances/`.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum MemberKey {
     Live(Name),
     Published { member: Name, topic: Topic },
 }
 
-impl Own {
-    /// The value of our key under `live`.
+impl LocalMember {
+    /// Returns the value of the live key.
     pub(super) fn holder(&self) -> Holder {
         let mut holder = Holder::this();
         holder.address.clone_from(&self.address);
         holder
     }
 
-    /// Whether another maestro that lives under this name keeps us from living: one that works alone and any other
-    /// exclude each other.
+    /// Returns whether the instance registered as `live` prevents this one from registering. Instances conflict if they
+    /// have the same name or if either is standalone.
     pub(super) fn is_excluded_by(&self, live: &Name) -> bool {
         *live == self.me || [&**live, &*self.me].contains(&ALONE)
     }
 
-    /// The conditions for taking our place: nobody that excludes us is alive.
-    pub(super) fn is_free(&self) -> Vec<Compare> {
+    /// Returns the transaction conditions that no conflicting instance is registered.
+    pub(super) fn no_conflict_conditions(&self) -> Vec<Compare> {
         let is_missing = |key: String| Compare::version(key, CompareOp::Equal, 0);
         match &*self.me {
             ALONE => vec![is_missing(self.keys.live()).with_prefix()],
@@ -49,8 +49,8 @@ impl Own {
         }
     }
 
-    /// A sentence for the operator about the maestro that lives under a name and keeps us from living.
-    pub(super) fn tell_of(&self, live: &Name, holder: &str) -> String {
+    /// Returns a message for operators about the conflicting instance that is registered as `live`.
+    pub(super) fn describe_conflict(&self, live: &Name, holder: &str) -> String {
         match &**live {
             ALONE if *live == self.me => {
                 format!("another maestro instance ({holder}) is managing cluster `{}`", self.keys.prefix())
@@ -70,7 +70,7 @@ impl Own {
         format!("{}{}", self.keys.live(), self.me)
     }
 
-    /// The key that each of our transactions writes, so that they stay in order.
+    /// Returns the key that each publishing transaction writes, which keeps the transactions in order.
     pub(super) fn last_write_key(&self) -> String {
         format!("{}writing/{}", self.keys.instances(), self.me)
     }
@@ -83,15 +83,15 @@ impl Own {
         }
     }
 
-    /// The place of a key in the layout; `None` if maestro would not have written the key.
-    pub(super) fn place(&self, key: &str) -> Option<Place> {
-        let steps: Vec<&str> = key.strip_prefix(&self.keys.instances())?.split('/').collect();
-        match *steps.as_slice() {
-            ["live", member] => Some(Place::Live(member.into())),
-            ["itself", member] => Some(Place::Published { member: member.into(), topic: Topic::Itself }),
+    /// Parses a membership key. Returns `None` unless it is a live key or a published value.
+    pub(super) fn parse_key(&self, key: &str) -> Option<MemberKey> {
+        let segments: Vec<&str> = key.strip_prefix(&self.keys.instances())?.split('/').collect();
+        match *segments.as_slice() {
+            ["live", member] => Some(MemberKey::Live(member.into())),
+            ["itself", member] => Some(MemberKey::Published { member: member.into(), topic: Topic::Itself }),
             ["samplers", member, sampler] => {
                 let topic = Topic::Sampler(unescape(sampler).into_owned().into());
-                Some(Place::Published { member: member.into(), topic })
+                Some(MemberKey::Published { member: member.into(), topic })
             }
             _ => None,
         }
@@ -103,22 +103,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_tells_what_it_is_for() {
-        let own = Own { keys: ClusterKeys::new("orion").unwrap(), me: "node-1:4411".into(), address: None };
+    fn membership_keys_round_trip() {
+        let own = LocalMember { keys: ClusterKeys::new("orion").unwrap(), me: "node-1:4411".into(), address: None };
         let live = own.live_key();
         assert_eq!(live, "/maestro/orion/instances/live/node-1:4411");
-        assert_eq!(own.place(&live), Some(Place::Live("node-1:4411".into())));
+        assert_eq!(own.parse_key(&live), Some(MemberKey::Live("node-1:4411".into())));
         for (topic, key) in [
             (Topic::Itself, "/maestro/orion/instances/itself/node-1:4411"),
             (Topic::Sampler("rack/s-1".into()), "/maestro/orion/instances/samplers/node-1:4411/rack%2Fs-1"),
         ] {
             assert_eq!(own.published_key(&topic), key);
-            assert_eq!(own.place(key), Some(Place::Published { member: own.me.clone(), topic }));
+            assert_eq!(own.parse_key(key), Some(MemberKey::Published { member: own.me.clone(), topic }));
         }
         for key in
             ["/maestro/orion/instances/live/a/b", "/maestro/orion2/instances/live/a", "/maestro/orion/instances/x"]
         {
-            assert_eq!(own.place(key), None, "{key}");
+            assert_eq!(own.parse_key(key), None, "{key}");
         }
     }
 }

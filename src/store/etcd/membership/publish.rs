@@ -1,7 +1,8 @@
-//! Publishes for this instance as long as it is alive: only what differs, in as few transactions as etcd takes.
+//! Publishes the values of this instance while it is registered. Only changed values are written, in as few
+//! transactions as etcd's limits allow.
 //!
-//! A request without an answer may still be on its way, in a member of etcd that hangs. So each transaction holds only
-//! directly after the one before: a late one has no effect.
+//! An unanswered request may still be pending in a hanging etcd member. Each transaction is therefore conditional on
+//! the revision of the previous one, so that a delayed transaction has no effect.
 
 use std::collections::BTreeMap;
 
@@ -10,60 +11,60 @@ use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
-use super::keeper::Life;
-use super::{Own, Topic};
+use super::keeper::LiveLease;
+use super::{LocalMember, Topic};
 use crate::store::StoreError;
 use crate::store::etcd::pages::found;
 use crate::store::etcd::session::Session;
-use crate::store::etcd::watch::pause;
+use crate::store::etcd::watch::retry_delay;
 use crate::store::etcd::writer::batches;
 
-/// The most topics that are written together. A topic that changes several times meanwhile is then written once.
-const TOPICS_AT_ONCE: usize = 1000;
+/// The maximum number of topics per write. A topic that changes several times during a write is then written once.
+const MAX_TOPICS_PER_WRITE: usize = 1000;
 
 #[derive(Debug)]
-pub(super) struct Order {
-    /// The life in which it was decided, by the revision at which that life began.
+pub(super) struct PublishRequest {
+    /// The registration during which the value was produced, identified by its creation revision.
     pub(super) since_revision: i64,
     pub(super) topic: Topic,
     pub(super) value: Option<Value>,
 }
 
 pub(super) struct Publisher {
-    own: Own,
+    own: LocalMember,
     session: Session,
-    life: watch::Receiver<Option<Life>>,
-    orders: mpsc::UnboundedReceiver<Order>,
-    /// The life that the fields below belong to.
+    live_lease: watch::Receiver<Option<LiveLease>>,
+    requests: mpsc::UnboundedReceiver<PublishRequest>,
+    /// The registration that the fields below belong to.
     since_revision: i64,
-    /// The texts that have to be written, or may have been written without an answer.
+    /// The values that must be written, including those whose write was not acknowledged.
     pending: BTreeMap<Topic, Option<String>>,
-    /// The texts that etcd has of all other topics.
+    /// The values that etcd holds for all other topics.
     written: BTreeMap<Topic, String>,
-    /// The revision of our last transaction; 0 before the first one in a life.
+    /// The revision of the last transaction, or 0 before the first one of a registration.
     last_write: i64,
 }
 
 enum Outcome {
     Written,
-    /// etcd has given us up.
+    /// The registration has expired.
     Dead,
-    /// An earlier transaction, whose answer was lost, has been carried out.
+    /// An earlier transaction, whose response was lost, has been applied. The write must be retried.
     Behind,
 }
 
 impl Publisher {
     pub(super) fn new(
         session: Session,
-        own: Own,
-        life: watch::Receiver<Option<Life>>,
-        orders: mpsc::UnboundedReceiver<Order>,
+        own: LocalMember,
+        live_lease: watch::Receiver<Option<LiveLease>>,
+        requests: mpsc::UnboundedReceiver<PublishRequest>,
     ) -> Publisher {
         Publisher {
             own,
             session,
-            life,
-            orders,
+            live_lease,
+            requests,
             since_revision: 0,
             pending: BTreeMap::new(),
             written: BTreeMap::new(),
@@ -75,21 +76,25 @@ impl Publisher {
         let mut failures = 0;
         loop {
             if self.pending.is_empty() {
-                let Some(order) = self.orders.recv().await else { return };
-                self.take(order);
+                let Some(request) = self.requests.recv().await else { return };
+                self.enqueue(request);
             }
-            while let Ok(order) = self.orders.try_recv() {
-                self.take(order);
+            while let Ok(request) = self.requests.try_recv() {
+                self.enqueue(request);
             }
-            let Some(life) = self.current_life().await else { return };
-            if life.since_revision != self.since_revision {
-                // Decisions of another life are void: the new life makes its own.
+            let Some(live_lease) = self.current_lease().await else { return };
+            if live_lease.since_revision != self.since_revision {
+                // Values from another registration are obsolete. The new registration publishes its own.
                 self.pending.clear();
                 continue;
             }
-            let texts: BTreeMap<Topic, Option<String>> =
-                self.pending.iter().take(TOPICS_AT_ONCE).map(|(topic, text)| (topic.clone(), text.clone())).collect();
-            match self.write(&texts, life).await {
+            let texts: BTreeMap<Topic, Option<String>> = self
+                .pending
+                .iter()
+                .take(MAX_TOPICS_PER_WRITE)
+                .map(|(topic, text)| (topic.clone(), text.clone()))
+                .collect();
+            match self.write(&texts, live_lease).await {
                 Ok(Outcome::Written) => {
                     failures = 0;
                     for (topic, text) in texts {
@@ -105,35 +110,40 @@ impl Publisher {
                 Err(error) => {
                     tracing::debug!(%error, failures, "cannot publish to the other instances");
                     failures += 1;
-                    sleep(pause(failures)).await;
+                    sleep(retry_delay(failures)).await;
                 }
             }
         }
     }
 
-    fn take(&mut self, order: Order) {
-        if order.since_revision != self.since_revision {
-            self.since_revision = order.since_revision;
+    fn enqueue(&mut self, request: PublishRequest) {
+        if request.since_revision != self.since_revision {
+            self.since_revision = request.since_revision;
             self.pending.clear();
             self.written.clear();
             self.last_write = 0;
         }
-        let text = order.value.map(|value| value.to_string());
-        // Texts that an earlier life published have gone with its lease.
-        let is_written = !self.pending.contains_key(&order.topic) && self.written.get(&order.topic) == text.as_ref();
+        let text = request.value.map(|value| value.to_string());
+        // Values from an earlier registration have expired with its lease.
+        let is_written =
+            !self.pending.contains_key(&request.topic) && self.written.get(&request.topic) == text.as_ref();
         if !is_written {
-            self.pending.insert(order.topic, text);
+            self.pending.insert(request.topic, text);
         }
     }
 
-    async fn current_life(&mut self) -> Option<Life> {
-        self.life.wait_for(Option::is_some).await.ok().and_then(|life| *life)
+    async fn current_lease(&mut self) -> Option<LiveLease> {
+        self.live_lease.wait_for(Option::is_some).await.ok().and_then(|live_lease| *live_lease)
     }
 
-    async fn write(&mut self, texts: &BTreeMap<Topic, Option<String>>, life: Life) -> Result<Outcome, StoreError> {
+    async fn write(
+        &mut self,
+        texts: &BTreeMap<Topic, Option<String>>,
+        live_lease: LiveLease,
+    ) -> Result<Outcome, StoreError> {
         let changes = texts.iter().map(|(topic, text)| (self.own.published_key(topic), text.as_deref()));
-        for batch in batches(changes.collect::<Vec<_>>(), Some(life.lease)) {
-            match self.transact(batch, life).await? {
+        for batch in batches(changes.collect::<Vec<_>>(), Some(live_lease.lease)) {
+            match self.transact(batch, live_lease).await? {
                 Outcome::Written => {}
                 other => return Ok(other),
             }
@@ -141,24 +151,25 @@ impl Publisher {
         Ok(Outcome::Written)
     }
 
-    async fn transact(&mut self, batch: Vec<TxnOp>, life: Life) -> Result<Outcome, StoreError> {
-        let (live, last) = (self.own.live_key(), self.own.last_write_key());
-        let counted = TxnOp::put(&*last, "", Some(PutOptions::new().with_lease(life.lease)));
+    async fn transact(&mut self, batch: Vec<TxnOp>, live_lease: LiveLease) -> Result<Outcome, StoreError> {
+        let live = self.own.live_key();
+        let last = self.own.last_write_key();
+        let counted = TxnOp::put(&*last, "", Some(PutOptions::new().with_lease(live_lease.lease)));
         let transaction = Txn::new()
             .when([
-                Compare::create_revision(&*live, CompareOp::Equal, life.since_revision),
+                Compare::create_revision(&*live, CompareOp::Equal, live_lease.since_revision),
                 Compare::mod_revision(&*last, CompareOp::Equal, self.last_write),
             ])
             .and_then(std::iter::once(counted).chain(batch).collect::<Vec<_>>())
             .or_else([TxnOp::get(live, None), TxnOp::get(last, None)]);
-        let answer = self.session.transact(&transaction).await?;
-        if answer.succeeded() {
-            self.last_write = answer.header().map_or(0, etcd_client::ResponseHeader::revision);
+        let response = self.session.transact(&transaction).await?;
+        if response.succeeded() {
+            self.last_write = response.header().map_or(0, etcd_client::ResponseHeader::revision);
             return Ok(Outcome::Written);
         }
-        let mut found = found(&answer).map(|mut entries| entries.pop());
+        let mut found = found(&response).map(|mut entries| entries.pop());
         let (live, last) = (found.next().flatten(), found.next().flatten());
-        if live.is_none_or(|live| live.create_revision() != life.since_revision) {
+        if live.is_none_or(|live| live.create_revision() != live_lease.since_revision) {
             return Ok(Outcome::Dead);
         }
         self.last_write = last.map_or(0, |last| last.mod_revision());

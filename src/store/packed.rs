@@ -1,22 +1,22 @@
-//! A configuration that nobody reads for now, in a third of the memory.
+//! Packs a configuration that is not in use into about a third of the memory, by prefix compression of its keys.
 
 use super::Tree;
 
-/// A [`Tree`] in one text.
+/// A [`Tree`] packed into one string.
 #[derive(Debug)]
-pub(super) struct Folded {
-    /// Each key without what it shares with the one before, and its value.
+pub(super) struct PackedTree {
+    /// For each entry, the key without the prefix that it shares with the previous key, followed by the value.
     texts: Box<str>,
-    /// The bytes of the key that are shared, and those of the rest and of the value in `texts`.
+    /// For each entry, the lengths in bytes of the shared prefix, the rest of the key, and the value.
     entries: Box<[[u32; 3]]>,
 }
 
-impl Folded {
-    pub(super) fn unfold(&self) -> Tree {
+impl PackedTree {
+    pub(super) fn unpack(&self) -> Tree {
         let mut rest = &*self.texts;
         let mut take = |length: u32| {
-            let (taken, behind) = rest.split_at(length as usize);
-            rest = behind;
+            let (taken, tail) = rest.split_at(length as usize);
+            rest = tail;
             taken
         };
         let mut key = String::new();
@@ -29,9 +29,10 @@ impl Folded {
     }
 }
 
-impl From<&Tree> for Folded {
-    fn from(tree: &Tree) -> Folded {
-        let (mut texts, mut entries) = (String::new(), Vec::with_capacity(tree.len()));
+impl From<&Tree> for PackedTree {
+    fn from(tree: &Tree) -> PackedTree {
+        let mut texts = String::new();
+        let mut entries = Vec::with_capacity(tree.len());
         let mut before = "";
         for (key, value) in tree {
             let own = key.char_indices().zip(before.chars()).find(|((_, one), other)| one != other);
@@ -45,7 +46,7 @@ impl From<&Tree> for Folded {
             entries.push([shared, key.len() - shared, value.len()].map(|length| length as u32));
             before = key;
         }
-        Folded { texts: texts.into(), entries: entries.into() }
+        PackedTree { texts: texts.into(), entries: entries.into() }
     }
 }
 
@@ -57,8 +58,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_folded_unfolds_again(tree in prop::collection::btree_map("[aäb/]{0,5}", "[xü]{0,2}", 0..20)) {
-            prop_assert_eq!(Folded::from(&tree).unfold(), tree);
+        fn packing_round_trips(tree in prop::collection::btree_map("[aäb/]{0,5}", "[xü]{0,2}", 0..20)) {
+            prop_assert_eq!(PackedTree::from(&tree).unpack(), tree);
         }
     }
 }
