@@ -1,4 +1,5 @@
-//! Where and how daemons are reached. A daemon may go on as it was before a change of the configuration.
+//! Determines the address and authentication of each daemon. After a configuration change, a daemon may still be
+//! running with its previous settings.
 
 use std::collections::BTreeMap;
 
@@ -9,27 +10,29 @@ use crate::notation::Name;
 pub type Address<'a> = (&'a str, u16, &'a AuthDomain);
 
 impl Daemon {
-    /// Where and how maestro reaches it; `None` if maestro does not configure it.
+    /// Returns the address to which maestro connects, or `None` if maestro does not configure the daemon.
     pub fn address(&self) -> Option<Address<'_>> {
         self.control_endpoint().map(|endpoint| (self.host_of(endpoint), endpoint.port, &endpoint.auth))
     }
 
-    /// Has maestro reach it like a former endpoint, and its other endpoints on the same host. Returns the new names of those
-    /// that are called after their address, by their former names.
-    fn go_on_as(&mut self, former: &Endpoint) -> Vec<(Name, Name)> {
+    /// Gives the control endpoint the host, port and authentication of `previous`, and moves the other endpoints of the
+    /// same host with it. Returns the old and the new name of each endpoint that is named after its address.
+    fn restore_control_endpoint(&mut self, previous: &Endpoint) -> Vec<(Name, Name)> {
         let Some(moved) = self.control_endpoint().map(|control| self.host_of(control).to_owned()) else {
             return Vec::new();
         };
         let mut renamed = Vec::new();
-        let mut control = Some(former);
+        let mut control = Some(previous);
         for endpoint in &mut self.endpoints {
             let host = endpoint.host.as_deref().unwrap_or(&self.host);
             let is_named_by_address = *endpoint.name == *name_by_address(host, endpoint);
             if host == moved {
-                endpoint.host.clone_from(&former.host);
+                endpoint.host.clone_from(&previous.host);
             }
-            if let Some(former) = control.take_if(|_| endpoint.maestro_comm) {
-                (endpoint.port, endpoint.auth) = (former.port, former.auth.clone());
+            if endpoint.maestro_comm
+                && let Some(previous) = control.take()
+            {
+                (endpoint.port, endpoint.auth) = (previous.port, previous.auth.clone());
             }
             if is_named_by_address {
                 let name = name_by_address(endpoint.host.as_deref().unwrap_or(&self.host), endpoint).into();
@@ -40,19 +43,27 @@ impl Daemon {
     }
 }
 
-/// The name that an endpoint has if the configuration gives it none.
+/// Returns the default name of an endpoint.
 fn name_by_address(host: &str, Endpoint { port, xprt, .. }: &Endpoint) -> String {
     let transport = if xprt == "sock" { String::new() } else { format!("/{xprt}") };
     format!("{host}-{port}{transport}")
 }
 
 impl Cluster {
-    /// The same cluster, with some of its daemons reached like these endpoints, each with its host.
-    pub fn with_some_as_before(&self, former: &BTreeMap<Name, Endpoint>) -> Cluster {
+    /// Returns a copy of the cluster in which the daemons in `previous` have their previous control endpoints. Each of
+    /// these endpoints must specify its host.
+    pub fn with_some_as_before(&self, previous: &BTreeMap<Name, Endpoint>) -> Cluster {
         let mut cluster = self.clone();
         let mut renamed: BTreeMap<Name, Name> = BTreeMap::new();
-        for (name, endpoint) in former {
-            renamed.extend(cluster.daemons.get_mut(name).map(|daemon| daemon.go_on_as(endpoint)).into_iter().flatten());
+        for (name, endpoint) in previous {
+            renamed.extend(
+                cluster
+                    .daemons
+                    .get_mut(name)
+                    .map(|daemon| daemon.restore_control_endpoint(endpoint))
+                    .into_iter()
+                    .flatten(),
+            );
         }
         for group in cluster.groups.values_mut() {
             let producers = group.producers.values().cloned().map(|mut producer| {
@@ -76,7 +87,7 @@ mod tests {
     use crate::spec;
 
     #[test]
-    fn a_daemon_that_goes_on_as_before_is_the_one_that_was_configured() {
+    fn restored_endpoints_match_the_previous_configuration() {
         let read = |hosts: &str, port: &str| {
             let yaml = format!(
                 "daemons:
@@ -86,8 +97,8 @@ aggregators: [ {{ daemons: a, peers: [ {{ daemons: 's-[1-2]', updaters: [ {{ int
             );
             spec::sound(&yaml)
         };
-        let former = read("h-[1-2]", "411");
-        let endpoints = former.daemons.iter().filter_map(|(name, daemon)| {
+        let previous = read("h-[1-2]", "411");
+        let endpoints = previous.daemons.iter().filter_map(|(name, daemon)| {
             let endpoint = daemon.control_endpoint()?;
             Some((name.clone(), Endpoint { host: Some(daemon.host_of(endpoint).to_owned()), ..endpoint.clone() }))
         });
@@ -101,8 +112,8 @@ aggregators: [ {{ daemons: a, peers: [ {{ daemons: 's-[1-2]', updaters: [ {{ int
                 };
                 cluster.daemons.values().map(endpoints).collect()
             };
-            assert_eq!(addresses(&moved), addresses(&former));
-            assert_eq!(moved.groups, former.groups);
+            assert_eq!(addresses(&moved), addresses(&previous));
+            assert_eq!(moved.groups, previous.groups);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What operators say of daemons by command: who is out of service, and who is to be left alone.
+//! Defines the overrides that operators set by command: drains and pauses of daemons.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,16 +11,16 @@ use crate::notation::time::millis;
 /// How long a drain with `--until-up` lasts if it has no other end, so that a node that never returns raises an alert.
 pub const UNTIL_UP_LIMIT: Duration = Duration::from_secs(24 * 3_600);
 
-/// The word of an operator about a daemon.
+/// A drain or a pause that an operator has set for a daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "StoredExemption")]
 pub struct Exemption {
-    /// In milliseconds since the epoch; `None` if nobody knows.
+    /// The start in milliseconds since the epoch, if known.
     pub since_ms: Option<u64>,
-    /// When it ends by itself.
+    /// The expiry in milliseconds since the epoch, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until_ms: Option<u64>,
-    /// It ends when the daemon has been started again.
+    /// Whether the override ends when the daemon has restarted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub until_up: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -40,8 +40,8 @@ struct StoredExemption {
     reason: String,
 }
 
-/// Gives an `--until-up` drain without an end the default one. It depends only on the stored start, so all instances
-/// agree on it, even after a restart. Such a drain without a start is over.
+/// Gives an `--until-up` drain without an expiry the default expiry. That depends only on the stored start, so all
+/// instances agree on it, even after a restart. Such a drain without a start has expired.
 impl From<StoredExemption> for Exemption {
     fn from(stored: StoredExemption) -> Exemption {
         let StoredExemption { since_ms, until_ms, until_up, by, reason } = stored;
@@ -59,30 +59,30 @@ impl Exemption {
 /// The drains of a cluster, or its pauses, by daemon name.
 pub type ExemptionMap = BTreeMap<Name, Exemption>;
 
-/// In place of a name: all daemons of the cluster.
+/// The wildcard name that stands for all daemons of the cluster.
 pub const EVERY_DAEMON: &str = "*";
 
-/// All that holds, by the names of the daemons.
+/// All drains and pauses of a cluster, by daemon name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Exemptions {
-    /// Aggregators that are to have no work, and samplers that nobody misses.
+    /// Aggregators that should have no producers, and samplers that raise no alerts.
     pub drained: ExemptionMap,
-    /// Daemons that nothing is sent to.
+    /// Daemons to which maestro sends no commands.
     pub paused: ExemptionMap,
 }
 
 impl Exemptions {
-    /// When the next one ends by itself.
+    /// Returns the earliest expiry of any drain or pause, in milliseconds since the epoch.
     pub fn next_end_ms(&self) -> Option<u64> {
         self.drained.values().chain(self.paused.values()).filter_map(|exemption| exemption.until_ms).min()
     }
 
-    /// Why nothing is sent to a daemon, if so.
+    /// Returns the pause that applies to a daemon, which may be that of the whole cluster.
     pub fn pause_of(&self, daemon: &Name) -> Option<&Exemption> {
         self.paused.get(daemon).or_else(|| self.pause_of_all())
     }
 
-    /// Why nothing is sent to anybody, if so.
+    /// Returns the pause of the whole cluster, if any.
     pub fn pause_of_all(&self) -> Option<&Exemption> {
         self.paused.get(&Name::from(EVERY_DAEMON))
     }

@@ -1,4 +1,4 @@
-//! Finds the daemons that operators name as they like: by daemon, producer or host.
+//! Finds daemons by any name that an operator may use: that of the daemon, a producer or the host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,65 +8,66 @@ use crate::notation::hostlist::Hostlist;
 use crate::notation::words::many;
 use crate::notation::{Name, excerpt};
 
-/// The most memory that the names of one request may take. Any client can send names; those of 30,000 nodes take 3 MB.
-const MOST_BYTES: usize = 16 << 20;
+/// The memory limit for the names of one request, since any client can send names. The names of 30,000 nodes take 3 MB.
+const MAX_BYTES: usize = 16 << 20;
 
-/// Why the names that an operator has given cannot be looked for: the cluster has none of these, they are no hostlist, or
-/// they are more than any cluster has.
+/// A failed lookup: a name is not in the cluster, or a hostlist is invalid or too large.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("{0}")]
 pub struct UnknownNames(String);
 
-/// The daemons that hostlists of daemons, producers or hosts mean, in counting order. A host may be named in capitals, with
-/// or without its domain, or with the port of the daemon as `HOST:PORT`, as producers are called that advertise themselves.
+/// Returns the daemons that match hostlists of daemon, producer or host names, in natural order. A host name matches in
+/// any case, and with or without its domain. `HOST:PORT`, the name of an advertised producer, matches too.
 ///
 /// # Errors
-/// [`UnknownNames`]
+/// Returns [`UnknownNames`] if a name matches no daemon, or if the hostlists are too large.
 pub fn daemons_named<'c, S: AsRef<str>>(
     cluster: &'c Cluster,
     hostlists: &[S],
 ) -> Result<Vec<&'c Daemon>, UnknownNames> {
-    let (mut wanted, mut mistake) = (BTreeSet::new(), None);
+    let mut requested = BTreeSet::new();
+    let mut parse_error = None;
     let mut bytes = 0;
     for text in hostlists.iter().map(AsRef::as_ref) {
         match Hostlist::parse(text) {
             Ok(list) => {
                 bytes += list.bytes();
-                if bytes > MOST_BYTES {
+                if bytes > MAX_BYTES {
                     return Err(UnknownNames(format!("hostlist {} expands to too many names", excerpt(text))));
                 }
-                wanted.extend(list.expand());
+                requested.extend(list.expand());
             }
             // The brackets of an IPv6 address are not those of a hostlist.
             Err(error) => {
-                wanted.insert(text.trim().to_owned());
-                mistake = Some(format!("{error} in hostlist {}", excerpt(text)));
+                requested.insert(text.trim().to_owned());
+                parse_error = Some(format!("{error} in hostlist {}", excerpt(text)));
             }
         }
     }
-    let mut unknown = wanted.clone();
-    let mut found = daemons_called(cluster, &wanted, &mut |name| {
+    let mut unknown = requested.clone();
+    let mut found = matching_daemons(cluster, &requested, &mut |name| {
         unknown.remove(name);
-        wanted.contains(name)
+        requested.contains(name)
     });
     if !unknown.is_empty() {
-        // Other programs write the names of hosts otherwise.
+        // Other programs may write host names in another case, or with or without the domain.
         let mut spelled: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for name in &unknown {
             spelled.entry(short(name).to_lowercase()).or_default().push(name.clone());
         }
-        found = daemons_called(cluster, &wanted, &mut |name| {
+        found = matching_daemons(cluster, &requested, &mut |name| {
             let alike = spelled.get(&short(name).to_lowercase()).into_iter().flatten();
-            let mut alike = alike.filter(|asked| are_one_host(asked, name)).peekable();
-            let is_meant = wanted.contains(name) || alike.peek().is_some();
-            alike.for_each(|asked| _ = unknown.remove(asked));
-            is_meant
+            let mut alike = alike.filter(|spelling| is_same_host(spelling, name)).peekable();
+            let is_match = requested.contains(name) || alike.peek().is_some();
+            alike.for_each(|spelling| _ = unknown.remove(spelling));
+            is_match
         });
     }
     if unknown.is_empty() {
         return Ok(found);
     }
-    let (first, others) = (unknown.iter().map(|name| Name::from(name.as_str())).min(), unknown.len() - 1);
+    let others = unknown.len() - 1;
+    let first = unknown.iter().map(|name| Name::from(name.as_str())).min();
     let first = first.map(|name| excerpt(&name)).unwrap_or_default();
     let names = if others > 0 { format!("{first} (and {})", many(others, "more unknown name")) } else { first };
     let range = unknown.iter().find_map(|name| range_in(name)).map(|range| format!("; write a range as `{range}`"));
@@ -75,39 +76,41 @@ pub fn daemons_named<'c, S: AsRef<str>>(
         nearest(unknown.first()?, names).map(|near| format!("; did you mean `{near}`?"))
     };
     let range = range.or_else(near).unwrap_or_default();
-    Err(UnknownNames(mistake.unwrap_or_else(|| format!("the cluster has no daemon, producer or host {names}{range}"))))
+    Err(UnknownNames(
+        parse_error.unwrap_or_else(|| format!("the cluster has no daemon, producer or host {names}{range}")),
+    ))
 }
 
-/// The daemons of which any name `is_meant`. It is asked for each of them.
-fn daemons_called<'c>(
+/// Returns the daemons that have a name for which `is_match` is true. Calls `is_match` for every name of every daemon.
+fn matching_daemons<'c>(
     cluster: &'c Cluster,
-    wanted: &BTreeSet<String>,
-    is_meant: &mut dyn FnMut(&str) -> bool,
+    requested: &BTreeSet<String>,
+    is_match: &mut dyn FnMut(&str) -> bool,
 ) -> Vec<&'c Daemon> {
-    let has_addresses = wanted.iter().any(|name| name.contains(':'));
-    let is_called = |daemon: &&Daemon| {
-        let mut is_called = false;
-        let mut look_at = |name: &str| is_called |= is_meant(name);
-        [daemon.name.as_str(), &daemon.host, short(&daemon.host)].into_iter().for_each(&mut look_at);
+    let has_addresses = requested.iter().any(|name| name.contains(':'));
+    let has_match = |daemon: &&Daemon| {
+        let mut has_match = false;
+        let mut check = |name: &str| has_match |= is_match(name);
+        [daemon.name.as_str(), &daemon.host, short(&daemon.host)].into_iter().for_each(&mut check);
         for endpoint in &daemon.endpoints {
             let host = daemon.host_of(endpoint);
-            [endpoint.name.as_str(), host, short(host)].into_iter().for_each(&mut look_at);
+            [endpoint.name.as_str(), host, short(host)].into_iter().for_each(&mut check);
             if has_addresses {
-                look_at(&format!("{host}:{}", endpoint.port));
+                check(&format!("{host}:{}", endpoint.port));
             }
         }
-        is_called
+        has_match
     };
-    cluster.daemons.values().filter(is_called).collect()
+    cluster.daemons.values().filter(has_match).collect()
 }
 
-/// Whether two spellings of a name may be of one host: only one of them may lack the domain.
-fn are_one_host(one: &str, other: &str) -> bool {
+/// Returns whether two names may denote the same host: they are equal except for case, or for a domain that one lacks.
+fn is_same_host(one: &str, other: &str) -> bool {
     one.eq_ignore_ascii_case(other)
         || (short(one) == one) != (short(other) == other) && short(one).eq_ignore_ascii_case(short(other))
 }
 
-/// The hostlist that is meant by `n09-n12`, or by `n09-12`.
+/// Returns the hostlist that is probably intended by `n09-n12` or `n09-12`.
 fn range_in(name: &str) -> Option<String> {
     let (first, last) = name.rsplit_once('-')?;
     let (prefix, first) = first.split_at(first.trim_end_matches(|letter: char| letter.is_ascii_digit()).len());
@@ -116,7 +119,7 @@ fn range_in(name: &str) -> Option<String> {
     are_numbers.then(|| format!("{prefix}[{first}-{last}]"))
 }
 
-/// A host name without its domain; an address as it is.
+/// Returns a host name without its domain. An IP address is returned unchanged.
 fn short(host: &str) -> &str {
     match host.split_once('.') {
         Some((short, _)) if !host.contains(':') && !host.starts_with(|first: char| first.is_ascii_digit()) => short,
@@ -136,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_daemon_is_found_by_each_of_its_names() {
+    fn daemon_is_found_by_each_of_its_names() {
         for name in ["sampler-4", "sampler-4-ep", "10.0.0.4", "10.0.0.4:10001"] {
             assert_eq!(named(&[name]), Ok(vec!["sampler-4".to_owned()]), "{name}");
         }
@@ -147,11 +150,11 @@ mod tests {
         for name in ["Sampler-4", "sampler-4.example.org", "SAMPLER-4.example.org"] {
             assert_eq!(named(&[name, "agg-1"]), Ok(vec!["agg-1".to_owned(), "sampler-4".to_owned()]), "{name}");
         }
-        assert!(!are_one_host("n1.a.org", "n1.b.org"), "they are of different domains");
+        assert!(!is_same_host("n1.a.org", "n1.b.org"), "they are of different domains");
     }
 
     #[test]
-    fn names_that_the_cluster_does_not_have_are_told() {
+    fn unknown_names_are_reported() {
         let error = named(&["sampler-[7-10]", "node-3"]).unwrap_err();
         assert!(error.0.contains(" node-3 ") && error.0.contains(" 2 "), "{error}");
         for range in ["n09-n12", "n09-12"] {
@@ -169,10 +172,10 @@ mod tests {
     }
 
     #[test]
-    fn a_short_question_for_a_million_names_costs_nothing() {
+    fn huge_hostlist_is_rejected_without_expanding_it() {
         for text in ["sampler-[0-999999]", &format!("{}[0-99][0-99]", "1a".repeat(4_000))] {
-            let ask = || assert!(named(&[text]).unwrap_err().0.contains(&excerpt(text)));
-            let bytes = allocation_counter::measure(ask).bytes_max;
+            let query = || assert!(named(&[text]).unwrap_err().0.contains(&excerpt(text)));
+            let bytes = allocation_counter::measure(query).bytes_max;
             assert!(bytes < 2_000_000, "{bytes} bytes");
         }
         let long = named(&[&"1a".repeat(4_000)]).unwrap_err().to_string();

@@ -1,7 +1,7 @@
-//! Keeps the levels of a cluster apart in time: each one fetches a while after the level below has new samples.
+//! Staggers the levels of a cluster in time, so that each level fetches shortly after its sources have new samples.
 //!
-//! An updater that ticks at the instant at which the level below samples or fetches gets the new samples now and then,
-//! and misses the others: 12 to 29 % of them, as seen on real daemons ([`crate::ldmsd::operations::ticks`]).
+//! An updater that ticks at the same instant as its sources sample or fetch misses some of the samples: 12% to 29%, as
+//! measured on real daemons ([`crate::ldmsd::operations::ticks`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,36 +9,36 @@ use std::time::Duration;
 use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
 use crate::notation::{Interval, Name};
 
-/// How long after the level below an updater fetches, if its interval leaves room for that.
-const APART_US: u64 = 150_000;
-/// Where the configuration gives an offset, this is too soon after the level below.
-const TOO_SOON_US: u64 = 100_000;
-/// A tick that begins so shortly before the level below has new samples may still last then.
-const TICK_LASTS_US: u64 = 50_000;
-/// So long after the hinted offset of a set, an updater fetches it that goes by the hints.
+/// The delay between the tick of a source and the fetch, if the updater's interval leaves room for it.
+const LEVEL_DELAY_US: u64 = 150_000;
+/// A configured offset that gives a shorter delay after the tick of a source is a collision.
+const MIN_DELAY_US: u64 = 100_000;
+/// A fetch that begins less than this long before the tick of a source may still be running at that tick.
+const FETCH_DURATION_US: u64 = 50_000;
+/// The delay after the hinted offset of a metric set at which an `auto` updater fetches the set.
 const AFTER_HINT_US: u64 = 100_000;
 
-/// An updater whose configured offset is too close to the level below.
+/// An updater whose configured offset is too close to that of its sources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Collision {
     /// The group of aggregators that has the updater.
     pub group: Name,
     pub updater: Name,
-    /// How long after the level below has new samples it fetches them, in microseconds. Negative: it ticks before.
+    /// The time from the tick of the source to the fetch, in microseconds. Negative if the updater ticks first.
     pub after_us: i64,
 }
 
 impl Collision {
-    /// The advice against it.
-    pub const CURE: &str =
+    /// The suggested fix for a collision.
+    pub const HELP: &str =
         "remove the updater's `offset`, so that maestro schedules the updater about 150 ms after its producers";
 
     /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
     pub const SIMULTANEOUS: &str =
         "pulls at the same instant as its producers update, and misses up to 29% of the samples";
 
-    /// A sentence that lacks its subject, the updater: what it does, and what is lost by it.
-    pub fn told(&self) -> String {
+    /// Describes the collision and its effect, as a sentence without its subject, the updater.
+    pub fn describe(&self) -> String {
         let distance_ms = self.after_us.unsigned_abs() as f64 / 1000.0;
         match self.after_us {
             0 => Collision::SIMULTANEOUS.to_owned(),
@@ -49,10 +49,9 @@ impl Collision {
 }
 
 impl Cluster {
-    /// Gives each sampler and updater an offset for which the configuration has none: zero to a sampler, and to an updater
-    /// one with which it fetches a while after the level below.
+    /// Fills in omitted offsets. A sampler gets zero, and an updater gets an offset shortly after that of its sources.
     pub(super) fn add_offsets(&mut self) {
-        let offsets = Pass::through(self).offsets;
+        let offsets = OffsetPass::through(self).offsets;
         for plugin in self.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
             plugin.offset.get_or_insert_with(|| Interval::from_us(0));
         }
@@ -64,13 +63,13 @@ impl Cluster {
     }
 
     pub fn collisions(&self) -> Vec<Collision> {
-        Pass::through(self).collisions
+        OffsetPass::through(self).collisions
     }
 }
 
 impl Updater {
-    /// Returns how long after the start of a sample the updater has its last chance to fetch that sample. Returns `None`
-    /// if the updater has no known schedule.
+    /// Returns how long after the start of a sample the updater has its last chance to fetch that sample. Returns
+    /// `None` if the updater has no known schedule.
     pub fn fetch_delay(&self, samples: Ticks) -> Option<Duration> {
         let delay_us = match self.mode {
             UpdaterMode::Push | UpdaterMode::OnChange => return None,
@@ -91,26 +90,26 @@ impl Updater {
     }
 }
 
-/// Only an updater with an interval of its own has an offset of its own.
+/// Returns whether maestro has to choose the offset. Only a `pull` updater has its own schedule.
 fn lacks_offset(updater: &Updater) -> bool {
     updater.offset.is_none() && updater.mode == UpdaterMode::Pull
 }
 
 /// One pass through the levels, from the samplers up.
 #[derive(Default)]
-struct Pass {
-    /// The offsets of the updaters for which the configuration gives none, in microseconds.
+struct OffsetPass {
+    /// The chosen offsets of the updaters that have no configured offset, in microseconds.
     offsets: BTreeMap<Name, u64>,
     collisions: Vec<Collision>,
 }
 
-impl Pass {
-    fn through(cluster: &Cluster) -> Pass {
+impl OffsetPass {
+    fn through(cluster: &Cluster) -> OffsetPass {
         let relations = Relations::of(cluster);
         let mut groups: Vec<(&Name, &AggregatorGroup)> = cluster.groups.iter().collect();
         groups.sort_by_key(|(name, _)| relations.level_of(name));
         let levels = groups.last().map_or(0, |(name, _)| relations.level_of(name));
-        let mut pass = Pass::default();
+        let mut pass = OffsetPass::default();
         let mut ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
         for (name, group) in groups {
             let daemons = group.producers.values().map(|producer| &producer.daemon);
@@ -126,7 +125,8 @@ impl Pass {
         pass
     }
 
-    /// When an updater of a `group` has new samples from the daemons `below`.
+    /// Returns the schedules on which an updater of `group` receives new samples from sources with the schedules
+    /// `below`. Records the chosen offset or a collision.
     fn ticks_of(&mut self, group: &Name, updater: &Updater, below: &BTreeSet<Ticks>, levels: u64) -> BTreeSet<Ticks> {
         let late = |ticks: &Ticks, us: u64| Ticks { offset_us: (ticks.offset_us + us) % ticks.interval_us, ..*ticks };
         match updater.mode {
@@ -152,35 +152,35 @@ fn plugin_ticks<'c>(cluster: &'c Cluster, keys: impl IntoIterator<Item = &'c Nam
     plugins.filter_map(|plugin| Ticks::of(plugin.interval.as_ref(), plugin.offset.as_ref())).collect()
 }
 
-/// The offset at which an updater fetches some time after all that is `below`. No daemon takes an offset of more than
-/// half of the interval, so with fast intervals the levels share that half.
+/// Returns an offset at which an updater fetches shortly after all schedules in `below`. ldmsd rejects an offset of
+/// more than half of the interval, so with short intervals the levels share that half.
 fn offset_above(below: &BTreeSet<Ticks>, interval_us: u64, levels: u64) -> u64 {
-    let most_us = interval_us / 2;
-    let apart_us = APART_US.min(most_us / levels.max(1));
+    let max_us = interval_us / 2;
+    let delay_us = LEVEL_DELAY_US.min(max_us / levels.max(1));
     let is_free = |offset_us: &u64| {
         let ticks = Ticks { offset_us: *offset_us, interval_us };
-        *offset_us <= most_us && below.iter().all(|below| after_us(ticks, *below) >= apart_us)
+        *offset_us <= max_us && below.iter().all(|below| after_us(ticks, *below) >= delay_us)
     };
-    let after = below.iter().rev().map(|ticks| ticks.offset_us % interval_us + apart_us);
-    after.chain([0]).find(is_free).unwrap_or(apart_us)
+    let after = below.iter().rev().map(|ticks| ticks.offset_us % interval_us + delay_us);
+    after.chain([0]).find(is_free).unwrap_or(delay_us)
 }
 
-/// How long after a tick of the level below an updater ticks.
+/// Returns the microseconds from a tick of the source to the next tick of the updater.
 fn after_us(updater: Ticks, below: Ticks) -> u64 {
     (updater.interval_us - updater.since_us(below.offset_us)) % updater.interval_us
 }
 
-/// How long after a tick of the level below an updater ticks, if that is too close. An updater with another interval
-/// loses nothing by it: it is faster and gets the sample the next time, or it leaves out samples anyway.
+/// Returns the time from a tick of the source to that of the updater, if the two are too close. Different intervals
+/// never collide: a faster updater gets the sample on its next tick, and a slower updater skips samples anyway.
 fn too_close(updater: Ticks, below: Ticks) -> Option<i64> {
     let interval_us = updater.interval_us;
     let after_us = after_us(updater, below);
     let before_us = interval_us - after_us;
     if interval_us != below.interval_us {
         None
-    } else if after_us < TOO_SOON_US.min(interval_us / 8) {
+    } else if after_us < MIN_DELAY_US.min(interval_us / 8) {
         i64::try_from(after_us).ok()
-    } else if before_us < TICK_LASTS_US.min(interval_us / 16) {
+    } else if before_us < FETCH_DURATION_US.min(interval_us / 16) {
         i64::try_from(before_us).ok().map(|us| -us)
     } else {
         None
@@ -192,7 +192,7 @@ mod tests {
     use super::*;
     use crate::spec;
 
-    /// A cluster of two levels and a sampler with these schedules.
+    /// Returns a cluster of samplers and two aggregator levels with these schedules.
     fn cluster(sampler: &str, first: &str, second: &str) -> Cluster {
         let yaml = format!(
             "
@@ -210,7 +210,7 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         spec::sound(&yaml)
     }
 
-    /// The offsets of the sampler and the two levels, in milliseconds.
+    /// Returns the offsets of the sampler and the two levels, in milliseconds.
     fn offsets_ms(sampler: &str, first: &str, second: &str) -> [Option<i64>; 3] {
         let mut cluster = cluster(sampler, first, second);
         cluster.add_offsets();
@@ -231,7 +231,7 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
     }
 
     #[test]
-    fn the_offsets_that_are_given_stay_and_the_others_follow_them() {
+    fn configured_offsets_are_kept_and_the_others_follow_them() {
         let second = "interval: 1s";
         assert_eq!(offsets_ms("interval: 1s, offset: 50ms", second, second), [Some(50), Some(200), Some(350)]);
         assert_eq!(offsets_ms("interval: 1s", "interval: 1s, offset: 0", second), [Some(0), Some(0), Some(150)]);
@@ -256,7 +256,7 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
     }
 
     #[test]
-    fn groups_in_a_circle_get_offsets_too() {
+    fn groups_in_a_cycle_get_offsets() {
         let mut cluster = cluster("interval: 1s", "interval: 1s", "interval: 1s");
         let from_b = cluster.groups[&Name::from("b")].producers.values().next().cloned().unwrap();
         let back =

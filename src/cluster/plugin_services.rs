@@ -28,8 +28,9 @@ impl Plugin {
 
     /// Returns the streams or message tags that the plugin's `config` names.
     pub fn sources(&self) -> impl Iterator<Item = &str> {
-        let configs = self.config.iter().filter(|_| !self.services().is_empty());
-        let values = configs.flat_map(|config| SOURCE_OPTIONS.iter().flat_map(|option| config.values_of(option)));
+        let configs = if self.services().is_empty() { &[] } else { self.config.as_slice() };
+        let values =
+            configs.iter().flat_map(|config| SOURCE_OPTIONS.iter().flat_map(|option| config.values_of(option)));
         // stream_csv_store takes a comma-separated list.
         values.flat_map(|value| value.split(','))
     }

@@ -1,5 +1,4 @@
-//! Finds the daemons and groups that belong together, and their levels, without a search through the whole cluster
-//! each time.
+//! Indexes how the daemons and groups of a cluster relate to each other, so that lookups need not scan the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +6,7 @@ use super::{Advertiser, Cluster, Plugin, ProducerKind, Service, Subscription};
 use crate::notation::Name;
 use crate::notation::shared::Dense;
 
-/// Cross references of a [`Cluster`], made once for each configuration.
+/// Cross references of a [`Cluster`], built once for each configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Relations {
     group_of: BTreeMap<Name, Name>,
@@ -16,7 +15,7 @@ pub struct Relations {
     /// Aggregators by the hosts and the ports of their endpoints.
     aggregators: BTreeMap<String, BTreeMap<u16, Name>>,
     advertises_to: BTreeMap<Name, BTreeSet<Name>>,
-    /// The groups that each group of aggregators gets metric sets from.
+    /// The upstream groups from which each aggregator group directly receives metric sets.
     groups_below: BTreeMap<Name, BTreeSet<Name>>,
     levels: BTreeMap<Name, u32>,
 }
@@ -72,12 +71,12 @@ impl Relations {
         }
     }
 
-    /// The groups that a group of aggregators gets metric sets from.
+    /// Returns the upstream groups from which an aggregator group directly receives metric sets.
     pub fn groups_below(&self, group: &Name) -> impl Iterator<Item = &Name> {
         self.groups_below.get(group).into_iter().flatten()
     }
 
-    /// The groups whose data reach a group of aggregators.
+    /// Returns all upstream groups whose data reaches an aggregator group, directly or indirectly.
     pub fn all_below<'a>(&'a self, group: &'a Name) -> BTreeSet<&'a Name> {
         let mut below = BTreeSet::new();
         let mut next = vec![group];
@@ -87,7 +86,7 @@ impl Relations {
         below
     }
 
-    /// The level of a group of aggregators: 1 if it collects from samplers only.
+    /// Returns the level of an aggregator group, which is 1 if the group collects only from samplers.
     pub fn level_of(&self, group: &Name) -> u32 {
         self.levels.get(group).copied().unwrap_or(1)
     }
@@ -96,12 +95,12 @@ impl Relations {
         self.aggregators.get(host)?.get(&port)
     }
 
-    /// The group that a daemon aggregates in.
+    /// Returns the aggregator group that a daemon belongs to.
     pub fn group_of(&self, daemon: &Name) -> Option<&Name> {
         self.group_of.get(daemon)
     }
 
-    /// The groups that collect from a daemon, each with the name that the daemon has there as a producer.
+    /// Returns the groups that collect from a daemon, each with the daemon's producer name in that group.
     pub fn collected_by(&self, daemon: &Name) -> &[(Name, Name)] {
         self.collected_by.get(daemon).map_or(&[], Vec::as_slice)
     }
@@ -110,8 +109,8 @@ impl Relations {
         self.advertises_to.get(daemon).into_iter().flatten()
     }
 
-    /// The groups of aggregators that get the metric sets of a daemon: those that collect from it, and those that it
-    /// advertises itself to.
+    /// Returns the downstream groups that receive the metric sets of a daemon, because they collect from it or because
+    /// it advertises itself to them.
     pub fn groups_above(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
         let collecting = self.collected_by(daemon).iter().map(|(group, _)| group);
         collecting.chain(self.advertises_to(daemon))
@@ -125,8 +124,8 @@ impl Relations {
         self.sampler_groups.get(daemon).map_or(&[], Vec::as_slice)
     }
 
-    /// The services that a daemon is to offer: those that the configuration switches on, and those that a subscription,
-    /// a plugin or a sampler policy needs.
+    /// Returns the services to enable on a daemon. Unless the configuration enables or disables a service explicitly,
+    /// the service is enabled if a subscription, a plugin or a sampler policy needs it.
     pub fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<Service> {
         let Some(daemon) = cluster.daemons.get(name) else { return BTreeSet::new() };
         let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
@@ -135,8 +134,8 @@ impl Relations {
                 || self.plugins_of(cluster, name).any(|plugin| plugin.services().contains(&service))
                 || (service == Service::Messages && daemon.has_sampler_policy())
         };
-        let is_wanted = |service: &Service| daemon.switches(*service).unwrap_or_else(|| is_needed(*service));
-        Service::ALL.into_iter().filter(is_wanted).collect()
+        let is_enabled = |service: &Service| daemon.service_setting(*service).unwrap_or_else(|| is_needed(*service));
+        Service::ALL.into_iter().filter(is_enabled).collect()
     }
 
     /// Returns the plugins of a daemon, except those of its storage policies.
@@ -147,15 +146,15 @@ impl Relations {
         keys.filter_map(|key| cluster.plugins.get(key))
     }
 
-    /// The subscriptions that a daemon takes part in, as subscriber or as source.
+    /// Returns the subscriptions that a daemon takes part in, as subscriber or as source.
     pub fn subscriptions<'a>(&'a self, cluster: &'a Cluster, daemon: &Name) -> impl Iterator<Item = &'a Subscription> {
         let groups = self.groups_above(daemon).chain(self.group_of(daemon));
         groups.filter_map(|group| cluster.groups.get(group)).flat_map(|group| &group.subscriptions)
     }
 }
 
-/// The levels of those who collect, from 1 on, by what each of them collects from. Sources that collect nothing
-/// themselves do not count. Where some collect from each other in a circle, one of them is taken for the lowest.
+/// Returns the level of each collector, counting from 1, given its sources. Sources that are not collectors are
+/// ignored. A cycle is broken by treating one of the remaining collectors as the lowest.
 pub fn levels(sources: &BTreeMap<Name, BTreeSet<Name>>) -> BTreeMap<Name, u32> {
     let mut levels = BTreeMap::new();
     let mut left: BTreeMap<&Name, &BTreeSet<Name>> = sources.iter().collect();
@@ -180,7 +179,7 @@ pub fn levels(sources: &BTreeMap<Name, BTreeSet<Name>>) -> BTreeMap<Name, u32> {
 mod tests {
     use super::*;
 
-    /// The levels of those who collect, each written with its sources: `b: a s`.
+    /// Returns the levels of collectors that are each written with their sources: `b: a s`.
     fn of(written: &[&str]) -> Vec<(String, u32)> {
         let read = |line: &&str| {
             let (name, below) = line.split_once(':').unwrap();
@@ -194,13 +193,13 @@ mod tests {
     }
 
     #[test]
-    fn each_is_above_all_that_it_collects_from() {
+    fn collector_is_above_all_of_its_sources() {
         let levels = of(&["top: a b s-1", "b: a s-2", "a: s-1", "idle:"]);
         assert_eq!(levels, expected(&[("a", 1), ("b", 2), ("idle", 1), ("top", 3)]));
     }
 
     #[test]
-    fn a_circle_has_levels_too() {
+    fn cycle_gets_levels() {
         assert_eq!(of(&["a: b", "b: a", "c: b"]), expected(&[("a", 1), ("b", 2), ("c", 3)]));
     }
 }

@@ -55,7 +55,7 @@ impl Cluster {
         match plugin.option("component_id") {
             Some(configured) => known(configured),
             None => {
-                let default = known(DEFAULT_COMPONENT_ID).filter(|_| plugin.gets_default_identity());
+                let default = if plugin.gets_default_identity() { known(DEFAULT_COMPONENT_ID) } else { None };
                 Some(default.unwrap_or_else(|| "0".to_owned()))
             }
         }

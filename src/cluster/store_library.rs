@@ -91,7 +91,7 @@ impl Plugin {
 
     /// Returns the directory below which a store plugin writes, as configured.
     pub fn data_path(&self) -> Option<&str> {
-        self.option("path").filter(|_| !self.store_library().has(StoreProperty::SendsRows))
+        if self.store_library().has(StoreProperty::SendsRows) { None } else { self.option("path") }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Says by regular expressions which producers a storage policy is for, where the YAML names them.
+//! Converts the producer names in a storage policy to the regular expressions that ldmsd expects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,12 +6,12 @@ use super::{AggregatorGroup, Producer};
 use crate::notation::Name;
 use crate::notation::alternation::telling_apart;
 
-/// The end of the name of a share, which belongs to the producer that was cut.
-const OR_A_SHARE: &str = "(~[0-9]+)?$";
+/// Ends an expression so that it also matches the shares of a split producer.
+const OPTIONAL_SHARE_SUFFIX: &str = "(~[0-9]+)?$";
 
-/// Puts expressions in place of the producers that the storage policies of a group name. ldmsd does not anchor
-/// expressions, so with the name alone a policy of `node-1` would also store from `node-10`.
-pub(super) fn name_by_expression(AggregatorGroup { producers, stores, .. }: &mut AggregatorGroup) {
+/// Replaces the producer names in a group's storage policies with anchored expressions. ldmsd does not anchor
+/// expressions, so a policy with the bare name `node-1` would also store data from `node-10`.
+pub(super) fn anchor_producer_names(AggregatorGroup { producers, stores, .. }: &mut AggregatorGroup) {
     for policy in stores.values_mut().filter(|policy| !policy.producers.is_empty()) {
         policy.producers = by_expression(&policy.producers, producers);
     }
@@ -19,7 +19,7 @@ pub(super) fn name_by_expression(AggregatorGroup { producers, stores, .. }: &mut
 
 fn by_expression(written: &[String], producers: &BTreeMap<Name, Producer>) -> Vec<String> {
     let written: BTreeSet<Name> = written.iter().map(|text| Name::from(text.as_str())).collect();
-    // A daemon may have another name than its producer.
+    // A daemon's name may differ from its producer name.
     let is_named = |producer: &Producer| written.contains(&producer.name) || written.contains(&producer.daemon);
     let (own, others): (Vec<&Producer>, Vec<&Producer>) = producers.values().partition(|one| is_named(one));
     let names: BTreeSet<&Name> = own.iter().flat_map(|producer| [&producer.name, &producer.daemon]).collect();
@@ -30,7 +30,7 @@ fn by_expression(written: &[String], producers: &BTreeMap<Name, Producer>) -> Ve
     }
     let [own, others] = [own, others].map(|all| all.into_iter().map(|one| one.name.to_string()).collect::<Vec<_>>());
     let with_shares = |expression: String| match expression.strip_suffix('$') {
-        Some(names) => format!("{names}{OR_A_SHARE}"),
+        Some(names) => format!("{names}{OPTIONAL_SHARE_SUFFIX}"),
         None => expression,
     };
     expressions.extend(telling_apart(&own, &others).into_iter().map(with_shares));
@@ -45,7 +45,7 @@ mod tests {
     use crate::spec;
 
     #[test]
-    fn a_policy_stores_from_the_producers_that_it_names_and_from_no_other() {
+    fn policy_matches_only_the_named_producers() {
         let stored_from = |producers: &str| {
             let yaml = format!(
                 "daemons:

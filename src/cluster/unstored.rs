@@ -1,15 +1,16 @@
-//! Finds the metric sets of samplers that nobody stores, where others of the same samplers are stored.
+//! Finds the schemas of a sampler group that are not stored, although the group's data reaches a storage policy.
 
 use super::{Cluster, Relations, SamplerGroup, StoragePolicy};
 use crate::notation::regex::matches_any;
 
 impl SamplerGroup {
-    /// The schemas that nobody stores; none where nothing is stored at all, or where not every policy `is_sound`.
+    /// Returns the schemas that no policy stores. The result is empty if the group's data reaches no policy, or if
+    /// `is_valid` rejects any policy that the data reaches.
     pub fn unstored<'c>(
         &self,
         cluster: &'c Cluster,
         relations: &Relations,
-        is_sound: impl Fn(&StoragePolicy) -> bool,
+        is_valid: impl Fn(&StoragePolicy) -> bool,
     ) -> Vec<&'c str> {
         let collecting = self.daemons.first().and_then(|daemon| relations.groups_above(daemon).next());
         let Some(collecting) = collecting else { return Vec::new() };
@@ -17,7 +18,7 @@ impl SamplerGroup {
             !group.stores.is_empty() && (*name == collecting || relations.all_below(name).contains(collecting))
         });
         let policies: Vec<&StoragePolicy> = storing.flat_map(|(_, group)| group.stores.values()).collect();
-        if policies.is_empty() || !policies.iter().all(|policy| is_sound(policy)) {
+        if policies.is_empty() || !policies.iter().all(|policy| is_valid(policy)) {
             return Vec::new();
         }
         let is_stored = |schema: &str| {

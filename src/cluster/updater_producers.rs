@@ -1,8 +1,9 @@
-//! Says which producers each updater of a group is for, where the YAML leaves that open or names them.
+//! Computes the regular expressions that select the producers of each updater, if the YAML omits or names the
+//! producers.
 //!
-//! Such an updater is for the producers of its `peers` entry, or for those that advertise themselves if it belongs to
-//! a `prdcr_listen`. Where an entry asks for no updater, its producers have those of the other entries. A daemon can
-//! tell producers apart by their names only.
+//! By default, an updater covers the producers of its `peers` entry, or the advertised producers if it belongs to a
+//! `prdcr_listen`. The producers of an entry without updaters use the updaters of the other entries. ldmsd can
+//! distinguish producers only by name.
 
 use std::collections::BTreeSet;
 
@@ -10,28 +11,26 @@ use super::{AggregatorGroup, Producer, ProducerKind, Updater};
 use crate::notation::alternation::telling_apart;
 use crate::notation::{Name, regex};
 
-/// Stands in place of expressions that the YAML leaves out.
+/// The default expression, if the YAML specifies none.
 const ALL: &str = ".*";
-/// A producer that has advertised itself is called after its host and its port
-/// ([`crate::ldmsd::operations::advertising`]).
+/// Matches advertised producers, which are named after their host and port ([`crate::ldmsd::operations::advertising`]).
 const ADVERTISED: &str = ":[0-9]+$";
 
-/// Gives the updaters of a group that are for some of its producers only expressions for just these. An updater that is
-/// for all of its group stays as it is.
+/// Restricts each updater that covers only some of the group's producers to those producers. An updater that covers the
+/// whole group is unchanged.
 pub(super) fn narrow_to_entries(group: &mut AggregatorGroup) {
     let known: BTreeSet<&Name> = group.updaters.iter().map(|updater| &updater.name).collect();
-    let asked_for: BTreeSet<&Name> =
+    let referenced: BTreeSet<&Name> =
         group.producers.values().flat_map(|producer| &producer.updaters).filter(|name| known.contains(name)).collect();
-    let asks_for = |producer: &Producer, updater: &Updater| {
+    let uses = |producer: &Producer, updater: &Updater| {
         producer.updaters.contains(&updater.name) || !producer.updaters.iter().any(|name| known.contains(name))
     };
     let listens = !group.listeners.is_empty();
     let producers_of = |updater: &Updater| {
         // An aggregator only connects to a bridge, and no updater lists it.
         let collected = group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge);
-        let (own, others): (Vec<&Producer>, Vec<&Producer>) =
-            collected.partition(|producer| asks_for(producer, updater));
-        let is_for_advertised = listens && (!asked_for.contains(&updater.name) || asked_for.len() == known.len());
+        let (own, others): (Vec<&Producer>, Vec<&Producer>) = collected.partition(|producer| uses(producer, updater));
+        let is_for_advertised = listens && (!referenced.contains(&updater.name) || referenced.len() == known.len());
         let is_for_all = others.is_empty() && is_for_advertised == listens;
         if updater.producers != [ALL] || is_for_all || (own.is_empty() && !is_for_advertised) {
             return updater.producers.clone();
@@ -48,9 +47,9 @@ pub(super) fn narrow_to_entries(group: &mut AggregatorGroup) {
     }
 }
 
-/// Puts an expression in place of each producer that an updater of a group names. ldmsd does not anchor expressions, so
-/// with the name alone an updater of `node-1` would also fetch from `node-10`.
-pub(super) fn name_by_expression(AggregatorGroup { producers, updaters, .. }: &mut AggregatorGroup) {
+/// Replaces the producer names in a group's updaters with anchored expressions. ldmsd does not anchor expressions, so
+/// an updater with the bare name `node-1` would also fetch from `node-10`.
+pub(super) fn anchor_producer_names(AggregatorGroup { producers, updaters, .. }: &mut AggregatorGroup) {
     for text in updaters.iter_mut().flat_map(|updater| &mut updater.producers) {
         if producers.contains_key(&Name::from(text.as_str())) {
             *text = format!("^{}$", regex::escape(text));
@@ -66,7 +65,7 @@ mod tests {
     use crate::cluster::Cluster;
     use crate::spec;
 
-    /// The expressions of the updaters of an aggregator with these `peers`, and these `further` keys.
+    /// Returns the expressions of the updaters of an aggregator with these `peers` and these `further` keys.
     fn expressions(peers: &[&str], further: &str) -> Vec<String> {
         let peers = peers.join(", ");
         let yaml = format!(
@@ -87,19 +86,19 @@ aggregators: [ {{ daemons: a, peers: [ {peers} ]{further} }} ]
     const LISTENING: &str = ", prdcr_listen: [ { name: l, updaters: [ { interval: 2s } ] } ]";
 
     #[test]
-    fn an_updater_is_for_the_producers_of_its_entry() {
+    fn updater_covers_the_producers_of_its_entry() {
         assert_eq!(expressions(&[NODES, GATEWAY], ""), ["^node-[0-9]+-411$", "^gateway-411$"]);
         let written = "{ daemons: gateway, updaters: [ { interval: 10s, producers: [ .*way ] } ] }";
         assert_eq!(expressions(&[NODES, written], ""), ["^node-[0-9]+-411$", ".*way"]);
     }
 
     #[test]
-    fn an_updater_of_a_listener_is_for_what_advertises_itself() {
+    fn listener_updater_covers_advertised_producers() {
         assert_eq!(expressions(&[NODES], LISTENING), ["^node-[0-9]+-411$", ":[0-9]+$"]);
     }
 
     #[test]
-    fn where_one_entry_alone_asks_for_updaters_these_are_for_all() {
+    fn updaters_cover_all_producers_if_no_other_entry_has_any() {
         for (peers, further) in [
             (&[NODES][..], ""),
             (&[NODES, "{ daemons: gateway }"], ""),
@@ -113,7 +112,7 @@ aggregators: [ {{ daemons: a, peers: [ {peers} ]{further} }} ]
     }
 
     #[test]
-    fn a_name_means_this_producer_only_and_any_other_text_stays_an_expression() {
+    fn producer_names_are_anchored_and_other_expressions_are_kept() {
         let yaml = "
 daemons:
   - { names: 'n-[1-11]', hosts: 'n-[1-11].x', endpoints: [ { ports: 7, maestro_comm: true } ] }

@@ -12,7 +12,8 @@ pub(super) struct Lines {
 impl Lines {
     pub(super) fn new(text: String) -> Lines {
         let mut index = vec![(1, 0)];
-        let (mut offset, mut indexed) = (0, 0);
+        let mut offset = 0;
+        let mut indexed = 0;
         for (number, line) in (1..).zip(text.split_inclusive('\n')) {
             if offset - indexed >= INDEX_STEP {
                 index.push((number, offset));
@@ -23,7 +24,7 @@ impl Lines {
         Lines { text, index }
     }
 
-    /// The line with this number, cut after `max_bytes`. Empty if there is no such line.
+    /// Returns the line with this number, truncated after `max_bytes`, or an empty string if there is no such line.
     pub(super) fn get(&self, number: usize, max_bytes: usize) -> &str {
         let before = self.index.partition_point(|(indexed, _)| *indexed <= number);
         let Some(&(first, offset)) = self.index[..before].last() else { return "" };

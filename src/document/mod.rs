@@ -1,5 +1,5 @@
-//! What people write and what etcd keeps, as a tree of values that know their places; and mappings whose keys are declared
-//! once, for all who read or write them.
+//! Represents YAML files and the configuration in etcd as a tree of values with their positions. Also provides
+//! diagnostics, and mappings whose keys are declared once for all readers and writers.
 
 pub(crate) mod diagnostic;
 pub(crate) mod fields;

@@ -1,10 +1,12 @@
+//! `auth`: reads and writes authentication domains.
+
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use serde_yaml::Value as Written;
+use serde_yaml::Value as YamlValue;
 
 use super::diagnostic::{Position, Report, nearest};
-use super::fields::{Fields, meant, text_of};
+use super::fields::{Fields, find_ignoring_case, text_of};
 use super::yaml::{Node, Value};
 use crate::cluster::AuthDomain;
 use crate::document::fields::Field;
@@ -17,7 +19,7 @@ impl As<Plain> for AuthDomain {
         read(node, report)
     }
 
-    fn write(&self, form: Form) -> Option<Written> {
+    fn write(&self, form: Form) -> Option<YamlValue> {
         let AuthDomain { name, plugin, options } = self;
         if form == Form::Command {
             return Some(scalar(name));
@@ -40,8 +42,8 @@ impl As<Plain> for AuthDomain {
     }
 }
 
-/// Reads a mapping of `name`, `plugin` and the plugin's options, which may be below `conf`. One of `name` and `plugin` is
-/// enough; a single word is both.
+/// Reads a mapping of `name`, `plugin` and the plugin's options, which may be nested under `conf`. Either `name` or
+/// `plugin` is enough. A single word sets both.
 ///
 /// A missing secret file is only a warning: it may exist on the hosts that need it.
 fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
@@ -50,9 +52,10 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
         return Some(AuthDomain { name: plugin.into(), plugin: plugin.to_owned(), options: BTreeMap::new() });
     }
     let fields = Fields::of(node, "an authentication domain", report)?;
-    let (name, plugin) = (fields.text("name"), fields.text("plugin"));
+    let name = fields.text("name");
+    let plugin = fields.text("plugin");
     let Some(plugin) = plugin.or(name) else {
-        if report.is_of_etcd {
+        if report.is_from_etcd {
             return Some(AuthDomain::none());
         }
         report.error(
@@ -62,8 +65,8 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
         );
         return None;
     };
-    let place = fields.get("plugin").or(fields.get("name")).map_or(fields.position, |node| node.position);
-    let plugin = plugin_of(plugin, place, report);
+    let position = fields.get("plugin").or(fields.get("name")).map_or(fields.position, |node| node.position);
+    let plugin = plugin_of(plugin, position, report);
     let mut options = BTreeMap::new();
     for entry in fields.others() {
         match entry.value.value() {
@@ -71,7 +74,7 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
             Value::Map(conf) if &*entry.key == "conf" => {
                 for option in conf {
                     let value = text_of(&option.value, &option.key, report)?;
-                    // The file with the secret, as the manual of ldmsd's own YAML has it.
+                    // The manual of ldmsd's own YAML parser specifies the secret file in this form.
                     let is_file = plugin == "ovis" && ["conf", "path"].contains(&&*option.key);
                     if is_file {
                         warn_missing(value, option.value.position, report);
@@ -95,8 +98,8 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
 const PLUGINS: [&str; 4] = ["none", "naive", "ovis", "munge"];
 
 fn plugin_of<'p>(plugin: &'p str, position: Position, report: &Report) -> &'p str {
-    let known = meant(plugin, &PLUGINS);
-    if known.is_some() || report.is_of_etcd {
+    let known = find_ignoring_case(plugin, &PLUGINS);
+    if known.is_some() || report.is_from_etcd {
         return known.unwrap_or(plugin);
     }
     let message = format!("`{plugin}` is not a standard LDMS authentication plugin");

@@ -1,18 +1,19 @@
-//! The options of ldmsd whose values maestro understands: says what is wrong with a value, before a daemon does not start
-//! with it.
+//! Validates the ldmsd options whose values maestro understands, so that an invalid value is reported before it keeps a
+//! daemon from starting.
 
 use crate::notation::{Interval, size};
 
-/// The levels of messages, and the word by which a log gets that of the daemon again.
+/// The log levels, and `DEFAULT`, which resets a log to the level of the daemon.
 const LEVELS: [&str; 7] = ["QUIET", "DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL", "DEFAULT"];
 const A_LEVEL: &str = "a log level (QUIET, DEBUG, INFO, WARNING, ERROR or CRITICAL)";
 
-/// The shortest time that a daemon may write into one log file.
+/// The minimum interval of log rotation.
 pub(crate) const SHORTEST_ROTATION_US: i64 = 60_000_000;
 
-/// The kind of value that an option takes, if this is none; `None` if it is right, or only the daemon can tell.
+/// Returns a description of the expected value if `value` is invalid. Returns `None` if the value is valid or only the
+/// daemon can validate it.
 pub(crate) fn expected(option: &str, value: &str) -> Option<&'static str> {
-    let (is_right, expected) = match option {
+    let (is_valid, expected) = match option {
         _ if value.contains('$') => return None,
         "log_level" | "loglevel" if !value.contains('=') => (is_level(value), A_LEVEL),
         "log_levels" => {
@@ -33,10 +34,10 @@ pub(crate) fn expected(option: &str, value: &str) -> Option<&'static str> {
         "storage_queue" if !value.contains('=') => (value.parse::<i32>().is_ok(), "a number of metric sets"),
         _ => return None,
     };
-    (!is_right).then_some(expected)
+    (!is_valid).then_some(expected)
 }
 
-/// A level, or several with commas between them.
+/// Returns whether a value is a log level or a comma-separated list of levels.
 fn is_level(value: &str) -> bool {
     value.split(',').all(|word| LEVELS.iter().any(|level| level.eq_ignore_ascii_case(word)))
 }
@@ -46,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_with_which_a_daemon_would_not_start_are_wrong() {
+    fn values_that_prevent_startup_are_invalid() {
         for (option, value) in [
             ("log_level", "loud"),
             ("log_levels", "store"),

@@ -7,23 +7,23 @@ use super::diagnostic::{Position, Report, Severity};
 use super::endpoints::{EndpointEntry, EndpointReader, stretch_or_report};
 use super::environment::Environment;
 use super::fields::{Fields, Names, abbreviated, list_of, suggestion, text_of};
-use super::places::Part;
+use super::places::ClusterPart;
 use super::workload::WorkloadEntry;
 use super::yaml::{Node, Value};
 use crate::cluster::{AggregatorGroup, AuthDomain, Daemon, Endpoint};
 use crate::document::record::Record;
 use crate::notation::{Name, Permission, hostlist};
 
-/// Roughly what a daemon takes in memory beside its names and endpoints.
+/// The approximate memory of a daemon, excluding its names and endpoints.
 const DAEMON_BYTES: usize = 1500;
 
 #[derive(Default)]
 pub(super) struct Daemons {
     pub(super) by_name: BTreeMap<Name, Daemon>,
-    places: BTreeMap<Name, Position>,
+    positions: BTreeMap<Name, Position>,
     /// The daemon of each endpoint, and where the endpoint is named.
     endpoints: BTreeMap<Name, (Name, Position)>,
-    /// Whether an entry could not be read. Then a name may be missing because of that entry's error.
+    /// Whether an entry could not be read. Unknown names are then not reported, since that entry may define them.
     incomplete: bool,
     /// The `weight` and `drained` of each entry that has one of these keys.
     pub(super) workloads: Vec<WorkloadEntry>,
@@ -40,7 +40,7 @@ impl Daemons {
                 None => daemons.incomplete = true,
             }
         }
-        daemons.warn_of_ambiguous_domains(report);
+        daemons.warn_about_ambiguous_domains(report);
         daemons
     }
 
@@ -49,12 +49,12 @@ impl Daemons {
         Some((daemon, daemon.endpoints.iter().find(|endpoint| endpoint.name == *name)?))
     }
 
-    /// Those of the names that daemons have. Reports the others.
+    /// Returns the names that are daemons, and reports the others.
     pub(super) fn resolve(&self, names: &Names, report: &Report) -> Vec<Name> {
         self.known(names, "daemon", &self.by_name, report)
     }
 
-    /// Those of the names that endpoints have. Reports the others.
+    /// Returns the names that are endpoints, and reports the others.
     pub(super) fn resolve_endpoints(&self, names: &Names, report: &Report) -> Vec<Name> {
         self.known(names, "endpoint", &self.endpoints, report)
     }
@@ -62,7 +62,10 @@ impl Daemons {
     fn known<T>(&self, names: &Names, kind: &str, all: &BTreeMap<Name, T>, report: &Report) -> Vec<Name> {
         let (known, unknown): (Vec<Name>, Vec<Name>) =
             names.list.iter().cloned().partition(|name| all.contains_key(name));
-        let Some(first) = unknown.first().filter(|_| !self.incomplete) else { return known };
+        if self.incomplete {
+            return known;
+        }
+        let Some(first) = unknown.first() else { return known };
         let message = match unknown.as_slice() {
             [name] => format!("unknown {kind} `{name}`"),
             _ => format!("unknown {kind}s {}", abbreviated(&unknown)),
@@ -82,8 +85,7 @@ impl Daemons {
         known
     }
 
-    /// The endpoint of each daemon that aggregators collect from where nothing else is said: the one over which maestro
-    /// configures the daemon, else the first.
+    /// Returns the default endpoint to collect from for each daemon: its control endpoint, or otherwise its first.
     pub(super) fn endpoints_to_collect_from(&self, daemons: &Names, report: &Report) -> Option<Names> {
         let named = self.resolve(daemons, report);
         let named = named.iter().filter_map(|name| self.by_name.get(name));
@@ -95,7 +97,7 @@ impl Daemons {
 
     /// Warns of different authentication domains with the same name. An aggregator knows a domain by its name only, so
     /// it cannot collect from endpoints of both.
-    fn warn_of_ambiguous_domains(&self, report: &Report) {
+    fn warn_about_ambiguous_domains(&self, report: &Report) {
         let endpoints = self.by_name.values().flat_map(|daemon| &daemon.endpoints);
         let mut uses: Vec<(Position, &AuthDomain)> =
             endpoints.filter_map(|endpoint| Some((self.endpoints.get(&endpoint.name)?.1, &endpoint.auth))).collect();
@@ -119,9 +121,9 @@ impl Daemons {
         }
     }
 
-    /// Reports daemons at one address. It is a warning if maestro does not use the address and nobody collects from one of
-    /// the two: then the file may be right for others.
-    pub(super) fn refuse_shared_addresses(&self, groups: &BTreeMap<Name, AggregatorGroup>, report: &Report) {
+    /// Reports daemons that listen on the same address. This is an error if both are collected or both endpoints have
+    /// `maestro_comm`. Otherwise it is a warning, because the file may be valid for other tools.
+    pub(super) fn check_shared_addresses(&self, groups: &BTreeMap<Name, AggregatorGroup>, report: &Report) {
         let producers = groups.values().flat_map(|group| group.producers.values());
         let collected: HashSet<&Name> = producers.map(|producer| &producer.daemon).collect();
         let mut users: HashMap<(&str, u16, &str), (&Daemon, &Endpoint)> = HashMap::new();
@@ -129,8 +131,10 @@ impl Daemons {
             for endpoint in &daemon.endpoints {
                 let address = (daemon.host_of(endpoint), endpoint.port, endpoint.xprt.as_str());
                 let (other, first) = *users.entry(address).or_insert((daemon, endpoint));
-                let place = self.endpoints.get(&endpoint.name).map(|(_, place)| *place);
-                let Some(place) = place.filter(|place| other.name != daemon.name && !report.has_one_at(*place)) else {
+                let position = self.endpoints.get(&endpoint.name).map(|(_, position)| *position);
+                let Some(position) =
+                    position.filter(|position| other.name != daemon.name && !report.has_diagnostic_at(*position))
+                else {
                     continue;
                 };
                 let (host, port, _) = address;
@@ -144,7 +148,7 @@ impl Daemons {
                 );
                 let are_collected = collected.contains(&other.name) && collected.contains(&daemon.name);
                 let is_error = are_collected || (first.maestro_comm && endpoint.maestro_comm);
-                report.add(if is_error { Severity::Error } else { Severity::Warning }, place, message, help);
+                report.add(if is_error { Severity::Error } else { Severity::Warning }, position, message, help);
             }
         }
     }
@@ -163,7 +167,8 @@ impl Daemons {
         let options = read_options(fields, report);
         let copied_bytes =
             DAEMON_BYTES + copied_bytes + options.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
-        let Some(names) = names.filter(|names| report.afford(names.list.len(), copied_bytes, names.position)) else {
+        let Some(names) = names.filter(|names| report.try_reserve(names.list.len(), copied_bytes, names.position))
+        else {
             self.incomplete = true;
             return;
         };
@@ -177,11 +182,11 @@ impl Daemons {
         }
         let hosts = hosts.and_then(|hosts| stretch_or_report(&hosts, ("daemons", &names), report));
         let group = &names.written;
-        report.note(Part::Endpoints(group.clone()), fields.position_of("endpoints"));
-        let mut taken = Vec::new();
+        report.record_position(ClusterPart::Endpoints(group.clone()), fields.position_of("endpoints"));
+        let mut duplicates = Vec::new();
         for (index, name) in names.list.iter().enumerate() {
-            if let Some(first) = self.places.get(name) {
-                taken.push((name.clone(), *first));
+            if let Some(first) = self.positions.get(name) {
+                duplicates.push((name.clone(), *first));
                 continue;
             }
             let mut endpoints: Vec<Endpoint> =
@@ -198,26 +203,26 @@ impl Daemons {
                 options: options.clone(),
                 ..template.clone()
             };
-            self.places.insert(name.clone(), names.position);
+            self.positions.insert(name.clone(), names.position);
             self.by_name.insert(name.clone(), daemon);
         }
-        report_taken("daemon", &taken, names.position, report);
-        self.workloads.extend(Some(workload).filter(WorkloadEntry::is_said));
+        report_duplicates("daemon", &duplicates, names.position, report);
+        self.workloads.extend(Some(workload).filter(WorkloadEntry::is_specified));
     }
 
     fn claim_endpoints(&mut self, entry: &EndpointEntry, daemons: &Names, report: &Report) {
-        let mut taken = Vec::new();
+        let mut duplicates = Vec::new();
         for (daemon, endpoints) in daemons.list.iter().zip(&entry.of_daemons) {
             for endpoint in endpoints {
                 match self.endpoints.get(&endpoint.name) {
-                    Some((_, first)) => taken.push((endpoint.name.clone(), *first)),
+                    Some((_, first)) => duplicates.push((endpoint.name.clone(), *first)),
                     None => {
                         self.endpoints.insert(endpoint.name.clone(), (daemon.clone(), entry.position));
                     }
                 }
             }
         }
-        report_taken("endpoint", &taken, entry.position, report);
+        report_duplicates("endpoint", &duplicates, entry.position, report);
     }
 }
 
@@ -225,9 +230,9 @@ fn without_digits(name: &str) -> impl Iterator<Item = u8> {
     name.bytes().filter(|byte| !byte.is_ascii_digit())
 }
 
-fn report_taken(kind: &str, taken: &[(Name, Position)], position: Position, report: &Report) {
-    let Some((_, first)) = taken.first() else { return };
-    let names: Vec<&Name> = taken.iter().map(|(name, _)| name).collect();
+fn report_duplicates(kind: &str, duplicates: &[(Name, Position)], position: Position, report: &Report) {
+    let Some((_, first)) = duplicates.first() else { return };
+    let names: Vec<&Name> = duplicates.iter().map(|(name, _)| name).collect();
     let (plural, are) = if names.len() == 1 { ("", "is") } else { ("s", "are") };
     report.error(
         position,
@@ -236,14 +241,13 @@ fn report_taken(kind: &str, taken: &[(Name, Position)], position: Position, repo
     );
 }
 
-/// Reads the options of ldmsd: all keys that are not ours. An option with several parameters may be written as a
-/// mapping.
+/// Reads all remaining keys as ldmsd options. An option with several parameters may be written as a mapping.
 fn read_options(fields: &Fields<'_>, report: &Report) -> BTreeMap<String, String> {
     let mut options = BTreeMap::new();
     for entry in fields.others() {
-        // ldmsd has many options, so only a key whose length differs from one of ours by at most one letter counts as a
-        // slip.
-        if fields.refuse_slip(entry, 1) {
+        // ldmsd has many options, so a key counts as a typo only if its length differs from that of a known key by at
+        // most one character.
+        if fields.report_if_typo(entry, 1) {
             continue;
         }
         let value = match entry.value.value() {

@@ -2,11 +2,11 @@
 
 use super::diagnostic::{Diagnostic, Position, Report};
 
-/// The text of a YAML file: UTF-8, or UTF-16 with its mark.
+/// Decodes a YAML file, which is UTF-8, or UTF-16 with a byte order mark.
 ///
 /// # Errors
 ///
-/// An error with the place of the first byte that is not text. `file_name` is only for the message.
+/// Returns a diagnostic with the position of the first byte that is not text. `file_name` is only for the message.
 pub fn decode(file_name: &str, bytes: Vec<u8>) -> Result<String, Box<Diagnostic>> {
     let order: Option<fn([u8; 2]) -> u16> = match bytes.get(..2) {
         Some(b"\xff\xfe") => Some(u16::from_le_bytes),
@@ -36,7 +36,7 @@ pub fn decode(file_name: &str, bytes: Vec<u8>) -> Result<String, Box<Diagnostic>
     })
 }
 
-/// An error at the place after `before`, the bytes that are valid.
+/// Returns an error at the position that follows the valid bytes in `before`.
 fn error_after(file_name: &str, before: &[u8], message: &str, help: &str) -> Box<Diagnostic> {
     let before = String::from_utf8_lossy(before);
     let line_begin = before.rfind('\n').map_or(0, |newline| newline + 1);

@@ -17,7 +17,7 @@ pub(super) struct Environment {
 }
 
 impl Environment {
-    /// Reads a mapping, or a list of mappings and of texts `NAME=value`.
+    /// Reads a mapping, or a list of mappings and `NAME=value` strings.
     pub(super) fn read(node: &Node, daemons: &Names, report: &Report) -> Option<Environment> {
         let mut environment = Environment::default();
         for item in items_of(node) {

@@ -8,7 +8,7 @@ use super::yaml::{self, Entry, Node, Value};
 
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct EtcdConfig {
-    /// The name of the cluster. Its configuration is kept under this name.
+    /// The name of the cluster, under which its configuration is stored.
     pub cluster: Option<String>,
     /// The members of etcd; at least one.
     pub members: Vec<Member>,
@@ -16,9 +16,9 @@ pub struct EtcdConfig {
     pub maestro_members: Vec<Member>,
     /// The path of the certificate of the authority that signs etcd's certificates.
     pub ca: Option<String>,
-    /// The path of our own certificate.
+    /// The path of maestro's client certificate.
     pub cert: Option<String>,
-    /// The path of the key of our own certificate.
+    /// The path of the private key of the client certificate.
     pub key: Option<String>,
     pub user: Option<String>,
     pub password: Option<String>,
@@ -30,17 +30,18 @@ pub struct Member {
     pub port: u16,
 }
 
-/// `host:port`, with an IPv6 address in brackets.
+/// Formats the member as `host:port`, with an IPv6 address in brackets.
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.host.contains(':') {
-            true => write!(f, "[{}]:{}", self.host, self.port),
-            false => write!(f, "{}:{}", self.host, self.port),
+        if self.host.contains(':') {
+            write!(f, "[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{}:{}", self.host, self.port)
         }
     }
 }
 
-/// Without what may be a secret.
+/// Omits the fields that may be secret.
 impl fmt::Debug for EtcdConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("EtcdConfig")
@@ -55,9 +56,9 @@ impl fmt::Debug for EtcdConfig {
 /// `members` and `maestro_members` may be repeated, each time with further members.
 pub fn read(file_name: &str, text: &str) -> (Option<EtcdConfig>, Vec<Diagnostic>) {
     let mut report = Report::new(file_name, text);
-    report.harmless = Some(harmless);
+    report.safe_prefix = Some(safe_prefix);
     let config = yaml::parse(text, &report).and_then(|root| read_document(&root, &report));
-    let config = config.filter(|_| !report.has_errors());
+    let config = if report.has_errors() { None } else { config };
     (config, report.into_diagnostics())
 }
 
@@ -65,7 +66,7 @@ fn read_document(root: &Node, report: &Report) -> Option<EtcdConfig> {
     let joined = join_members(root);
     let fields = Fields::of(&joined, "an etcd configuration", report)?;
     let members = fields.require("members").map_or(&[][..], items_of);
-    let either = |key, other| fields.text_or_former(key, other).map(str::to_owned);
+    let either = |key, other| fields.text_or_alias(key, other).map(str::to_owned);
     let config = EtcdConfig {
         cluster: fields.owned_text("cluster"),
         members: read_members(members, 2379, report),
@@ -76,7 +77,7 @@ fn read_document(root: &Node, report: &Report) -> Option<EtcdConfig> {
         user: fields.owned_text("user"),
         password: fields.owned_text("password"),
     };
-    fields.refuse_others();
+    fields.report_unknown_keys();
     if config.members.is_empty() && !report.has_errors() {
         let help = "add `- host: …` for each etcd member";
         report.error(fields.position_of("members"), "`members` is an empty list", help);
@@ -125,7 +126,7 @@ fn read_members(nodes: &[Node], default_port: u16, report: &Report) -> Vec<Membe
         let Some(fields) = Fields::of(node, "a member", report) else { continue };
         let host = fields.require("host").and_then(|_| fields.owned_text("host"));
         let port = fields.field("port").map_or(Some(default_port), Field::port);
-        fields.refuse_others();
+        fields.report_unknown_keys();
         let (Some(host), Some(port)) = (host, port) else { continue };
         let member = Member { host, port };
         if members.contains(&member) {
@@ -138,9 +139,9 @@ fn read_members(nodes: &[Node], default_port: u16, report: &Report) -> Vec<Membe
     members
 }
 
-/// The part of a line up to the first key whose value may be a secret. That is any key that is not near a known
-/// harmless one. Nothing is shown of a line without a key, since it may belong to the key above it.
-fn harmless(line: &str) -> &str {
+/// Returns the part of a line before the first key whose value may be a secret, which is any key that does not resemble
+/// one of [`HARMLESS`]. A line without a key is hidden completely, since it may continue the previous value.
+fn safe_prefix(line: &str) -> &str {
     let mut shown = 0;
     for (colon, _) in line.match_indices(':') {
         let before = line[..colon].trim_end();
@@ -160,7 +161,7 @@ fn harmless(line: &str) -> &str {
 const HARMLESS: [&str; 11] =
     ["cluster", "members", "maestro_members", "host", "port", "ca", "ca_cert", "cert", "cert_key", "key", "user"];
 
-/// Whether the word is part of an address, such as `::1` or `[fe80::2]:2379`.
+/// Returns whether a word can be part of an address, such as `::1` or `[fe80::2]:2379`.
 fn is_number(word: &str) -> bool {
     word.chars().all(|c| c.is_ascii_hexdigit())
 }
@@ -228,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_without_secrets_is_shown() {
+    fn line_without_secrets_is_shown() {
         assert!(first_error("members:\n  - host: ::1\n    prot: 2379\n").contains("3 |     prot: 2379"));
     }
 }

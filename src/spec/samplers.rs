@@ -6,7 +6,7 @@ use super::advertise::{self, Advertisement};
 use super::daemons::Daemons;
 use super::diagnostic::Report;
 use super::fields::Fields;
-use super::places::Part;
+use super::places::ClusterPart;
 use super::plugins::{self, PluginTable, PluginUse};
 use super::yaml::Node;
 use crate::cluster::{Plugin, SamplerGroup};
@@ -23,7 +23,7 @@ pub(super) struct PendingGroup {
 /// The groups by their hostlist as written.
 pub(super) type PendingGroups = BTreeMap<Name, PendingGroup>;
 
-/// Entries of one hostlist are one group.
+/// Reads the `samplers` section. Entries with the same hostlist form one group.
 pub(super) fn read_section(section: &[Node], daemons: &Daemons, report: &Report) -> PendingGroups {
     let mut groups = PendingGroups::new();
     for node in section {
@@ -31,7 +31,7 @@ pub(super) fn read_section(section: &[Node], daemons: &Daemons, report: &Report)
         let names = fields.required_names("daemons");
         let plugins = fields.each("plugins", plugins::read_use);
         let advertise = fields.items("advertise");
-        fields.refuse_others();
+        fields.report_unknown_keys();
         let Some(names) = names else { continue };
 
         let mut members = daemons.resolve(&names, report);
@@ -39,13 +39,13 @@ pub(super) fn read_section(section: &[Node], daemons: &Daemons, report: &Report)
         members.dedup();
         let advertisements: Vec<Advertisement> =
             advertise.iter().filter_map(|item| advertise::read(item, &names, &members, daemons, report)).collect();
-        report.note(Part::Samplers(names.written.clone()), names.position);
+        report.record_position(ClusterPart::Samplers(names.written.clone()), names.position);
         add(&mut groups, names.written, members, advertisements).plugins.extend(plugins);
     }
     groups
 }
 
-/// Adds what the daemons of a group, samplers or aggregators, advertise. Returns the group.
+/// Adds advertisements to a group of samplers or aggregators, creating the group if necessary. Returns the group.
 pub(super) fn add(
     groups: &mut PendingGroups,
     group: Name,
@@ -62,8 +62,8 @@ pub(super) fn advertisements(groups: &PendingGroups) -> impl Iterator<Item = &Ad
     groups.values().flat_map(|group| &group.advertisements)
 }
 
-/// Resolves the plugins, group after group in the order of the groups' names. So the keys of plugins that are defined
-/// in place do not depend on the order of the file.
+/// Resolves the plugins in the order of the group names, so that the keys of inline plugins do not depend on the order
+/// of the file.
 pub(super) fn resolve(groups: PendingGroups, table: &mut PluginTable, report: &Report) -> BTreeMap<Name, SamplerGroup> {
     let mut resolved = BTreeMap::new();
     for (name, pending) in groups {
@@ -88,7 +88,7 @@ pub(super) fn resolve(groups: PendingGroups, table: &mut PluginTable, report: &R
                 report.warning(used.position, message, "add `interval: 1s` to the plugin to sample every second");
             }
             if let Some(plugin) = table.get(&key) {
-                plugins::check_values_by_node(plugin, pending.daemons.len(), used.position, report);
+                plugins::check_per_daemon_values(plugin, pending.daemons.len(), used.position, report);
             }
             plugins.push(key);
         }

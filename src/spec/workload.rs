@@ -1,4 +1,4 @@
-//! `weight` and `drained` of a daemon entry: how much its aggregators collect.
+//! `weight` and `drained`: reads how much the aggregators of a daemon entry collect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,9 +9,9 @@ use crate::cluster::{AggregatorGroup, Daemon};
 use crate::notation::{Name, truth};
 
 pub(super) struct WorkloadEntry {
-    /// The daemons of the entry that are to collect nothing.
+    /// The drained daemons of the entry.
     pub(super) drained: BTreeSet<Name>,
-    /// The keys of the entry that are there, and where their values are.
+    /// Which of the two keys the entry has, with the positions of their values.
     keys: Vec<(&'static str, Position)>,
     /// The daemons of the entry, as written.
     written: Name,
@@ -19,21 +19,21 @@ pub(super) struct WorkloadEntry {
 
 impl WorkloadEntry {
     pub(super) fn read(fields: &Fields<'_>, names: Option<&Names>) -> WorkloadEntry {
-        let place = |key| fields.get(key).map(|node| (key, node.position));
+        let locate = |key| fields.get(key).map(|node| (key, node.position));
         WorkloadEntry {
             drained: names.and_then(|names| read_drained(fields, names)).unwrap_or_default(),
-            keys: ["weight", "drained"].into_iter().filter_map(place).collect(),
+            keys: ["weight", "drained"].into_iter().filter_map(locate).collect(),
             written: names.map_or_else(|| Name::from(""), |names| names.written.clone()),
         }
     }
 
-    /// Whether the entry says anything about it.
-    pub(super) fn is_said(&self) -> bool {
+    /// Returns whether the entry specifies `weight` or `drained`.
+    pub(super) fn is_specified(&self) -> bool {
         !self.keys.is_empty()
     }
 }
 
-/// Either all daemons of the entry are drained, or some that are named.
+/// Reads `drained`, which is a boolean for all daemons of the entry or a hostlist of some of them.
 fn read_drained(fields: &Fields<'_>, names: &Names) -> Option<BTreeSet<Name>> {
     let node = fields.get("drained")?;
     if let Value::Text(text) = node.value()
@@ -52,14 +52,14 @@ fn read_drained(fields: &Fields<'_>, names: &Names) -> Option<BTreeSet<Name>> {
     Some(known.into_iter().collect())
 }
 
-/// Warns of keys without effect: at daemons that do not aggregate, and where a whole group is drained.
+/// Warns about keys that have no effect, because the entry has no aggregator or because a whole group is drained.
 pub(super) fn check(
     workloads: &[WorkloadEntry],
     daemons: &BTreeMap<Name, Daemon>,
     groups: &BTreeMap<Name, AggregatorGroup>,
     report: &Report,
 ) {
-    // Because of another mistake, an aggregator may not be known as one.
+    // Another error may have kept an aggregator out of its group.
     if workloads.is_empty() || report.has_errors() {
         return;
     }
@@ -76,11 +76,14 @@ pub(super) fn check(
     }
     for (name, group) in groups {
         let is_drained = |aggregator: &Name| daemons.get(aggregator).is_some_and(|daemon| daemon.drained);
-        let place = group.aggregators.first().filter(|_| group.aggregators.iter().all(is_drained)).and_then(|first| {
+        if !group.aggregators.iter().all(is_drained) {
+            continue;
+        }
+        let drained_key = group.aggregators.first().and_then(|first| {
             let workload = workloads.iter().find(|workload| workload.drained.contains(first))?;
             workload.keys.iter().find(|(key, _)| *key == "drained")
         });
-        if let Some((_, position)) = place {
+        if let Some((_, position)) = drained_key {
             let message = format!(
                 "all aggregators of group `{name}` are drained, so they keep collecting because none can take over"
             );

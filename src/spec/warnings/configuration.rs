@@ -1,4 +1,4 @@
-//! Daemons that nobody collects from, and daemons that nobody configures.
+//! Warns about problems in the topology, such as daemons that no aggregator collects or that maestro cannot configure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,20 +7,20 @@ use crate::notation::address::is_loopback;
 use crate::notation::words::many;
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
-    warn_of_uncollected(cluster, relations, report);
-    warn_of_two_ways(cluster, report);
-    warn_of_localhost(cluster, report);
-    warn_of_narrow_advertisers(cluster, report);
-    warn_of_unconfigured(cluster, relations, report);
-    warn_of_idle_aggregators(cluster, relations, report);
-    warn_of_missing_bridges(cluster, relations, report);
+    warn_about_uncollected(cluster, relations, report);
+    warn_about_duplicate_producers(cluster, report);
+    warn_about_localhost(cluster, report);
+    warn_about_narrow_advertisers(cluster, report);
+    warn_about_unconfigured(cluster, relations, report);
+    warn_about_idle_aggregators(cluster, relations, report);
+    warn_about_missing_bridges(cluster, relations, report);
 }
 
 /// Warns of a group in which more than one aggregator has no producer. A single one is a useful spare.
-fn warn_of_idle_aggregators(cluster: &Cluster, relations: &Relations, report: &Report) {
+fn warn_about_idle_aggregators(cluster: &Cluster, relations: &Relations, report: &Report) {
     for (name, group) in &cluster.groups {
         let has_advertisers = !group.listeners.is_empty() || relations.advertising_to(name).next().is_some();
         let producers = group.collected_producers().count();
@@ -39,12 +39,12 @@ fn warn_of_idle_aggregators(cluster: &Cluster, relations: &Relations, report: &R
         } else {
             "remove aggregators, or run maestro with `--rebalance sets`, which can split a sampler among several"
         };
-        report.warn_of(&Part::Peers(name.clone()), message, help);
+        report.warn_at(&ClusterPart::Peers(name.clone()), message, help);
     }
 }
 
 /// Warns of passive producers whose daemons have no bridge over which they could connect.
-fn warn_of_missing_bridges(cluster: &Cluster, relations: &Relations, report: &Report) {
+fn warn_about_missing_bridges(cluster: &Cluster, relations: &Relations, report: &Report) {
     for (name, group) in &cluster.groups {
         let has_bridge = |daemon: &Name| {
             let own = relations.group_of(daemon).and_then(|own| cluster.groups.get(own));
@@ -56,8 +56,8 @@ fn warn_of_missing_bridges(cluster: &Cluster, relations: &Relations, report: &Re
         let lacking: Vec<&Name> = daemons.filter(|daemon| cluster.is_managed(daemon) && !has_bridge(daemon)).collect();
         if !lacking.is_empty() {
             let daemons = hostlist::fold(&lacking);
-            report.warn_of(
-                &Part::Peers(name.clone()),
+            report.warn_at(
+                &ClusterPart::Peers(name.clone()),
                 format!(
                     "with `type: passive`, `{name}` waits for connections from `{daemons}`, but no bridge makes them"
                 ),
@@ -70,8 +70,8 @@ fn warn_of_missing_bridges(cluster: &Cluster, relations: &Relations, report: &Re
     }
 }
 
-fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report) {
-    // A file without aggregators is for samplers whose aggregators are described elsewhere.
+fn warn_about_uncollected(cluster: &Cluster, relations: &Relations, report: &Report) {
+    // A file without aggregators describes samplers whose aggregators are configured elsewhere.
     if cluster.groups.is_empty() {
         return;
     }
@@ -81,8 +81,8 @@ fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report
         let missing: Vec<&Name> = group.daemons.iter().filter(|daemon| !is_collected(daemon)).collect();
         if !missing.is_empty() {
             let message = format!("no aggregator collects from `{}`", hostlist::fold(&missing));
-            report.warn_of(
-                &Part::Samplers(name.clone()),
+            report.warn_at(
+                &ClusterPart::Samplers(name.clone()),
                 message,
                 "add the missing daemons or their endpoints to the `peers` of an aggregators entry",
             );
@@ -94,8 +94,8 @@ fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report
         if !fetches && group.producers.values().any(|producer| producer.kind != ProducerKind::Bridge) {
             let message =
                 format!("group `{name}` has no updater, so it connects to its producers but collects nothing");
-            report.warn_of(
-                &Part::Peers(name.clone()),
+            report.warn_at(
+                &ClusterPart::Peers(name.clone()),
                 message,
                 "add `updaters: [ { interval: 1s } ]` to the peers entry",
             );
@@ -103,15 +103,16 @@ fn warn_of_uncollected(cluster: &Cluster, relations: &Relations, report: &Report
     }
 }
 
-/// A daemon that has nothing to do but to be collected from may be somebody else's.
-fn warn_of_unconfigured(cluster: &Cluster, relations: &Relations, report: &Report) {
+/// Warns about samplers and aggregators without a `maestro_comm` endpoint. A daemon that is only collected from is
+/// exempt, because it may be managed elsewhere.
+fn warn_about_unconfigured(cluster: &Cluster, relations: &Relations, report: &Report) {
     let has_work = |name: &Name| relations.group_of(name).is_some() || !relations.sampler_groups_of(name).is_empty();
     if cluster.daemons.values().all(|daemon| daemon.control_endpoint().is_none()) {
-        // As in a file for ldmsd's own reader of YAML, which knows nothing of maestro.
+        // This is typical of a file for ldmsd's own YAML parser, which does not use `maestro_comm`.
         if let Some(first) = cluster.daemons.values().find(|daemon| has_work(&daemon.name)) {
             let help = "add `maestro_comm: true` to an endpoint of each daemon that maestro should configure";
-            report.warn_of(
-                &Part::Endpoints(first.group.clone()),
+            report.warn_at(
+                &ClusterPart::Endpoints(first.group.clone()),
                 "no endpoint has `maestro_comm: true`, so maestro will not configure any daemon",
                 help,
             );
@@ -130,23 +131,23 @@ fn warn_of_unconfigured(cluster: &Cluster, relations: &Relations, report: &Repor
             "no endpoint of `{}` has `maestro_comm: true`, so maestro will not configure {these}",
             hostlist::fold(&daemons)
         );
-        report.warn_of(
-            &Part::Endpoints(entry.clone()),
+        report.warn_at(
+            &ClusterPart::Endpoints(entry.clone()),
             message,
             "add `maestro_comm: true` to the endpoint that maestro should connect to",
         );
     }
 }
 
-/// Warns of a producer at `localhost`: for an aggregator elsewhere, that is itself.
-fn warn_of_localhost(cluster: &Cluster, report: &Report) {
-    let is_here = |host: &str| is_loopback(&format!("{host}:1"));
+/// Warns about a producer at a loopback address, which an aggregator on another host resolves to its own host.
+fn warn_about_localhost(cluster: &Cluster, report: &Report) {
+    let is_local = |host: &str| is_loopback(&format!("{host}:1"));
     for (name, group) in &cluster.groups {
         let elsewhere = group.aggregators.iter().filter_map(|aggregator| cluster.daemons.get(aggregator));
-        let Some(aggregator) = elsewhere.into_iter().find(|aggregator| !is_here(&aggregator.host)) else { continue };
+        let Some(aggregator) = elsewhere.into_iter().find(|aggregator| !is_local(&aggregator.host)) else { continue };
         let at_localhost = group.producers.values().filter_map(|producer| cluster.daemons.get(&producer.daemon));
         let names: Vec<&Name> =
-            at_localhost.filter(|daemon| is_here(&daemon.host)).map(|daemon| &daemon.name).collect();
+            at_localhost.filter(|daemon| is_local(&daemon.host)).map(|daemon| &daemon.name).collect();
         if !names.is_empty() {
             let message = format!(
                 "aggregator `{}` will look for `{}` on its own host, {}, because `hosts` gives a loopback address",
@@ -154,33 +155,37 @@ fn warn_of_localhost(cluster: &Cluster, report: &Report) {
                 hostlist::fold(&names),
                 aggregator.host
             );
-            report.warn_of(&Part::Peers(name.clone()), message, "write the real host name of each producer in `hosts`");
+            report.warn_at(
+                &ClusterPart::Peers(name.clone()),
+                message,
+                "write the real host name of each producer in `hosts`",
+            );
         }
     }
 }
 
-/// Warns of a daemon that a group collects by two producers: an aggregator takes each metric set from one only.
-fn warn_of_two_ways(cluster: &Cluster, report: &Report) {
+/// Warns about a daemon that a group collects through two producers. An aggregator collects each metric set only once.
+fn warn_about_duplicate_producers(cluster: &Cluster, report: &Report) {
     for (name, group) in &cluster.groups {
-        let mut ways: BTreeMap<&Name, Vec<&Name>> = BTreeMap::new();
+        let mut by_daemon: BTreeMap<&Name, Vec<&Name>> = BTreeMap::new();
         for producer in group.producers.values().filter(|producer| !producer.updaters.is_empty()) {
-            ways.entry(&producer.daemon).or_default().push(&producer.name);
+            by_daemon.entry(&producer.daemon).or_default().push(&producer.name);
         }
-        ways.retain(|_, producers| producers.len() > 1);
-        let Some(producers) = ways.values().next() else { continue };
+        by_daemon.retain(|_, producers| producers.len() > 1);
+        let Some(producers) = by_daemon.values().next() else { continue };
         let message = format!(
             "group `{name}` collects `{}` through more than one endpoint, such as {}",
-            hostlist::fold(ways.keys()),
+            hostlist::fold(by_daemon.keys()),
             producers.iter().map(|producer| format!("`{producer}`")).collect::<Vec<_>>().join(" and ")
         );
         let help = "list only one endpoint of each daemon; an aggregator cannot collect the same metric set twice";
-        report.warn_of(&Part::Peers(name.clone()), message, help);
+        report.warn_at(&ClusterPart::Peers(name.clone()), message, help);
     }
 }
 
-/// Warns of daemons that advertise themselves to some aggregators of a group only: the others can neither share the work
-/// nor take over.
-fn warn_of_narrow_advertisers(cluster: &Cluster, report: &Report) {
+/// Warns about daemons that advertise themselves to only some aggregators of a group. The other aggregators can neither
+/// share the load nor take over.
+fn warn_about_narrow_advertisers(cluster: &Cluster, report: &Report) {
     for (samplers, sampler_group) in &cluster.samplers {
         let mut targets: BTreeMap<&Name, BTreeSet<(&str, u16)>> = BTreeMap::new();
         for advertiser in &sampler_group.advertisers {
@@ -192,23 +197,23 @@ fn warn_of_narrow_advertisers(cluster: &Cluster, report: &Report) {
         {
             let endpoint = |name: &Name| {
                 let daemon = cluster.daemons.get(name)?;
-                let is_meant = |endpoint: &&Endpoint| addresses.contains(&(daemon.host_of(endpoint), endpoint.port));
-                daemon.endpoints.iter().find(is_meant)
+                let is_target = |endpoint: &&Endpoint| addresses.contains(&(daemon.host_of(endpoint), endpoint.port));
+                daemon.endpoints.iter().find(is_target)
             };
-            let (told, others): (Vec<&Name>, Vec<&Name>) =
+            let (reached, others): (Vec<&Name>, Vec<&Name>) =
                 group.aggregators.iter().partition(|name| endpoint(name).is_some());
-            if group.listeners.is_empty() || told.is_empty() || others.is_empty() {
+            if group.listeners.is_empty() || reached.is_empty() || others.is_empty() {
                 continue;
             }
             let message = format!(
                 "advertisements from `{samplers}` reach only `{}`, so `{}` cannot share the load or take over",
-                hostlist::fold(&told),
+                hostlist::fold(&reached),
                 hostlist::fold(&others)
             );
             let all = group.aggregators.iter().filter_map(|name| cluster.daemons.get(name)?.control_endpoint());
             let help =
                 format!("write `advertise: {{ to: \"{}\" }}`", hostlist::fold(all.map(|endpoint| &endpoint.name)));
-            report.warn_of(&Part::Samplers(samplers.clone()), message, help);
+            report.warn_at(&ClusterPart::Samplers(samplers.clone()), message, help);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the samplers of a cluster deliver, as far as the file tells.
+//! Derives the schemas and metric sets that the samplers of a cluster produce, as far as the file determines them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,29 +8,29 @@ use crate::spec::fields::suggestion;
 
 /// Plugins whose metric sets have lists. A list may be empty on some daemons.
 const WITH_LISTS: [&str; 5] = ["coretemp", "curated_metrics", "cxi_sampler", "procnetdev2", "procstat2"];
-/// Options that say which metrics the sets have.
+/// Options that select the metrics of a metric set.
 const CHOOSING_METRICS: [&str; 4] = ["device", "ifaces", "maxcpu", "metrics"];
 
-pub(super) struct Data {
+pub(super) struct SampledData {
     pub(super) schemas: BTreeSet<String>,
-    /// Those of metric sets with lists.
+    /// The schemas whose metric sets contain lists.
     pub(super) with_lists: BTreeSet<String>,
-    /// What samplers are told of the metrics of a schema.
+    /// For each schema, the distinct combinations of options that select its metrics.
     metrics: BTreeMap<String, BTreeSet<Vec<String>>>,
     /// The libraries of the plugins that produce each schema.
     libraries: BTreeMap<String, BTreeSet<String>>,
-    /// Whether there are no others.
+    /// Whether `schemas` is known to contain every schema of the cluster.
     pub(super) is_complete: bool,
 }
 
-impl Data {
-    pub(super) fn of(cluster: &Cluster) -> Data {
+impl SampledData {
+    pub(super) fn of(cluster: &Cluster) -> SampledData {
         let samplers = cluster.samplers.values().flat_map(|group| &group.plugins);
         let keys: BTreeSet<&Name> = samplers.chain(cluster.groups.values().flat_map(|group| &group.plugins)).collect();
-        // A daemon without plugins here may have some in a configuration file of its own.
+        // A daemon without plugins in this file may load some from its own configuration file.
         let sampling: BTreeSet<&Name> = cluster.samplers.values().flat_map(|group| &group.daemons).collect();
         let aggregating: BTreeSet<&Name> = cluster.groups.values().flat_map(|group| &group.aggregators).collect();
-        let mut data = Data {
+        let mut data = SampledData {
             schemas: BTreeSet::new(),
             with_lists: BTreeSet::new(),
             metrics: BTreeMap::new(),
@@ -44,29 +44,30 @@ impl Data {
     }
 
     fn add(&mut self, plugin: &Plugin) {
-        let given: Vec<&str> = plugin.config.iter().flat_map(|config| config.values_of("schema")).collect();
-        let made: Vec<String> = match &given[..] {
+        let configured: Vec<&str> = plugin.config.iter().flat_map(|config| config.values_of("schema")).collect();
+        let produced: Vec<String> = match &configured[..] {
             [] => vec![plugin.plugin.clone(), plugin.instance.to_string()],
-            given => given.iter().map(ToString::to_string).collect(),
+            configured => configured.iter().map(ToString::to_string).collect(),
         };
         if WITH_LISTS.contains(&plugin.plugin.as_str()) {
-            self.with_lists.extend(made.iter().cloned());
+            self.with_lists.extend(produced.iter().cloned());
         }
         let chosen =
             plugin.config.iter().flat_map(PluginConfig::others).filter(|(key, _)| CHOOSING_METRICS.contains(key));
         let chosen: Vec<String> = chosen.map(|(key, value)| format!("`{key}: {value}`")).collect();
-        self.metrics.entry(made[0].clone()).or_default().insert(chosen);
+        self.metrics.entry(produced[0].clone()).or_default().insert(chosen);
         if plugin.makes_sets() {
-            self.libraries.entry(made[0].clone()).or_default().insert(plugin.plugin.clone());
+            self.libraries.entry(produced[0].clone()).or_default().insert(plugin.plugin.clone());
         }
-        if given.is_empty() {
+        if configured.is_empty() {
             self.schemas.insert(plugin.plugin.clone());
         }
-        self.is_complete &= plugin.is_called_as_its_schema() && !given.iter().any(|schema| schema.contains("${"));
-        self.schemas.extend(given.into_iter().map(str::to_owned));
+        self.is_complete &= plugin.has_known_schema() && !configured.iter().any(|schema| schema.contains("${"));
+        self.schemas.extend(configured.into_iter().map(str::to_owned));
     }
 
-    /// Whether metric sets of a schema have different metrics, because plugins have different options.
+    /// Returns whether the metric sets of a schema have different metrics, because their plugins have different
+    /// options.
     pub(super) fn differs(&self, schema: &str) -> bool {
         self.metrics.get(schema).is_some_and(|metrics| metrics.len() > 1)
     }
@@ -75,8 +76,8 @@ impl Data {
         self.libraries.get(schema).into_iter().flatten().map(String::as_str).collect()
     }
 
-    /// Advice for whoever has named a schema that no sampler makes.
-    pub(super) fn schema_like(&self, schema: &str) -> String {
+    /// Returns the help text for a schema that no sampler produces.
+    pub(super) fn unknown_schema_help(&self, schema: &str) -> String {
         let listed = self.schemas.iter().map(|schema| format!("`{schema}`")).collect::<Vec<_>>().join(", ");
         suggestion(
             schema,
@@ -86,12 +87,13 @@ impl Data {
     }
 }
 
-/// The name of each metric set of a cluster that the file tells, and whether it tells all of them.
+/// Returns the metric set names that the file determines, and whether that list is complete.
 pub(super) fn instances(cluster: &Cluster) -> (Vec<String>, bool) {
-    let (mut instances, mut is_complete) = (Vec::new(), true);
+    let mut instances = Vec::new();
+    let mut is_complete = true;
     for group in cluster.samplers.values() {
         for plugin in group.plugins.iter().filter_map(|key| cluster.plugins.get(key)) {
-            let is_usual = plugin.is_called_as_its_schema()
+            let is_usual = plugin.has_known_schema()
                 && plugin.config.iter().all(|config| {
                     matches!(config, PluginConfig::Attributes(_)) && config.values_of("instance").is_empty()
                 });

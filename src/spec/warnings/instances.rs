@@ -1,15 +1,15 @@
-//! Plugins that a daemon has twice: of some, ldmsd accepts a second instance and does not make it; of others, all is
-//! sampled and stored twice.
+//! Warns about plugins that a daemon loads twice. For some plugins, ldmsd accepts a second instance but does not create
+//! it. For the others, all data is sampled and stored twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{Cluster, Relations};
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
-/// Those that come with LDMS 4.5 and are often used.
-const SINGLE: [&str; 15] = [
+/// The commonly used plugins of LDMS 4.5 that support only one instance.
+const SINGLE_INSTANCE: [&str; 15] = [
     "clock",
     "coretemp",
     "dstat",
@@ -28,18 +28,20 @@ const SINGLE: [&str; 15] = [
 ];
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
-    of_two_entries(cluster, relations, report);
+    warn_about_overlapping_entries(cluster, relations, report);
     for (name, group) in &cluster.samplers {
         let mut instances: BTreeMap<&str, Vec<&Name>> = BTreeMap::new();
         for plugin in group.plugins.iter().filter_map(|key| cluster.plugins.get(key)) {
             instances.entry(&plugin.plugin).or_default().push(&plugin.instance);
         }
         for (library, instances) in instances {
-            let ([first, second, ..], true) = (instances.as_slice(), SINGLE.contains(&library)) else { continue };
+            let ([first, second, ..], true) = (instances.as_slice(), SINGLE_INSTANCE.contains(&library)) else {
+                continue;
+            };
             let message =
                 format!("a daemon can load `{library}` only once, so either `{first}` or `{second}` will not run");
-            report.warn_of(
-                &Part::Samplers(name.clone()),
+            report.warn_at(
+                &ClusterPart::Samplers(name.clone()),
                 message,
                 "keep only the plugin instance with the shorter interval",
             );
@@ -47,8 +49,8 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     }
 }
 
-/// Warns of daemons that two entries give the same data to sample: a hostlist there is too long.
-fn of_two_entries(cluster: &Cluster, relations: &Relations, report: &Report) {
+/// Warns about daemons on which two entries sample the same schema, usually because a hostlist is too wide.
+fn warn_about_overlapping_entries(cluster: &Cluster, relations: &Relations, report: &Report) {
     let schemas = |entry: &Name| -> BTreeSet<&str> {
         cluster.samplers[entry].plugins.iter().filter_map(|key| cluster.plugins.get(key)?.schema()).collect()
     };
@@ -63,8 +65,8 @@ fn of_two_entries(cluster: &Cluster, relations: &Relations, report: &Report) {
                 let daemons = hostlist::fold(&daemons);
                 let message =
                     format!("two samplers entries sample `{schema}` on `{daemons}`, so the data is stored twice");
-                report.warn_of(
-                    &Part::Samplers(entry.clone()),
+                report.warn_at(
+                    &ClusterPart::Samplers(entry.clone()),
                     message,
                     "remove the plugin or the overlapping daemons from one entry",
                 );

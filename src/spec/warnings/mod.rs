@@ -1,7 +1,8 @@
-//! Warns of what a file may say, but hardly means: data that nobody fetches, daemons that nobody configures, updaters and
-//! stores that wait for something that does not come.
+//! Warns about configurations that are valid but probably unintended, such as data that is never fetched, daemons that
+//! are never configured, and updaters and stores that receive nothing.
 //!
-//! All but [`spelling`] is found in the finished [`Cluster`]. Where the file leaves open what there will be, nothing is said.
+//! All checks except [`spelling`] examine the finished [`Cluster`]. There is no warning if the file does not determine
+//! the outcome.
 
 mod configuration;
 mod data;
@@ -17,11 +18,11 @@ mod variables;
 
 use super::diagnostic::Report;
 use crate::cluster::{Cluster, Relations};
-use data::Data;
+use data::SampledData;
 
-pub(super) fn raise(cluster: &Cluster, report: &Report) {
+pub(super) fn check(cluster: &Cluster, report: &Report) {
     let relations = Relations::of(cluster);
-    let data = Data::of(cluster);
+    let data = SampledData::of(cluster);
     let mut resolved = cluster.clone();
     resolved.resolve_times();
     offsets::check(&resolved, report);

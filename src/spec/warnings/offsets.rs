@@ -1,15 +1,17 @@
-//! Updaters that fetch just when the level below has new samples.
+//! Warns about updaters that fetch at almost the same instant as their sources update.
 
 use crate::cluster::{Cluster, Collision};
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
 pub(super) fn check(cluster: &Cluster, report: &Report) {
     for found in cluster.collisions() {
-        let message = format!("this updater {}", found.told());
-        let place = report.place_of(&Part::Offset(found.updater)).filter(|place| !report.has_one_at(*place));
-        if let Some(place) = place {
-            report.warning(place, message, Collision::CURE);
+        let message = format!("this updater {}", found.describe());
+        let position = report
+            .position_of(&ClusterPart::Offset(found.updater))
+            .filter(|position| !report.has_diagnostic_at(*position));
+        if let Some(position) = position {
+            report.warning(position, message, Collision::HELP);
         }
     }
 }

@@ -1,9 +1,10 @@
-//! Names in the `config` of sampler plugins that LDMS cannot hold, or that refer to a metric set that does not exist.
+//! Warns about names in the `config` of sampler plugins that are too long for LDMS, or that refer to a missing metric
+//! set.
 
 use crate::cluster::{Cluster, Daemon, Plugin, Relations};
 use crate::notation::Name;
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
 /// The longest producer name. ldmsd silently drops a longer one.
 const MAX_PRODUCER_BYTES: usize = 63;
@@ -13,10 +14,14 @@ const MAX_NAME_BYTES: usize = 254;
 const JOB_PLUGINS: [&str; 4] = ["jobid", "jobinfo", "slurm_sampler", "slurm_sampler2"];
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
-    let samplers =
-        cluster.samplers.iter().map(|(name, entry)| (Part::Samplers(name.clone()), &entry.daemons, &entry.plugins));
-    let aggregators =
-        cluster.groups.iter().map(|(name, group)| (Part::Peers(name.clone()), &group.aggregators, &group.plugins));
+    let samplers = cluster
+        .samplers
+        .iter()
+        .map(|(name, entry)| (ClusterPart::Samplers(name.clone()), &entry.daemons, &entry.plugins));
+    let aggregators = cluster
+        .groups
+        .iter()
+        .map(|(name, group)| (ClusterPart::Peers(name.clone()), &group.aggregators, &group.plugins));
     for (part, daemons, plugins) in samplers.chain(aggregators) {
         // The daemons of an entry differ little, so the one with the longest name stands for all.
         let longest = daemons.iter().rev().max_by_key(|name| name.len());
@@ -24,10 +29,10 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
         let plugins: Vec<&Plugin> = plugins.iter().filter_map(|key| cluster.plugins.get(key)).collect();
         let sampling = plugins.iter().filter(|plugin| plugin.makes_sets());
         if let Some((message, help)) = sampling.into_iter().find_map(|plugin| find_long_name(daemon, plugin)) {
-            report.warn_of(&part, message, help);
+            report.warn_at(&part, message, help);
         }
         for plugin in plugins {
-            warn_of_unknown_job_set(cluster, relations, daemon, plugin, &part, report);
+            warn_about_unknown_job_set(cluster, relations, daemon, plugin, &part, report);
         }
     }
 }
@@ -63,12 +68,12 @@ fn find_long_name(daemon: &Daemon, plugin: &Plugin) -> Option<(String, String)> 
     Some((message, help))
 }
 
-fn warn_of_unknown_job_set(
+fn warn_about_unknown_job_set(
     cluster: &Cluster,
     relations: &Relations,
     daemon: &Daemon,
     plugin: &Plugin,
-    part: &Part,
+    part: &ClusterPart,
     report: &Report,
 ) {
     let Some(configured) = plugin.option("job_set") else { return };
@@ -89,7 +94,7 @@ fn warn_of_unknown_job_set(
         "no plugin creates the `job_set` `{job_set}` on `{}`, so the rows of `{}` will have no job ID",
         daemon.name, plugin.instance
     );
-    report.warn_of(part, message, help);
+    report.warn_at(part, message, help);
 }
 
 /// Returns the name of a plugin's metric set on a daemon. Variables that only the daemon knows remain in it.
@@ -101,7 +106,7 @@ fn default_set_name(daemon: &Name, plugin: &Plugin) -> String {
     format!("{daemon}/{}", plugin.instance)
 }
 
-/// Returns whether two names can be the same. Of a name with a variable or a hostlist, only the end is known.
+/// Returns whether two names can be equal. If a name contains a variable or a hostlist, only its suffix is known.
 fn may_be_equal(left: &str, right: &str) -> bool {
     let known_end = |name: &str| name.rfind(['}', ']']).map(|index| name[index + 1..].to_owned());
     match (known_end(left), known_end(right)) {

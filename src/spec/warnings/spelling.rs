@@ -1,4 +1,4 @@
-//! Names and ranges that are valid here, but were probably written in the notation of another tool.
+//! Warns about names and ranges that are valid, but were probably written in the notation of another tool.
 
 use std::sync::LazyLock;
 
@@ -44,7 +44,7 @@ pub(in crate::spec) fn check(root: &Node, report: &Report) {
     }
 }
 
-/// The items under a key of a mapping. A single value counts as one item.
+/// Returns the items under a key of a mapping. A single value counts as one item.
 fn items_at<'n>(node: &'n Node, key: &'n str) -> impl Iterator<Item = &'n Node> {
     let entries = match node.value() {
         Value::Map(entries) => entries.as_slice(),

@@ -1,21 +1,21 @@
-//! Storage policies that receive nothing, store data twice, or lack something that their store plugin needs.
+//! Warns about storage policies that receive nothing, store data twice, or lack something that their plugin needs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::data::Data;
+use super::data::SampledData;
 use crate::cluster::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy, StoreProperty};
 use crate::notation::address::is_loopback;
 use crate::notation::input::{SizeLimit, read_text};
 use crate::notation::regex::matches_any;
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
-/// Where file systems are usually shared by many hosts.
+/// Common mount points of shared file systems.
 const SHARED: [&str; 8] = ["/beegfs", "/gpfs", "/home", "/lustre", "/net", "/nfs", "/scratch", "/shared"];
 
-pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, report: &Report) {
+pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
     for (group_name, group) in &cluster.groups {
         for policy in group.stores.values() {
             let Some(plugin) = cluster.plugins.get(&policy.plugin) else { continue };
@@ -28,7 +28,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
 struct PolicyCheck<'a> {
     cluster: &'a Cluster,
     relations: &'a Relations,
-    data: &'a Data,
+    data: &'a SampledData,
     report: &'a Report,
     group_name: &'a Name,
     group: &'a AggregatorGroup,
@@ -57,7 +57,7 @@ impl PolicyCheck<'_> {
     }
 
     fn warn(&self, message: impl Into<String>, help: impl Into<String>) {
-        self.report.warn_of(&Part::Selection(self.group_name.clone(), self.policy.name.clone()), message, help);
+        self.report.warn_at(&ClusterPart::Selection(self.group_name.clone(), self.policy.name.clone()), message, help);
     }
 
     fn has(&self, property: StoreProperty) -> bool {
@@ -87,7 +87,8 @@ impl PolicyCheck<'_> {
     }
 
     fn check_plugin_requirements(&self) {
-        let (name, library) = (&self.policy.name, &self.plugin.plugin);
+        let name = &self.policy.name;
+        let library = &self.plugin.plugin;
         for key in self.plugin.store_library().missing_keys(self.policy) {
             let help = match key {
                 "container" if self.has(StoreProperty::QueuesRows) => "add `container: BROKER:PORT` to the store",
@@ -106,7 +107,10 @@ impl PolicyCheck<'_> {
 
     /// Warns if several aggregators write to the same file, because they share a host or a file system.
     fn check_shared_files(&self) {
-        let Some(path) = self.plugin.data_path().filter(|_| self.has(StoreProperty::NeedsOwnFiles)) else { return };
+        if !self.has(StoreProperty::NeedsOwnFiles) {
+            return;
+        }
+        let Some(path) = self.plugin.data_path() else { return };
         let count = self.group.aggregators.len();
         let has_variable =
             path.contains("${") || self.policy.container.as_ref().is_some_and(|name| name.contains("${"));
@@ -216,7 +220,7 @@ impl PolicyCheck<'_> {
         let data = self.data;
         if data.is_complete && !data.schemas.is_empty() && !data.schemas.contains(schema) {
             let message = format!("no sampler plugin produces schema `{schema}`, so this store will receive no data");
-            self.warn(message, data.schema_like(schema));
+            self.warn(message, data.unknown_schema_help(schema));
             return;
         }
         let stores_schema = |other: &&StoragePolicy| other.schema.as_deref() == Some(schema);

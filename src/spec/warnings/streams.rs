@@ -1,4 +1,4 @@
-//! Streams and messages that do not reach the plugin that is waiting for them.
+//! Warns about streams and messages that do not reach the plugin that is waiting for them.
 
 use std::collections::BTreeMap;
 
@@ -6,23 +6,23 @@ use crate::cluster::{Cluster, Plugin, Relations, Service};
 use crate::notation::regex::matches_any;
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
-    warn_of_disabled_services(cluster, relations, report);
+    warn_about_disabled_services(cluster, relations, report);
     for (name, group) in &cluster.groups {
         let Some(aggregator) = group.aggregators.first() else { continue };
         // A plugin that only samples may be waiting for the events of its own host.
         for plugin in relations.plugins_of(cluster, aggregator).filter(|plugin| plugin.stores()) {
             for source in plugin.sources().filter(|source| !source.contains("${")) {
-                warn_of_missing_subscription(cluster, relations, name, plugin, source, report);
+                warn_about_missing_subscription(cluster, relations, name, plugin, source, report);
             }
         }
     }
 }
 
 /// Warns if a group between the samplers and the plugin of `storing` does not subscribe to the plugin's `source`.
-fn warn_of_missing_subscription(
+fn warn_about_missing_subscription(
     cluster: &Cluster,
     relations: &Relations,
     storing: &Name,
@@ -33,7 +33,7 @@ fn warn_of_missing_subscription(
     let subscribes = |group: &Name| {
         let subscriptions = cluster.groups.get(group).into_iter().flat_map(|group| &group.subscriptions);
         let mut usable = subscriptions.filter(|each| plugin.services().iter().any(|service| service.carries(each)));
-        usable.any(|each| each.sources().any(|wanted| wanted == source || matches_any(wanted, [source])))
+        usable.any(|each| each.sources().any(|pattern| pattern == source || matches_any(pattern, [source])))
     };
     let Some(group) = find_gap(relations, storing, &subscribes) else { return };
     let key = if plugin.services() == [Service::Messages] { "message_tag" } else { "stream" };
@@ -41,8 +41,8 @@ fn warn_of_missing_subscription(
         Some(upstream) => format!("it ends at `{upstream}`"),
         None => "nothing from the samplers arrives".to_owned(),
     };
-    report.warn_of(
-        &Part::Peers(group.clone()),
+    report.warn_at(
+        &ClusterPart::Peers(group.clone()),
         format!(
             "plugin `{}` of `{storing}` stores `{source}`, but `{group}` does not subscribe to it, so {consequence}",
             plugin.instance
@@ -63,7 +63,7 @@ fn find_gap<'a>(relations: &'a Relations, group: &'a Name, subscribes: &dyn Fn(&
     gaps?.first().copied()
 }
 
-fn warn_of_disabled_services(cluster: &Cluster, relations: &Relations, report: &Report) {
+fn warn_about_disabled_services(cluster: &Cluster, relations: &Relations, report: &Report) {
     let mut affected: BTreeMap<(&Name, Service, &Name), Vec<&Name>> = BTreeMap::new();
     for daemon in cluster.daemons.values() {
         for service in daemon.disabled_services() {
@@ -73,8 +73,8 @@ fn warn_of_disabled_services(cluster: &Cluster, relations: &Relations, report: &
         }
     }
     for ((entry, service, plugin), daemons) in affected {
-        report.warn_of(
-            &Part::Endpoints(entry.clone()),
+        report.warn_at(
+            &ClusterPart::Endpoints(entry.clone()),
             format!(
                 "the {service} of `{}` is disabled, so plugin `{plugin}` will receive nothing",
                 hostlist::fold(daemons)

@@ -1,19 +1,20 @@
-//! Plugins whose metric sets nobody stores, where others of the same daemons are stored: a new one is soon forgotten there.
+//! Warns about schemas that are not stored although their samplers' data reaches a store. The store for a new plugin is
+//! easy to forget.
 
-use super::data::Data;
+use super::data::SampledData;
 use crate::cluster::{Cluster, Relations, StoragePolicy};
 use crate::notation::hostlist;
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
-pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, report: &Report) {
-    // A schema that no plugin makes is probably mistyped, and told already.
-    let is_sound = |policy: &StoragePolicy| policy.schema.as_ref().is_none_or(|name| data.schemas.contains(name));
+pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
+    // A schema that no plugin produces is probably a typo, and has its own warning.
+    let is_valid = |policy: &StoragePolicy| policy.schema.as_ref().is_none_or(|name| data.schemas.contains(name));
     for (entry, samplers) in &cluster.samplers {
-        for schema in samplers.unstored(cluster, relations, is_sound) {
+        for schema in samplers.unstored(cluster, relations, is_valid) {
             let message = format!("schema `{schema}` from `{}` is not stored", hostlist::fold(&samplers.daemons));
             let help = format!("to keep this data, add a store with `schema: {schema}` to `stores`");
-            report.warn_of(&Part::Samplers(entry.clone()), message, help);
+            report.warn_at(&ClusterPart::Samplers(entry.clone()), message, help);
         }
     }
 }

@@ -1,29 +1,29 @@
-//! Updaters that match no producer or no metric set.
+//! Warns about updaters that match no producer or no metric set.
 
 use super::data;
-use super::data::Data;
+use super::data::SampledData;
 use crate::cluster::{AggregatorGroup, Cluster, MatchField, Relations, Updater};
 use crate::notation::regex::matches_any;
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
-use crate::spec::places::Part;
+use crate::spec::places::ClusterPart;
 
-pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, report: &Report) {
+pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
     let mut instances = None;
     for (name, group) in &cluster.groups {
-        // The file does not always name the daemons that advertise themselves. Their producers are called after their hosts.
+        // The file does not always list the daemons that advertise themselves. Their producers are named after their
+        // hosts.
         if !group.listeners.is_empty() || relations.advertising_to(name).next().is_some() {
             continue;
         }
         for updater in &group.updaters {
             check_producers(group, updater, report);
-            let matches =
-                |field| updater.sets.iter().filter(move |wanted| wanted.field == field).map(|wanted| &*wanted.regex);
+            let matches = |field| updater.sets.iter().filter(move |set| set.field == field).map(|set| &*set.regex);
             let by_schema: Vec<&str> = matches(MatchField::Schema).collect();
             let by_instance: Vec<&str> = matches(MatchField::Instance).collect();
             let finds_schema = by_schema.iter().any(|regex| !data.is_complete || matches_any(regex, &data.schemas));
             let finds_instance = by_instance.iter().any(|regex| {
-                // Most often it is `.*`, and the first will do.
+                // The expression is usually `.*`, which matches the first name.
                 let (instances, is_complete) = instances.get_or_insert_with(|| data::instances(cluster));
                 !*is_complete || !data.is_complete || matches_any(regex, &*instances)
             });
@@ -31,7 +31,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
                 continue;
             }
             let help = match (by_schema.as_slice(), &instances) {
-                ([regex, ..], _) => data.schema_like(regex),
+                ([regex, ..], _) => data.unknown_schema_help(regex),
                 (_, Some((names, _))) => format!(
                     "match the names of the metric sets, such as `{}`",
                     names.first().map_or("", String::as_str)
@@ -39,7 +39,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &Data, repor
                 _ => continue,
             };
             let message = "`sets` matches no metric set, so this updater will collect nothing";
-            report.warn_of(&Part::Sets(updater.name.clone()), message, help);
+            report.warn_at(&ClusterPart::Sets(updater.name.clone()), message, help);
         }
     }
 }
@@ -51,8 +51,8 @@ fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) 
     }
     let help =
         format!("remove `producers` to collect from all producers, or match some of `{}`", hostlist::fold(&names));
-    report.warn_of(
-        &Part::Producers(updater.name.clone()),
+    report.warn_at(
+        &ClusterPart::Producers(updater.name.clone()),
         "`producers` matches no producer of the group, so this updater will collect nothing",
         help,
     );

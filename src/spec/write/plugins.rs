@@ -1,3 +1,5 @@
+//! `plugins`: writes plugin definitions and the references to them.
+
 use std::collections::BTreeMap;
 
 use serde_yaml::Value;
@@ -7,7 +9,7 @@ use crate::document::record::{Form, Record};
 use crate::document::text::{Map, scalar};
 use crate::notation::Name;
 
-/// A plugin whose instance is not called as its key is defined where it is used.
+/// Writes the section. Omits plugins whose instance name differs from their key, which are written inline.
 pub(super) fn section(plugins: &BTreeMap<Name, Plugin>) -> Map {
     let mut section = Map::default();
     for (key, plugin) in plugins.iter().filter(|(key, plugin)| plugin.instance == **key) {
@@ -19,7 +21,7 @@ pub(super) fn section(plugins: &BTreeMap<Name, Plugin>) -> Map {
     section
 }
 
-/// A plugin where it is used: its name, or its definition.
+/// Writes a use of a plugin: its key, or its inline definition.
 pub(super) fn usage(key: &Name, plugins: &BTreeMap<Name, Plugin>) -> Value {
     let Some(plugin) = plugins.get(key).filter(|plugin| plugin.instance != *key) else { return scalar(key) };
     let mut map = Map::default();

@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::document::record::{Form, Record};
 use crate::document::text::{Map, names, scalar};
 
-/// The section, a mapping of names. A second policy of the same name, on other aggregators, gets a key of its own.
+/// Writes the section as a mapping of names. A second policy with the same name, in another group, gets a distinct key.
 pub(super) fn section(cluster: &Cluster) -> Map {
     let mut section = Map::default();
     let mut taken = BTreeSet::new();

@@ -7,14 +7,14 @@ use super::{Cluster, Daemon};
 use crate::notation::{Name, NameSet};
 
 impl Cluster {
-    /// Whether more than half of the daemons of the smaller cluster are also in the other cluster.
+    /// Returns whether more than half of the daemons of the smaller cluster are also in the other cluster.
     pub fn is_mostly_the_same_as(&self, other: &Cluster) -> bool {
         let known: HashSet<(&str, u16)> = other.daemons.values().flat_map(addresses).collect();
         let is_shared = |daemon: &&Daemon| addresses(daemon).any(|address| known.contains(&address));
         2 * self.daemons.values().filter(is_shared).count() > self.daemons.len().min(other.daemons.len())
     }
 
-    /// The daemons of `previous` that have another name in this cluster: the new name by the previous name.
+    /// Returns the daemons that were renamed since `previous`, as a map from the previous name to the new name.
     pub fn renames_since(&self, previous: &Cluster) -> BTreeMap<Name, Name> {
         let added = self.daemons.values().filter(|daemon| !previous.daemons.contains_key(&daemon.name));
         let added: HashMap<(&str, u16), &Name> =
@@ -27,7 +27,8 @@ impl Cluster {
         removed.filter_map(renamed).collect()
     }
 
-    /// Those of `names` that both clusters have, but whose previous address now belongs to a daemon with another name.
+    /// Returns the `names` that are in both clusters, but whose previous address belongs to another daemon in this
+    /// cluster.
     pub fn renumbered_since<'n>(&self, previous: &Cluster, names: impl Iterator<Item = &'n Name>) -> NameSet {
         let owners = LazyCell::new(|| {
             let all = self.daemons.values().flat_map(|daemon| addresses(daemon).map(|address| (address, &daemon.name)));
