@@ -1,4 +1,4 @@
-//! Says which producers and metric sets an updater is for.
+//! Evaluates the regular expressions of an updater to determine which producers and metric sets it covers.
 
 use regex::RegexSet;
 
@@ -6,6 +6,7 @@ use crate::cluster::{MatchField, Updater, whole_of};
 use crate::ldmsd::observation::{ObservedProducerSet, ObservedUpdater};
 use crate::notation::Name;
 
+/// The compiled producer and set expressions of an updater.
 #[derive(Debug)]
 pub struct Coverage {
     producers: ProducerCoverage,
@@ -13,23 +14,23 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// `None` if an expression cannot be compiled.
+    /// Returns `None` if an expression cannot be compiled.
     pub fn of(updater: &Updater) -> Option<Coverage> {
         let sets = updater.sets.iter().map(|set| (set.field.word(), set.regex.as_str()));
         Some(Coverage { producers: ProducerCoverage::of(updater)?, sets: SetCoverage::of(sets)? })
     }
 
-    /// Whether the updater is for a producer of this name.
+    /// Returns whether the updater covers a producer.
     pub fn has(&self, producer: &Name) -> bool {
         self.producers.has(producer)
     }
 
-    /// Whether it fetches a set of a producer that it is for.
+    /// Returns whether the updater fetches a set, provided that it covers the set's producer.
     pub fn fetches(&self, set: &ObservedProducerSet) -> bool {
         self.sets.has(&set.instance, &set.schema)
     }
 
-    /// Whether it fetches a set of this name and schema. A schema that is not known counts as right.
+    /// Returns whether the updater may fetch a set. An unknown (empty) schema matches any schema expression.
     pub fn may_fetch(&self, instance: &str, schema: &str) -> bool {
         self.sets.has(instance, schema) || (schema.is_empty() && !self.sets.schemas.is_empty())
     }
@@ -39,12 +40,12 @@ impl Coverage {
 pub(super) struct ProducerCoverage(RegexSet);
 
 impl ProducerCoverage {
-    /// `None` if an expression cannot be compiled.
+    /// Returns `None` if an expression cannot be compiled.
     pub(super) fn of(updater: &Updater) -> Option<ProducerCoverage> {
         RegexSet::new(&updater.producers).ok().map(ProducerCoverage)
     }
 
-    /// The expressions are for whole producers, and so for the shares of these, too.
+    /// Returns whether a producer is covered. An expression that matches a whole producer also covers its shares.
     pub(super) fn has(&self, producer: &Name) -> bool {
         self.0.is_match(producer) || whole_of(producer).is_some_and(|(whole, _)| self.0.is_match(&whole))
     }
@@ -58,12 +59,12 @@ pub(super) struct SetCoverage {
 }
 
 impl SetCoverage {
-    /// The sets that an updater on a daemon fetches of its producers.
+    /// Returns the set coverage of an updater that exists on a daemon.
     pub(super) fn of_observed(updater: &ObservedUpdater) -> Option<SetCoverage> {
         SetCoverage::of(updater.matches.iter().map(|(field, regex)| (field.as_str(), regex.as_str())))
     }
 
-    /// Each entry of a match list is a field and a regular expression. An empty list is for all sets.
+    /// Compiles a match list of (field, regular expression) pairs. An empty list covers all sets.
     fn of<'a>(matches: impl Iterator<Item = (&'a str, &'a str)>) -> Option<SetCoverage> {
         let (schemas, instances): (Vec<_>, Vec<_>) =
             matches.partition(|(field, _)| *field == MatchField::Schema.word());

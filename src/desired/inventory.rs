@@ -1,5 +1,5 @@
-//! Objects that maestro gives to a daemon, by name: those that the daemon is to have, those that the checkpoint says
-//! that it has, or those that have to be pruned.
+//! Lists, by name, the objects that maestro manages on a daemon. An [`Inventory`] holds the desired objects, the
+//! objects recorded in the checkpoint, or the objects to prune.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::notation::Name;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Inventory {
-    /// They belong to a group, where the checkpoint lists these thousands once.
+    /// Not serialized: the checkpoint lists the thousands of producers once per group.
     #[serde(skip)]
     pub producers: BTreeSet<Name>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -22,20 +22,21 @@ pub struct Inventory {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub listeners: BTreeSet<Name>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub plugins: BTreeSet<GivenPlugin>,
+    pub plugins: BTreeSet<ManagedPlugin>,
 }
 
-/// An instance that has another library now is another one: a 4.4 daemon knows an instance only by its library.
+/// A plugin instance that maestro manages. The library is part of its identity, because ldmsd 4.4 identifies an
+/// instance only by its library.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct GivenPlugin {
+pub struct ManagedPlugin {
     pub instance: Name,
     pub library: String,
-    /// It is a store, which has nothing to stop.
+    /// Whether the plugin is a store, which is unloaded without a `stop`.
     pub is_store: bool,
 }
 
-impl GivenPlugin {
-    /// Whether a daemon has the instance. On 4.4 all instances of a library are the same one.
+impl ManagedPlugin {
+    /// Returns whether a daemon has the instance. On 4.4, all instances of a library are the same one.
     pub(super) fn is_on(&self, observed: &Observation, numbering: Numbering) -> bool {
         let name = instance_name(&self.instance, &self.library, numbering);
         observed.plugins.contains_key(&observed_name(&name, self.is_store, numbering))
@@ -65,8 +66,8 @@ impl Inventory {
         self.plugins.retain(|plugin| !plugins.contains(plugin));
     }
 
-    /// The part that a daemon still has. Advertisers and listeners cannot be deleted, so they count as gone when they are
-    /// stopped.
+    /// Returns the objects that a daemon still has. Advertisers and listeners cannot be deleted, so they count as
+    /// removed once they are stopped.
     pub fn left_on(&self, observed: &Observation, numbering: Numbering) -> Inventory {
         let advertises =
             |name: &Name| observed.producers.get(name).is_some_and(|found| found.state != ProducerState::Stopped);
@@ -80,7 +81,7 @@ impl Inventory {
     }
 }
 
-/// The name of an instance on the daemon: 4.4 has one instance of each library, named after the library.
+/// Returns the name of an instance on the daemon. 4.4 has one instance per library, named after the library.
 pub(super) fn instance_name(instance: &Name, library: &str, numbering: Numbering) -> Name {
     match numbering {
         Numbering::V45 => instance.clone(),
@@ -88,7 +89,7 @@ pub(super) fn instance_name(instance: &Name, library: &str, numbering: Numbering
     }
 }
 
-/// The name under which a daemon lists a plugin: 4.4 shows `store_csv` as `csv`.
+/// Returns the name under which a daemon lists a plugin. 4.4 reports `store_csv` as `csv`.
 pub(super) fn observed_name(name: &Name, is_store: bool, numbering: Numbering) -> Name {
     match name.strip_prefix("store_") {
         Some(rest) if numbering == Numbering::V44 && is_store => Name::from(rest),

@@ -1,11 +1,13 @@
-//! Decides what every ldmsd should be, and what to send so that it becomes so.
+//! Computes the desired state of each ldmsd, and the commands that bring the daemon to that state.
 //!
-//! [`Site::daemon_config`] is the one place that knows what a cluster asks of a daemon, [`changes`] the one place that
-//! turns the difference between that and an [`Observation`] into commands. Both are pure. A daemon that is as it should
-//! be yields no change, so applying the changes twice sends nothing the second time.
+//! [`Site::daemon_config`] derives the desired state from the cluster configuration. [`changes`] turns the difference
+//! between that state and an [`Observation`] into commands. Both functions are pure. A daemon in its desired state
+//! yields no change, so reconciliation is idempotent.
 //!
-//! Where the order of commands matters to a live daemon, the module that makes them says so
-//! (producers, updaters, storage policies, plugins).
+//! Some configuration is *write-only*: ldmsd accepts it but never reports it. [`LastApplied`] records what was sent.
+//!
+//! Where the order of commands matters to a running daemon, the module that builds them documents it (producers,
+//! updaters, storage policies, plugins).
 
 mod advertising;
 mod change;
@@ -39,7 +41,7 @@ pub use config::{
     ProducerDefinition, ProducerWanted, Roles, Run, Schedule, UpdaterWanted,
 };
 pub use coverage::Coverage;
-pub use inventory::{GivenPlugin, Inventory};
+pub use inventory::{Inventory, ManagedPlugin};
 pub use plugins::{SamplerPlugin, revival, samplers};
 pub use producers::{doubt_messages, undeletable};
 pub use pruning::note_what_left;
@@ -56,9 +58,9 @@ pub(crate) use updaters::{belongs_to, is_made_by_maestro};
 use crate::ldmsd::{Numbering, Observation};
 pub use sent::{DaemonRecord, LastApplied};
 
-/// The changes that make a daemon what `config` says.
+/// Returns the changes that bring a daemon to the state `config`.
 ///
-/// `last_applied` holds what has been sent to this run of the daemon and cannot be observed.
+/// `last_applied` holds the write-only configuration that was sent to the daemon's current process.
 pub fn changes(
     config: &DaemonConfig,
     observed: &Observation,
@@ -67,18 +69,18 @@ pub fn changes(
 ) -> Vec<Change> {
     let mut changes = Vec::new();
     services::changes(config, last_applied, numbering, &mut changes);
-    // Old samplers go before new ones are loaded, which may publish sets of the same names.
+    // Old samplers are unloaded first, because new ones may publish sets of the same names.
     plugins::prune(config, observed, last_applied, numbering, false, &mut changes);
     plugins::changes(config, observed, last_applied, numbering, &mut changes);
     services::sampler_policy(config, last_applied, &mut changes);
     services::logs(config, last_applied, numbering, &mut changes);
-    let going = producers::going(config, observed, last_applied);
-    producers::changes(config, observed, last_applied, &going, &mut changes);
+    let to_delete = producers::to_delete(config, observed, last_applied);
+    producers::changes(config, observed, last_applied, &to_delete, &mut changes);
     advertising::changes(config, observed, last_applied, &mut changes);
     policies::changes(config, observed, last_applied, numbering, &mut changes);
-    // A store plugin can only go when no policy uses it any more.
+    // A store plugin can be unloaded only when no policy uses it.
     plugins::prune(config, observed, last_applied, numbering, true, &mut changes);
-    updaters::changes(config, observed, last_applied, &going, &mut changes);
-    producers::start_standbys(config, observed, &going, &mut changes);
+    updaters::changes(config, observed, last_applied, &to_delete, &mut changes);
+    producers::start_standbys(config, observed, &to_delete, &mut changes);
     changes
 }

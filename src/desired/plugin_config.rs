@@ -1,5 +1,5 @@
-//! Makes the `config` commands of plugins from the lines and attributes of the YAML. What a plugin says of itself may
-//! be another value on each node: `component_id: "[1-4]"` is 1 on the first daemon, 2 on the second, and so on.
+//! Builds the `config` commands of plugins from the lines and attributes in the YAML file. The identity options of a
+//! plugin may differ per node: `component_id: "[1-4]"` is 1 on the first daemon, 2 on the second, and so on.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,8 +13,8 @@ use crate::notation::{Name, hostlist};
 /// an unknown option.
 const PLACEHOLDER_OPTION: &str = "defaults=true";
 
-/// A plugin that samplers or aggregators run. If it makes metric sets, it is told whose they are where the YAML does not
-/// say so. Other plugins refuse what they do not know.
+/// Returns the desired state of a plugin that samplers or aggregators run. A plugin that creates metric sets gets
+/// default identity options (`producer`, `instance`, `component_id`). Other plugins refuse unknown options.
 pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
     let schedule = plugin.interval.as_ref().map(|interval| Schedule {
         interval: interval.clone(),
@@ -22,22 +22,22 @@ pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
         exclusive_thread: plugin.exclusive_thread,
         is_adjustable: false,
     });
-    // A sampler samples nothing before it is configured, so it is configured even if the YAML says nothing about it.
-    let nothing_special = [PluginConfig::Attributes(BTreeMap::new())];
-    let given = if plugin.config.is_empty() { &nothing_special } else { plugin.config.as_slice() };
+    // A sampler samples nothing until it is configured, so it is configured even if the YAML file has no options.
+    let empty_config = [PluginConfig::Attributes(BTreeMap::new())];
+    let given = if plugin.config.is_empty() { &empty_config } else { plugin.config.as_slice() };
     let instance = format!("{daemon}/{}", plugin.instance);
     let identity =
         [("producer", daemon.as_str()), ("instance", instance.as_str()), ("component_id", DEFAULT_COMPONENT_ID)];
     // Some plugins need no options, but a daemon refuses an empty `config`.
-    let needs_something = given.iter().all(|config| config == &nothing_special[0]);
+    let has_no_options = given.iter().all(|config| config == &empty_config[0]);
     let has_mapping = given.iter().any(|config| matches!(config, PluginConfig::Attributes(_)));
-    let says_whose = has_mapping || !plugin.gets_default_identity();
-    let to_attributes = if plugin.makes_sets() || needs_something { &identity[..] } else { &[] };
-    let to_lines = if says_whose { &[] } else { to_attributes };
+    let has_identity = has_mapping || !plugin.gets_default_identity();
+    let to_attributes = if plugin.makes_sets() || has_no_options { &identity[..] } else { &[] };
+    let to_lines = if has_identity { &[] } else { to_attributes };
     let configs = options(given, to_attributes, to_lines);
-    let is_as_formerly = !to_attributes.is_empty() && to_lines.is_empty();
-    let formerly = if is_as_formerly { configs.clone() } else { options(given, &identity, &[]) };
-    PluginWanted { plugin: plugin.plugin.clone(), configs, formerly, schedule }
+    let is_same_as_legacy = !to_attributes.is_empty() && to_lines.is_empty();
+    let legacy_configs = if is_same_as_legacy { configs.clone() } else { options(given, &identity, &[]) };
+    PluginWanted { plugin: plugin.plugin.clone(), configs, legacy_configs, schedule }
 }
 
 pub(super) fn store_plugin(plugin: &Plugin) -> PluginWanted {
@@ -45,10 +45,10 @@ pub(super) fn store_plugin(plugin: &Plugin) -> PluginWanted {
     if configs.is_empty() && plugin.store_library().has(StoreProperty::NeedsConfig) {
         configs.push(PLACEHOLDER_OPTION.to_owned());
     }
-    PluginWanted { plugin: plugin.plugin.clone(), formerly: configs.clone(), configs, schedule: None }
+    PluginWanted { plugin: plugin.plugin.clone(), legacy_configs: configs.clone(), configs, schedule: None }
 }
 
-/// The options of each `config` command, with defaults for what mappings and lines do not say.
+/// Returns the options of each `config` command, with the defaults for mappings and for lines filled in.
 fn options(given: &[PluginConfig], to_attributes: &[(&str, &str)], to_lines: &[(&str, &str)]) -> Vec<String> {
     let options = given.iter().map(|config| match config {
         PluginConfig::Line(line) => {
@@ -60,7 +60,7 @@ fn options(given: &[PluginConfig], to_attributes: &[(&str, &str)], to_lines: &[(
     options.collect()
 }
 
-/// `key=value` words: first the defaults, overridden where the attributes have them, then the rest.
+/// Returns `key=value` words: first the keys of `defaults`, which `attributes` may override, then the rest.
 fn words(defaults: &[(&str, &str)], attributes: &BTreeMap<String, Vec<String>>) -> String {
     let mut line = String::new();
     for (key, default) in defaults {
@@ -76,7 +76,7 @@ fn words(defaults: &[(&str, &str)], attributes: &BTreeMap<String, Vec<String>>) 
     line
 }
 
-/// Adds an attribute with each of its values, or the keyword alone. A blank follows each word.
+/// Appends an attribute once per value, or the bare keyword if it has no value. A space follows each word.
 fn assign(line: &mut String, key: &str, values: &[String]) {
     if values.is_empty() {
         line.extend([key, " "]);
@@ -86,7 +86,7 @@ fn assign(line: &mut String, key: &str, values: &[String]) {
     }
 }
 
-/// Writes `perm=0o640` as `perm=0640`: plugins read only digits, and refuse `0o640` as a permission of nothing.
+/// Rewrites `perm=0o640` as `perm=0640`. Plugins read only digits, so they parse `0o640` as 0 and refuse it.
 fn octal_word(word: &str) -> Cow<'_, str> {
     match word.strip_prefix("perm=0o") {
         Some(digits) => Cow::Owned(format!("perm=0{digits}")),
@@ -94,20 +94,21 @@ fn octal_word(word: &str) -> Cow<'_, str> {
     }
 }
 
-/// Applies [`octal_word`] to each word of a line. The blanks stay as they are.
+/// Applies [`octal_word`] to each word of a line, preserving whitespace.
 fn octal_words(line: &str) -> String {
     line.split_inclusive(char::is_whitespace).map(octal_word).collect()
 }
 
+/// The per-node values of plugin options that are written as lists.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ByNode {
-    /// The words of a plugin that have another text on a daemon, by the keys of both.
+pub(super) struct PerNodeOptions {
+    /// For each (plugin key, daemon): the replacement for each `key=value` word.
     words: BTreeMap<(Name, Name), BTreeMap<String, String>>,
 }
 
-impl ByNode {
-    pub(super) fn of(cluster: &Cluster) -> ByNode {
-        let mut by_node = ByNode::default();
+impl PerNodeOptions {
+    pub(super) fn of(cluster: &Cluster) -> PerNodeOptions {
+        let mut per_node = PerNodeOptions::default();
         let samplers = cluster.samplers.iter().map(|(name, group)| (name, &group.daemons, &group.plugins));
         let aggregators = cluster.groups.iter().map(|(name, group)| (name, &group.aggregators, &group.plugins));
         for (name, daemons, plugins) in samplers.chain(aggregators) {
@@ -115,12 +116,12 @@ impl ByNode {
                 let configs = cluster.plugins.get(key).into_iter().flat_map(|plugin| &plugin.config);
                 for (word, value) in configs.flat_map(PluginConfig::identity) {
                     if let Spread::Each(values) = spread(value, daemons.len()) {
-                        by_node.add(key, (word, value), in_order_of_writing(name, daemons), values);
+                        per_node.add(key, (word, value), in_hostlist_order(name, daemons), values);
                     }
                 }
             }
         }
-        by_node
+        per_node
     }
 
     fn add(&mut self, plugin: &Name, (word, written): (&str, &str), daemons: Vec<Name>, values: Vec<String>) {
@@ -130,7 +131,7 @@ impl ByNode {
         }
     }
 
-    /// Puts the values of a daemon in place of the lists.
+    /// Replaces the lists in `configs` with the daemon's own values.
     pub(super) fn apply(&self, plugin: &Name, daemon: &Name, configs: &mut [String]) {
         if self.words.is_empty() {
             return;
@@ -146,8 +147,8 @@ impl ByNode {
     }
 }
 
-/// The daemons of a group as its hostlist names them. Hosts and ports pair up with them in that order, too.
-fn in_order_of_writing(group: &Name, daemons: &[Name]) -> Vec<Name> {
+/// Returns the daemons of a group in hostlist order, the order in which hosts and ports are paired with them too.
+fn in_hostlist_order(group: &Name, daemons: &[Name]) -> Vec<Name> {
     let written: Vec<Name> = hostlist::expand(group).unwrap_or_default().into_iter().map(Name::from).collect();
     let is_whole = written.len() == daemons.len() && written.iter().all(|name| daemons.binary_search(name).is_ok());
     if is_whole { written } else { daemons.to_vec() }
@@ -159,7 +160,7 @@ mod tests {
     use crate::cluster::{Plugin, SamplerGroup};
     use crate::notation::Interval;
 
-    /// The configurations that a plugin with these options gets on `node-1`.
+    /// Returns the configurations that a plugin with these options gets on `node-1`.
     fn configs_of(library: &str, interval: Option<i64>, config: impl IntoIterator<Item = PluginConfig>) -> Vec<String> {
         let plugin = Plugin {
             instance: "mem".into(),
@@ -183,12 +184,12 @@ mod tests {
     const IDENTITY: &str = "producer=node-1 instance=node-1/mem component_id=${LDMS_COMPONENT_ID}";
 
     #[test]
-    fn a_sampler_is_configured_also_where_nothing_is_said_about_it() {
+    fn sampler_without_options_is_still_configured() {
         assert_eq!(configs([]), [IDENTITY]);
     }
 
     #[test]
-    fn lines_that_do_not_say_whose_the_sets_are_are_completed() {
+    fn lines_without_identity_get_the_default_identity() {
         assert_eq!(configs([line("schema=a"), line("b")]), [format!("{IDENTITY} schema=a"), format!("{IDENTITY} b")]);
         assert_eq!(
             configs([line("component_id=7  schema=a")]),
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plugin_that_makes_no_sets_is_sent_its_own_options_only() {
+    fn plugin_without_sets_gets_only_its_own_options() {
         let attributes = || PluginConfig::Attributes(BTreeMap::from([("path".to_owned(), vec!["/tmp".to_owned()])]));
         assert_eq!(configs_of("blob_msg_writer", None, [attributes()]), ["path=/tmp"]);
         assert_eq!(configs_of("slurm_sampler", None, [attributes()]), [format!("{IDENTITY} path=/tmp")]);
@@ -215,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn each_daemon_gets_its_own_value_in_the_order_of_writing() {
+    fn each_daemon_gets_its_own_value_in_hostlist_order() {
         let line = "schema=meminfo component_id=[1-4] producer=rack-[1-2] metrics=[1-4]".to_owned();
         let config = vec![PluginConfig::Line(line.clone())];
         let plugin = Plugin {
@@ -233,10 +234,10 @@ mod tests {
             plugins: BTreeMap::from([("m".into(), plugin)]),
             ..Cluster::default()
         };
-        let by_node = ByNode::of(&cluster);
+        let per_node = PerNodeOptions::of(&cluster);
         let of = |daemon: &str| {
             let mut configs = [line.clone()];
-            by_node.apply(&"m".into(), &daemon.into(), &mut configs);
+            per_node.apply(&"m".into(), &daemon.into(), &mut configs);
             configs.concat()
         };
         assert_eq!(of("b-2"), "schema=meminfo component_id=2 producer=rack-1 metrics=[1-4]");

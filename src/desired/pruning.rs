@@ -1,18 +1,19 @@
-//! Finds what has left the configuration of a daemon and therefore has to be pruned from it.
+//! Finds the objects that were removed from a daemon's configuration and must be pruned from the daemon.
 //!
-//! A daemon does not tell who made its producers, policies and plugins. So maestro prunes only what it saw leave the
-//! configuration, or what the checkpoint of an earlier maestro names. (Updaters tell by their names who made them.)
+//! A daemon does not report who created its producers, policies and plugins. maestro therefore prunes only objects that
+//! it saw removed from the configuration, or that the checkpoint lists. (Updaters are recognized by their names.)
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::inventory::{GivenPlugin, Inventory};
+use super::inventory::{Inventory, ManagedPlugin};
 use super::site::Site;
 use crate::notation::Name;
 
 impl Inventory {
-    /// The objects that a configuration gives to a daemon, apart from producers.
+    /// Returns the objects that a configuration specifies for a daemon, apart from producers.
     pub fn wanted(site: &Site, daemon: &Name) -> Inventory {
-        let (cluster, relations) = (&site.cluster, &site.relations);
+        let cluster = &site.cluster;
+        let relations = &site.relations;
         let group = site.group_of(daemon);
         let samplers = relations.sampler_groups_of(daemon).iter().filter_map(|name| cluster.samplers.get(name));
         let stores = group.iter().flat_map(|group| group.stores.values()).map(|policy| &policy.plugin);
@@ -20,7 +21,7 @@ impl Inventory {
         let plugins = sampled.map(|key| (key, false)).chain(stores.map(|key| (key, true)));
         let plugins = plugins.filter_map(|(key, is_store)| {
             let plugin = cluster.plugins.get(key)?;
-            Some(GivenPlugin { instance: plugin.instance.clone(), library: plugin.plugin.clone(), is_store })
+            Some(ManagedPlugin { instance: plugin.instance.clone(), library: plugin.plugin.clone(), is_store })
         });
         Inventory {
             producers: BTreeSet::new(),
@@ -32,10 +33,9 @@ impl Inventory {
     }
 }
 
-/// Notes what a new configuration no longer has, for each of some daemons.
+/// Updates each daemon's inventory of objects to prune when the configuration changes from `before` to `after`.
 pub fn note_what_left<'a>(before: &Site, after: &Site, daemons: impl Iterator<Item = (&'a Name, &'a mut Inventory)>) {
-    // All daemons of a group have the same producers, which may be thousands. So these are compared once for each
-    // group.
+    // All daemons of a group have the same producers, possibly thousands, so these are compared once per group.
     let mut left: BTreeMap<(Option<&Name>, Option<&Name>), Vec<Name>> = BTreeMap::new();
     for (daemon, to_prune) in daemons {
         let (was, is) = (before.group_of(daemon), after.group_of(daemon));

@@ -1,7 +1,7 @@
-//! Finds sampler plugins whose metric sets would get other names if the plugins were configured anew.
+//! Finds sampler plugins whose metric sets would be renamed if the plugins were reconfigured.
 //!
-//! A plugin that runs already is left as it is, whoever has configured it (see `plugins`). After a restart of its
-//! daemon, or a change of its configuration, it gets the configuration of the cluster.
+//! A running plugin is left alone, whoever configured it (see `plugins`). It gets the cluster's configuration only when
+//! its daemon restarts or its configuration changes.
 
 use super::config::{DaemonConfig, PluginWanted};
 use super::inventory::{instance_name, observed_name};
@@ -10,19 +10,18 @@ use super::site::Site;
 use crate::ldmsd::{Numbering, Observation};
 use crate::notation::Name;
 
-/// A plugin whose metric sets would get other names.
+/// A plugin whose metric sets would be renamed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Renamed {
     pub plugin: Name,
-    /// The name of the plugin's metric set now, or of the first of several.
+    /// The current name of the plugin's metric set, or of the first of several.
     pub now: String,
     /// The name that the metric set would have with the configuration.
     pub then: String,
 }
 
 impl Site {
-    /// The first plugin of a daemon whose metric sets would get other names than they have. The daemon should be as
-    /// `config` says.
+    /// Returns the first plugin of a daemon whose metric sets `config` would rename.
     pub fn renamed(&self, config: &DaemonConfig, observed: &Observation, numbering: Numbering) -> Option<Renamed> {
         // An event-driven plugin names its sets after the events. A restart gives those sets a hint too.
         let periodic = config.plugins.iter().filter(|(_, wanted)| !is_event_driven(&wanted.plugin));
@@ -30,7 +29,7 @@ impl Site {
         plugins.find_map(|(instance, wanted)| {
             let name = instance_name(instance, &wanted.plugin, numbering);
             let found = observed.plugins.get(&observed_name(&name, false, numbering))?;
-            // A plugin that makes sets after its start calls them as it likes. They have no hint.
+            // Sets that a plugin creates after its start have arbitrary names, and no hint.
             let sets = found.sets.iter().filter(|set| set.hint.is_some()).map(|set| set.instance.as_str());
             let sets: Vec<&str> = sets.collect();
             let (now, then) = other_name(wanted, &sets)?;
@@ -39,7 +38,7 @@ impl Site {
     }
 }
 
-/// The name of the first set of a plugin, and the one that it would get; `None` if that is the same or not known.
+/// Returns the current and the future name of a plugin's first set; `None` if the name is unchanged or unknown.
 fn other_name(wanted: &PluginWanted, sets: &[&str]) -> Option<(String, String)> {
     let instances = options(wanted, "instance");
     let then = instances.first()?;
@@ -48,13 +47,16 @@ fn other_name(wanted: &PluginWanted, sets: &[&str]) -> Option<(String, String)> 
         return None;
     }
     // Some plugins have several sets. They name these after the instance, or after the producer.
-    let producers = options(wanted, "producer").into_iter().filter(|_| sets.len() > 1);
-    let is_kept = |set: &&str| instances.iter().copied().chain(producers.clone()).any(|name| set.starts_with(name));
-    let now = sets.first().filter(|_| !sets.iter().any(is_kept))?;
+    let producers = if sets.len() > 1 { options(wanted, "producer") } else { Vec::new() };
+    let is_kept = |set: &&str| instances.iter().chain(&producers).any(|name| set.starts_with(name));
+    if sets.iter().any(is_kept) {
+        return None;
+    }
+    let now = sets.first()?;
     Some(((*now).to_owned(), (*then).to_owned()))
 }
 
-/// The values of an option in all configurations of a plugin.
+/// Returns the values of an option in all configurations of a plugin.
 fn options<'a>(wanted: &'a PluginWanted, key: &str) -> Vec<&'a str> {
     let words = wanted.configs.iter().flat_map(|config| config.split_ascii_whitespace());
     words.filter_map(|word| word.split_once('=')).filter(|(name, _)| *name == key).map(|(_, value)| value).collect()
@@ -66,12 +68,12 @@ mod tests {
 
     fn of(config: &str, sets: &[&str]) -> Option<(String, String)> {
         let configs = vec![config.to_owned()];
-        let wanted = PluginWanted { plugin: "meminfo".into(), configs, formerly: Vec::new(), schedule: None };
+        let wanted = PluginWanted { plugin: "meminfo".into(), configs, legacy_configs: Vec::new(), schedule: None };
         other_name(&wanted, sets)
     }
 
     #[test]
-    fn a_set_that_would_be_called_otherwise_is_found() {
+    fn set_that_would_be_renamed_is_found() {
         let config = "producer=sampler-1 instance=sampler-1/meminfo component_id=${LDMS_COMPONENT_ID}";
         let renamed = Some(("node1/meminfo".to_owned(), "sampler-1/meminfo".to_owned()));
         assert_eq!(of(config, &["node1/meminfo"]), renamed);

@@ -1,24 +1,24 @@
-//! Brings up to date what is known of a daemon that it does not show, before the daemon is compared with its
-//! configuration.
+//! Updates the record of a daemon's write-only configuration ([`LastApplied`]) before the daemon is compared with its
+//! desired state.
 
 use std::collections::BTreeSet;
 
 use super::change::Change;
 use super::config::DaemonConfig;
 use super::sent::LastApplied;
-use super::unshown::{Limits, Unshown};
+use super::unshown::{Limits, WriteOnlyAttributes};
 use super::updaters::belongs_to;
 use super::{advertising, plugins, policies, producers, services};
 use crate::ldmsd::{Numbering, Observation};
 use crate::notation::Name;
 
-/// Brings `last_applied` up to date with a daemon and its configuration. An object that exists and of which nothing is
-/// known counts as configured, so that later changes of its configuration are noticed.
+/// Updates `last_applied` from an observation and the desired state. An existing object without a record is assumed to
+/// be configured as desired, so that later configuration changes are detected.
 pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut LastApplied, numbering: Numbering) {
     plugins::assume(config, observed, last_applied, numbering);
-    // The file that it writes into now is the first that counts.
+    // Log rotation counts from the current log file.
     services::log_file(config).into_iter().for_each(|entry| last_applied.assume(entry));
-    producers::doubt_subscriptions(config, observed, last_applied);
+    producers::invalidate_subscriptions(config, observed, last_applied);
     let is_gone = |key: &str| {
         let of = |kind: &str| key.strip_prefix(kind).map(Name::from);
         of("storage policy ").is_some_and(|name| !observed.policies.contains_key(&name))
@@ -28,39 +28,40 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
     last_applied.forget(is_gone);
     last_applied.producers.forget(|name| !observed.producers.contains_key(name));
     last_applied.updaters.forget(|name| !observed.updaters.contains_key(name));
-    let there = observed.producers.keys().map(|name| (name, config.producers.get(name).map(Unshown::of_producer)));
-    last_applied.producers.review(there);
+    let existing =
+        observed.producers.keys().map(|name| (name, config.producers.get(name).map(WriteOnlyAttributes::of_producer)));
+    last_applied.producers.review(existing);
     for (name, wanted) in config.producers.iter().filter(|(name, _)| observed.producers.contains_key(*name)) {
-        let limits = Unshown::of_producer(wanted).limits;
+        let limits = WriteOnlyAttributes::of_producer(wanted).limits;
         let has_them = |found| producers::same_attributes(wanted, found, limits);
         if limits != Limits::default() && observed.producers.get(name).is_some_and(has_them) {
-            last_applied.producers.has_limits(name, limits);
+            last_applied.producers.record_limits(name, limits);
         }
     }
-    let there = observed.updaters.keys().map(|on_daemon| {
+    let existing = observed.updaters.keys().map(|on_daemon| {
         let wanted = config.updaters.iter().find(|wanted| belongs_to(on_daemon, &wanted.name));
-        (on_daemon, wanted.map(|wanted| Unshown::of_updater(wanted)))
+        (on_daemon, wanted.map(|wanted| WriteOnlyAttributes::of_updater(wanted)))
     });
-    last_applied.updaters.review(there);
+    last_applied.updaters.review(existing);
     for (name, wanted) in config.policies.iter().filter(|(name, _)| observed.policies.contains_key(*name)) {
-        last_applied.assume(policies::unshown(name, wanted));
+        last_applied.assume(policies::write_only_entry(name, wanted));
     }
     for (name, wanted) in config.advertisers.iter().filter(|(name, _)| observed.producers.contains_key(*name)) {
-        last_applied.assume(advertising::unshown_of_advertiser(name, wanted));
+        last_applied.assume(advertising::advertiser_entry(name, wanted));
     }
     for (name, wanted) in config.listeners.iter().filter(|(name, _)| observed.listeners.contains_key(*name)) {
-        last_applied.assume(advertising::unshown_of_listener(name, wanted));
+        last_applied.assume(advertising::listener_entry(name, wanted));
     }
 }
 
-/// The things that have left the configuration of a daemon but stay in force until the daemon restarts: environment
-/// variables, listening addresses, subscriptions.
+/// Returns the items that were removed from a daemon's configuration but stay active until the daemon restarts:
+/// environment variables, listening addresses, settings and subscriptions.
 pub fn needing_restart(config: &DaemonConfig, last_applied: &LastApplied, numbering: Numbering) -> BTreeSet<String> {
     let mut wanted: Vec<Change> = Vec::new();
     services::changes(config, &LastApplied::default(), numbering, &mut wanted);
     services::sampler_policy(config, &LastApplied::default(), &mut wanted);
     let wanted: BTreeSet<String> = wanted.iter().map(|change| change.subject.to_string()).collect();
     let services = last_applied.keys().filter(|key| services::stays_until_restart(key) && !wanted.contains(*key));
-    let subscriptions = producers::subscriptions_beyond(config, last_applied);
+    let subscriptions = producers::removed_subscriptions(config, last_applied);
     services.map(str::to_owned).chain(subscriptions).collect()
 }

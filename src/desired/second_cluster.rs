@@ -1,38 +1,39 @@
-//! Aggregators that two clusters have. Each of them keeps to its own producers there.
+//! Supports aggregators that two clusters share. Each cluster restricts itself to its own producers there.
 
 use std::collections::{BTreeMap, HashSet};
 
 use super::config::DaemonConfig;
 use super::site::Site;
-use super::updaters::is_lasting;
+use super::updaters::is_permanent;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::notation::Name;
 use crate::notation::alternation::telling_apart;
 
-/// Part of the name that a lasting updater of another cluster has, whoever came first.
-const OF_ANOTHER: &str = "_updtr_";
-/// All producers, as an updater has them.
+/// On a shared daemon, the names of the second cluster's permanent updaters contain this text.
+const SECOND_CLUSTER_MARKER: &str = "_updtr_";
+/// The expression that matches all producers.
 const ALL: &str = ".*";
 
-/// Whether another cluster has updaters on a daemon.
+/// Returns whether two clusters have updaters on a daemon.
 pub fn is_shared(observed: &Observation) -> bool {
-    observed.updaters.keys().any(|name| name.contains(OF_ANOTHER))
+    observed.updaters.keys().any(|name| name.contains(SECOND_CLUSTER_MARKER))
 }
 
 impl Site {
-    /// Whether another cluster was the first to configure an aggregator: updaters with the names of ours fetch only from
-    /// daemons that this cluster does not have.
+    /// Returns whether another cluster configured an aggregator first: updaters with maestro's names are running there,
+    /// but none of the aggregator's producers belongs to this cluster.
     pub fn comes_second(
         &self,
         aggregator: &Name,
         producers: &BTreeMap<Name, ObservedProducer>,
         updaters: &BTreeMap<Name, ObservedUpdater>,
     ) -> bool {
-        let is_anothers =
-            |(name, found): (&Name, &ObservedUpdater)| is_lasting(name) && found.running && !found.producers.is_empty();
+        let is_active_permanent = |(name, found): (&Name, &ObservedUpdater)| {
+            is_permanent(name) && found.running && !found.producers.is_empty()
+        };
         let listens = self.group_of(aggregator).is_none_or(|group| !group.listeners.is_empty());
-        if listens || !updaters.iter().any(is_anothers) {
+        if listens || !updaters.iter().any(is_active_permanent) {
             return false;
         }
         let others = self.others(aggregator, producers);
@@ -42,15 +43,16 @@ impl Site {
     /// Returns whether a producer has advertised itself, and belongs to a daemon that the aggregator's group lists under
     /// `peers`. The daemon is identified by the names of its metric sets.
     pub fn is_former_advertiser(&self, aggregator: &Name, producer: &ObservedProducer) -> bool {
-        let Some(group) = self.relations.group_of(aggregator).filter(|_| producer.is_advertised()) else {
+        if !producer.is_advertised() {
             return false;
-        };
+        }
+        let Some(group) = self.relations.group_of(aggregator) else { return false };
         let is_peer = |daemon: &Name| self.relations.collected_by(daemon).iter().any(|(by, _)| by == group);
         let mut prefixes = producer.sets.iter().filter_map(|set| set.instance.split_once('/'));
         prefixes.any(|(prefix, _)| is_peer(&Name::from(prefix)))
     }
 
-    /// The producers of an aggregator whose daemons this cluster does not collect from there.
+    /// Returns the producers of an aggregator that do not belong to this cluster.
     fn others<'a>(&self, aggregator: &Name, producers: &'a BTreeMap<Name, ObservedProducer>) -> Vec<&'a Name> {
         let own = self.producers_of(aggregator).map(|group| &group.definitions);
         let addresses: HashSet<(&str, u16)> =
@@ -63,8 +65,8 @@ impl Site {
         producers.iter().filter(|(name, found)| !is_own(name, found)).map(|(name, _)| name).collect()
     }
 
-    /// Names the producers of this cluster where the configuration of an aggregator means all of them: another cluster has
-    /// some there, too.
+    /// Restricts the updaters and policies that cover all producers to this cluster's producers, because another
+    /// cluster also has producers on the aggregator.
     pub fn keep_to_own(&self, aggregator: &Name, config: &mut DaemonConfig, observed: &Observation) {
         let others: Vec<String> =
             self.others(aggregator, &observed.producers).into_iter().map(Name::to_string).collect();

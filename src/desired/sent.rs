@@ -1,7 +1,8 @@
-//! Remembers what one run of a daemon has been sent and does not show ([`crate::ldmsd::operations::unshown`]).
+//! Records the write-only configuration that was sent to a daemon's current process
+//! ([`crate::ldmsd::operations::unshown`]).
 //!
-//! Of the text of a command only a digest is kept. It is only compared, never sent, and it goes into the checkpoint, where
-//! secrets among the options must not appear.
+//! Only a digest of each command is kept. The record is only compared, never sent, and it is saved in the checkpoint,
+//! which must not contain secret options.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,33 +12,33 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::change::{AppliedEntry, Change, Entry, Step, Subject};
 use super::inventory::Inventory;
-use super::unshown::Given;
+use super::unshown::AppliedAttributes;
 use crate::ldmsd::Verb;
 use crate::notation::{Name, Shared};
 
-/// The most entries that go into the checkpoint: there can be as many undeletable producers as producers.
-const MOST_REMEMBERED: usize = 2_000;
-/// Stands in place of a digest if it is not known how much of a change arrived.
+/// The maximum number of entries in the checkpoint. A limit is needed because every producer may be undeletable.
+const MAX_CHECKPOINT_ENTRIES: usize = 2_000;
+/// Replaces the digest if it is unknown how much of a change was applied.
 const UNKNOWN: &str = "unknown";
-/// Stands before a written digest if somebody else may have undone what was sent.
-const DOUBTFUL: char = '?';
-/// Stands before a written digest if the daemon has refused it.
-const REFUSED: char = '!';
+/// The prefix of a serialized digest if another client may have undone the command.
+const STALE_PREFIX: char = '?';
+/// The prefix of a serialized digest if the daemon refused the command.
+const REFUSED_PREFIX: char = '!';
 
-/// The commands that one run of a daemon has been sent, as digests. It is emptied when the daemon restarts.
+/// The digests of the commands that were sent to a daemon's current process. Cleared when the daemon restarts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LastApplied {
-    #[serde(skip_serializing_if = "Given::is_empty")]
-    pub(super) producers: Given,
-    /// The attributes that updaters were given, by the names of the updaters on the daemon.
-    #[serde(skip_serializing_if = "Given::is_empty")]
-    pub(super) updaters: Given,
+    #[serde(skip_serializing_if = "AppliedAttributes::is_empty")]
+    pub(super) producers: AppliedAttributes,
+    /// The write-only attributes of updaters, by their names on the daemon.
+    #[serde(skip_serializing_if = "AppliedAttributes::is_empty")]
+    pub(super) updaters: AppliedAttributes,
     #[serde(flatten, serialize_with = "as_map")]
     sent: LiteMap<String, Sent>,
 }
 
-/// An empty list would be none of a map.
+/// Serializes as a map even if empty. An empty list could not be flattened.
 fn as_map<S: Serializer>(sent: &LiteMap<String, Sent>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_map(sent.iter())
 }
@@ -46,45 +47,45 @@ fn as_map<S: Serializer>(sent: &LiteMap<String, Sent>, serializer: S) -> Result<
 #[serde(from = "String", into = "String")]
 struct Sent {
     digest: String,
-    standing: Standing,
+    state: ApplyState,
 }
 
-/// Whether the daemon has taken what it was sent.
+/// Whether a command that was sent is active on the daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Standing {
-    InForce,
-    /// It is what was sent last, but may not be in force any more.
-    Doubtful,
-    /// The daemon has refused it, and had nothing else in its place.
+enum ApplyState {
+    Active,
+    /// The command was the last one sent, but may no longer be active.
+    Stale,
+    /// The daemon refused the command, and had no other configuration for the object.
     Refused,
 }
 
 impl Sent {
     fn unknown() -> Sent {
-        Sent { digest: UNKNOWN.to_owned(), standing: Standing::Doubtful }
+        Sent { digest: UNKNOWN.to_owned(), state: ApplyState::Stale }
     }
 
-    /// A refusal stays one, whatever others have done since.
-    fn doubt(&mut self) {
-        if self.standing == Standing::InForce {
-            self.standing = Standing::Doubtful;
+    /// Marks an active command as stale. A refused command stays refused.
+    fn invalidate(&mut self) {
+        if self.state == ApplyState::Active {
+            self.state = ApplyState::Stale;
         }
     }
 }
 
 impl LastApplied {
-    /// Whether exactly this has been sent last under its key, and nobody can have undone it.
+    /// Returns whether exactly this entry was last sent under its key and is known to be active.
     pub fn holds(&self, entry: &AppliedEntry) -> bool {
         match &entry.0 {
             Entry::Sent { key, digest } => {
-                self.sent.get(key).is_some_and(|sent| sent.digest == *digest && sent.standing == Standing::InForce)
+                self.sent.get(key).is_some_and(|sent| sent.digest == *digest && sent.state == ApplyState::Active)
             }
             Entry::Producer(name, given) => self.producers.of(name) == Some(*given),
             Entry::Updater(name, given) => self.updaters.of(name) == Some(*given),
         }
     }
 
-    /// Whether something else has been sent last under its key.
+    /// Returns whether something else was last sent under the entry's key.
     pub fn contradicts(&self, entry: &AppliedEntry) -> bool {
         match &entry.0 {
             Entry::Sent { key, digest } => self.sent.get(key).is_some_and(|sent| sent.digest != *digest),
@@ -93,26 +94,26 @@ impl LastApplied {
         }
     }
 
-    /// Whether the daemon has refused what was sent last under the key of an entry.
+    /// Returns whether the daemon refused what was last sent under the entry's key.
     pub(super) fn was_refused(&self, entry: &AppliedEntry) -> bool {
         let Entry::Sent { key, .. } = &entry.0 else { return false };
-        self.sent.get(key).is_some_and(|sent| sent.standing == Standing::Refused)
+        self.sent.get(key).is_some_and(|sent| sent.state == ApplyState::Refused)
     }
 
-    /// Whether exactly this has been sent last under its key, in force or not.
+    /// Returns whether exactly this entry was last sent under its key, active or not.
     pub(super) fn remembers(&self, entry: &AppliedEntry) -> bool {
         let Entry::Sent { key, digest } = &entry.0 else { return false };
         self.sent.get(key).is_some_and(|sent| sent.digest == *digest)
     }
 
-    /// Whether anything has been sent for a subject in this run of the daemon.
+    /// Returns whether anything was sent for a subject to the daemon's current process.
     pub fn knows(&self, subject: &Subject) -> bool {
         self.sent.contains_key(&subject.to_string())
     }
 
-    /// Returns whether the daemon has accepted what was last sent for a subject, and nobody can have undone it.
-    pub(super) fn is_in_force(&self, subject: &Subject) -> bool {
-        self.sent.get(&subject.to_string()).is_some_and(|sent| sent.standing == Standing::InForce)
+    /// Returns whether the daemon accepted what was last sent for a subject, and it is known to be active.
+    pub(super) fn is_active(&self, subject: &Subject) -> bool {
+        self.sent.get(&subject.to_string()).is_some_and(|sent| sent.state == ApplyState::Active)
     }
 
     /// Returns whether anything has been sent under the key of an entry.
@@ -120,23 +121,24 @@ impl LastApplied {
         self.remembers(entry) || self.contradicts(entry)
     }
 
-    /// Whether this run of the daemon was given updaters.
+    /// Returns whether updaters are recorded for the daemon's current process.
     pub fn has_updaters(&self) -> bool {
         !self.updaters.is_empty()
     }
 
+    /// Records an entry as sent and active.
     pub fn enter(&mut self, entry: AppliedEntry) {
         match entry.0 {
-            Entry::Sent { key, digest } => drop(self.sent.insert(key, Sent { digest, standing: Standing::InForce })),
+            Entry::Sent { key, digest } => drop(self.sent.insert(key, Sent { digest, state: ApplyState::Active })),
             Entry::Producer(name, given) => self.producers.enter(&name, given),
             Entry::Updater(name, given) => self.updaters.enter(&name, given),
         }
     }
 
-    /// Takes `entry` as sent, unless something is known under its key already.
+    /// Records an entry as sent and active, unless its key already has a record.
     pub(super) fn assume(&mut self, entry: AppliedEntry) {
         if let Entry::Sent { key, digest } = entry.0 {
-            self.sent.entry(key).or_insert(Sent { digest, standing: Standing::InForce });
+            self.sent.entry(key).or_insert(Sent { digest, state: ApplyState::Active });
         }
     }
 
@@ -148,55 +150,55 @@ impl LastApplied {
         self.sent.retain(|key, _| !is_gone(key));
     }
 
-    /// Marks the entries with these keys as doubtful. They are sent again as soon as they are wanted.
-    pub(super) fn doubt_those(&mut self, mut those: impl FnMut(&str) -> bool) {
-        for (_, sent) in self.sent.iter_mut().filter(|(key, _)| those(key)) {
-            sent.doubt();
+    /// Marks the entries with matching keys as stale. They are resent as soon as they are desired.
+    pub(super) fn invalidate_matching(&mut self, mut matches: impl FnMut(&str) -> bool) {
+        for (_, sent) in self.sent.iter_mut().filter(|(key, _)| matches(key)) {
+            sent.invalidate();
         }
     }
 
-    /// Marks all entries as doubtful, because somebody else has changed the daemon. What can be sent again without harm
-    /// is then sent again. A plugin is not loaded anew for that, since its configuration stays known.
+    /// Marks all entries as stale, because another client has changed the daemon. Commands that are safe to repeat are
+    /// then resent. Plugins are not reloaded, since their digests are kept.
     pub fn doubt(&mut self) {
-        self.sent.iter_mut().for_each(|(_, sent)| sent.doubt());
+        self.sent.iter_mut().for_each(|(_, sent)| sent.invalidate());
     }
 
-    /// Takes note that a step of a change was refused; `step` counts from 0. What the steps before have done is done: a
-    /// plugin may be unloaded, or may have its configuration although it did not start.
+    /// Records that a step of a change was refused; `step` counts from 0. The earlier steps have taken effect: a plugin
+    /// may be unloaded, or may be configured although it did not start.
     pub fn refuse(&mut self, change: &Change, step: usize) {
         let Some(AppliedEntry(Entry::Sent { key, digest })) = change.remember.clone() else { return };
         let is = |verb| move |step: &Step| step.command.verb == verb;
         let (done, refused) = change.steps.split_at(step.min(change.steps.len()));
         let sent = if refused.first().is_some_and(is(Verb::Config)) {
-            Sent { digest, standing: Standing::Refused }
+            Sent { digest, state: ApplyState::Refused }
         } else if done.iter().any(is(Verb::Config)) {
-            Sent { digest, standing: Standing::Doubtful }
+            Sent { digest, state: ApplyState::Stale }
         } else if done.iter().any(is(Verb::Term)) {
             Sent::unknown()
         } else {
-            // A plugin that was stopped to be started otherwise has its configuration, and does not run.
-            return self.doubt_those(|known| known == key && done.iter().any(is(Verb::Stop)));
+            // A plugin that was stopped for a new schedule keeps its configuration, but is not running.
+            return self.invalidate_matching(|known| known == key && done.iter().any(is(Verb::Stop)));
         };
         self.sent.insert(key, sent);
     }
 
-    /// Takes note that the daemon was lost while these changes were under way. Some of their commands may have been
-    /// carried out.
+    /// Records that the connection was lost while these changes were in flight. Some of their commands may have been
+    /// executed.
     pub fn break_off(&mut self, changes: &[Change]) {
         self.doubt();
         for change in changes {
             let Some(entry) = change.remember.clone() else { continue };
             let any = |verbs: &[Verb]| change.steps.iter().any(|step| verbs.contains(&step.command.verb));
             match entry.0 {
-                // The object is as it was before, or as the change was to make it.
+                // The object is in either its previous or its new state.
                 Entry::Sent { key, .. } if any(&[Verb::Load, Verb::Term, Verb::StrgpDel]) => {
                     self.sent.insert(key, Sent::unknown());
                 }
                 // The plugin had no other configuration, and may have this one.
                 Entry::Sent { key, digest } if any(&[Verb::Config]) => {
-                    self.sent.insert(key, Sent { digest, standing: Standing::Doubtful });
+                    self.sent.insert(key, Sent { digest, state: ApplyState::Stale });
                 }
-                // The object does not exist, or it is as the change was to make it.
+                // The object either does not exist or is in its new state.
                 Entry::Producer(..) | Entry::Updater(..) => self.enter(entry),
                 Entry::Sent { .. } if any(&[Verb::StrgpAdd]) => self.enter(entry),
                 Entry::Sent { .. } => {}
@@ -204,10 +206,10 @@ impl LastApplied {
         }
     }
 
-    /// The part that goes into the checkpoint: everything, unless the daemon has very many undeletable producers. Their
-    /// entries come last, so they are the ones that are left out.
+    /// Returns the part to save in the checkpoint: everything, unless the daemon has very many undeletable producers.
+    /// Their entries sort last, so they are the ones that are omitted.
     pub fn to_remember(&self) -> LastApplied {
-        let first = self.sent.iter().take(MOST_REMEMBERED);
+        let first = self.sent.iter().take(MAX_CHECKPOINT_ENTRIES);
         LastApplied {
             producers: self.producers.clone(),
             updaters: self.updaters.clone(),
@@ -222,55 +224,55 @@ impl LastApplied {
 
 impl From<String> for Sent {
     fn from(text: String) -> Sent {
-        let (digest, standing) = match text.chars().next() {
-            Some(DOUBTFUL) => (text[DOUBTFUL.len_utf8()..].to_owned(), Standing::Doubtful),
-            Some(REFUSED) => (text[REFUSED.len_utf8()..].to_owned(), Standing::Refused),
-            _ => (text, Standing::InForce),
+        let (digest, state) = match text.chars().next() {
+            Some(STALE_PREFIX) => (text[STALE_PREFIX.len_utf8()..].to_owned(), ApplyState::Stale),
+            Some(REFUSED_PREFIX) => (text[REFUSED_PREFIX.len_utf8()..].to_owned(), ApplyState::Refused),
+            _ => (text, ApplyState::Active),
         };
-        Sent { digest, standing }
+        Sent { digest, state }
     }
 }
 
 impl From<Sent> for String {
     fn from(sent: Sent) -> String {
-        match sent.standing {
-            Standing::InForce => sent.digest,
-            Standing::Doubtful => format!("{DOUBTFUL}{}", sent.digest),
-            Standing::Refused => format!("{REFUSED}{}", sent.digest),
+        match sent.state {
+            ApplyState::Active => sent.digest,
+            ApplyState::Stale => format!("{STALE_PREFIX}{}", sent.digest),
+            ApplyState::Refused => format!("{REFUSED_PREFIX}{}", sent.digest),
         }
     }
 }
 
 /// The record of a daemon in the checkpoint.
 ///
-/// Producers are not in it: there are thousands of them, and they belong to a group, not to a daemon.
+/// Producers are not included: there are thousands of them, and they belong to a group, not to a daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DaemonRecord {
-    /// The address at which it was reached, `host:port`. At another address it is another daemon.
+    /// The address at which the daemon was reached, `host:port`. A different address means a different daemon.
     pub address: String,
-    /// The addresses that the name of its host had then.
+    /// The IP addresses to which the host name resolved at that time.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<IpAddr>,
-    /// Its process ID; `None` on 4.4, which does not tell it.
+    /// The process ID; `None` on 4.4, which does not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pid: Option<u32>,
-    /// How many configuration commands it had taken.
+    /// The number of configuration commands that the daemon had accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cfg_cntr: Option<u64>,
-    /// The commands that this run of the daemon has been sent, where the daemon does not show their effect.
+    /// The write-only configuration that was sent to the daemon's current process.
     #[serde(skip_serializing_if = "LastApplied::is_empty")]
     pub sent: LastApplied,
-    /// The beginning of the names of maestro's objects there, if another cluster has objects there, too.
+    /// The name prefix of maestro's objects, if another cluster also has objects on the daemon.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub beginning: Option<Name>,
-    /// The groups whose producers it may have.
+    /// The groups whose producers the daemon may have.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub groups: BTreeSet<Name>,
-    /// A digest of the columns of each SOS table that it writes to, by `PATH/CONTAINER/SCHEMA`.
+    /// A digest of the columns of each SOS table that the daemon writes to, by `PATH/CONTAINER/SCHEMA`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, u64>,
-    /// The other objects that it may have.
+    /// The other objects that the daemon may have.
     #[serde(flatten)]
     pub has: Shared<Inventory>,
 }
@@ -279,14 +281,14 @@ pub struct DaemonRecord {
 mod tests {
     use super::*;
     use crate::desired::Subject;
-    use crate::desired::unshown::Unshown;
+    use crate::desired::unshown::WriteOnlyAttributes;
     use crate::ldmsd::{Attribute, Command};
 
     fn entry(key: &str, text: &str) -> AppliedEntry {
         AppliedEntry::new(key, text)
     }
 
-    /// Whether an entry is in force, another is, or that is not known.
+    /// Describes whether an entry is active, contradicted by another, or uncertain.
     fn known(last_applied: &LastApplied, entry: &AppliedEntry) -> &'static str {
         match (last_applied.holds(entry), last_applied.contradicts(entry)) {
             (true, false) => "in force",
@@ -302,7 +304,7 @@ mod tests {
         last_applied
     }
 
-    /// A change of `name` by these commands, after which it is `new`.
+    /// Returns a change of `name` with these commands, which records the text `new`.
     fn change(subject: Subject, name: &str, verbs: &[Verb]) -> Change {
         let step = |verb: &Verb| Command::new(*verb).with(Attribute::Name, name).into();
         Change { subject, steps: verbs.iter().map(step).collect(), remember: Some(entry(name, "new")) }
@@ -313,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_may_have_undone_is_sent_again_and_still_known() {
+    fn stale_entry_is_resent_but_still_known() {
         let mut last_applied = knowing(&[("plugin mem", "a")]);
         last_applied.doubt();
         assert_eq!(["a", "b"].map(|text| known(&last_applied, &entry("plugin mem", text))), ["in doubt", "another"]);
@@ -322,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_written_without_what_was_sent_and_read_as_it_was() {
+    fn serialization_round_trips_without_command_text() {
         let mut last_applied = knowing(&[("environment", "PASSWORD=opensesame")]);
         last_applied.doubt();
         last_applied.enter(entry("stream service", "stream_enable"));
@@ -332,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_plugin_that_was_being_loaded_nothing_is_known() {
+    fn interrupted_load_makes_the_plugin_unknown() {
         let mut last_applied = knowing(&[("loaded", "old"), ("started", "old"), ("other", "old")]);
         let begun = [("loaded", Verb::Load), ("started", Verb::Start)];
         last_applied.break_off(&begun.map(|(name, verb)| of_plugin(name, &[Verb::Stop, verb])));
@@ -350,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plugin_that_could_not_be_made_anew_is_not_what_it_was() {
+    fn failed_reload_invalidates_the_previous_configuration() {
         let change = of_plugin("m", &[Verb::Stop, Verb::Term, Verb::Load, Verb::Config]);
         for (refused, expected) in ["in force", "in doubt", "another", "another"].into_iter().enumerate() {
             let mut last_applied = knowing(&[("m", "old")]);
@@ -360,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_configuration_is_known_as_such_until_another_is_in_force() {
+    fn refusal_is_kept_until_a_configuration_is_accepted() {
         let change = of_plugin("m", &[Verb::Load, Verb::Config, Verb::Start]);
         let mut last_applied = LastApplied::default();
         last_applied.refuse(&change, 1);
@@ -375,9 +377,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_being_added_counts_as_added_and_a_policy_that_was_being_replaced_is_unknown() {
+    fn interrupted_add_counts_as_applied_and_interrupted_replacement_as_unknown() {
         let policy = |name: &str, verbs: &[Verb]| change(Subject::StoragePolicy(name.into()), name, verbs);
-        let given = AppliedEntry::of_producer(&"node-1".into(), Unshown { perm: Some(0o700), ..Unshown::default() });
+        let given = AppliedEntry::of_producer(
+            &"node-1".into(),
+            WriteOnlyAttributes { perm: Some(0o700), ..WriteOnlyAttributes::default() },
+        );
         let producer = change(Subject::Producer("node-1".into()), "node-1", &[Verb::PrdcrAdd]);
         let producer = Change { remember: Some(given), ..producer };
         let mut last_applied = knowing(&[("added", "old"), ("replaced", "old")]);
@@ -385,6 +390,6 @@ mod tests {
         last_applied.break_off(&[policy("added", &[Verb::StrgpAdd]), replaced, producer]);
         assert_eq!(known(&last_applied, &entry("added", "new")), "in force");
         assert_eq!(["old", "new"].map(|text| known(&last_applied, &entry("replaced", text))), ["another"; 2]);
-        assert!(last_applied.contradicts(&AppliedEntry::of_producer(&"node-1".into(), Unshown::default())));
+        assert!(last_applied.contradicts(&AppliedEntry::of_producer(&"node-1".into(), WriteOnlyAttributes::default())));
     }
 }

@@ -1,11 +1,11 @@
-//! Holds a cluster and what follows from it for many daemons, which is computed once for each configuration.
+//! Holds a cluster together with the lookup tables that are derived from it once per configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
-use super::plugin_config::ByNode;
+use super::plugin_config::PerNodeOptions;
 use crate::cluster::{AggregatorGroup, AuthDomain, Cluster, Relations};
 use crate::notation::Name;
 use crate::notation::shared::Dense;
@@ -20,7 +20,7 @@ pub struct Site {
     groups: BTreeMap<Name, GroupProducers>,
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
-    pub(super) by_node: ByNode,
+    pub(super) per_node: PerNodeOptions,
 }
 
 /// The producers of a group with their authentication domains.
@@ -36,23 +36,23 @@ impl Site {
         let advertisers = advertisers_to_all(&cluster, &relations);
         let groups =
             cluster.groups.iter().map(|(name, group)| (name.clone(), GroupProducers::of(&cluster, group))).collect();
-        let by_node = ByNode::of(&cluster);
+        let per_node = PerNodeOptions::of(&cluster);
         let mut aggregators_below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
         let aggregators =
             cluster.groups.values().filter(|group| !group.only_bridges()).flat_map(|group| &group.aggregators);
         for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
             aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
         }
-        Site { cluster, relations, advertisers, groups, aggregators_below, by_node }
+        Site { cluster, relations, advertisers, groups, aggregators_below, per_node }
     }
 
-    /// Takes over a cluster that differs from the present one in the times and options of its plugins only.
+    /// Replaces the cluster with one that differs only in the schedules and options of its plugins.
     pub fn reschedule(&mut self, cluster: Arc<Cluster>) {
-        self.by_node = ByNode::of(&cluster);
+        self.per_node = PerNodeOptions::of(&cluster);
         self.cluster = cluster;
     }
 
-    /// The group that a daemon aggregates in.
+    /// Returns the group that an aggregator belongs to.
     pub fn group_of(&self, aggregator: &Name) -> Option<&AggregatorGroup> {
         self.cluster.groups.get(self.relations.group_of(aggregator)?)
     }
@@ -61,21 +61,21 @@ impl Site {
         self.aggregators_below.get(group)
     }
 
-    /// Whether the configuration has plugins for a daemon, and so metric sets of its own. A sampler that maestro does not
-    /// configure may have others.
+    /// Returns whether a daemon is expected to have metric sets of its own: it has sampler plugins in the
+    /// configuration, or it is a sampler that maestro does not manage.
     pub fn should_sample(&self, daemon: &Name) -> bool {
         let Site { cluster, relations, .. } = self;
         let has_plugins = relations.plugins_of(cluster, daemon).any(|plugin| !plugin.stores());
         has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
     }
 
-    /// Whether the configuration leaves it open if a daemon has metric sets of its own. It may have plugins in a
-    /// configuration file of its own.
+    /// Returns whether the configuration leaves open whether a daemon has metric sets of its own. The daemon may load
+    /// plugins from its own configuration file.
     pub fn may_sample(&self, daemon: &Name) -> bool {
         self.relations.group_of(daemon).is_none() && self.relations.sampler_groups_of(daemon).is_empty()
     }
 
-    /// The producers that an aggregator may have.
+    /// Returns the producers that an aggregator may have.
     pub(super) fn producers_of(&self, aggregator: &Name) -> Option<&GroupProducers> {
         self.groups.get(self.relations.group_of(aggregator)?)
     }

@@ -52,7 +52,7 @@ fn has_permanent_config(library: &str, last_applied: &LastApplied) -> bool {
     last_applied.has_key_of(&permanent(library, &[]))
 }
 
-/// Records which store plugins are in use. `applied` returns what is remembered of a plugin that is as configured.
+/// Records which store plugins are in use. `applied` returns the entry of a plugin that is configured as desired.
 pub(super) fn review(
     config: &DaemonConfig,
     observed: &Observation,
@@ -74,7 +74,7 @@ pub(super) fn review(
         if is_configured_once(&wanted.library) {
             let entry = applied(&name, plugin, last_applied);
             let is_current = !last_applied.contradicts(&entry) && !last_applied.was_refused(&entry);
-            // A wanted configuration is never empty, so the empty one stands for any other.
+            // A desired configuration is never empty, so the empty one stands for any other.
             last_applied.assume(permanent(&wanted.library, if is_current { &plugin.configs } else { &[] }));
         }
     }
@@ -112,11 +112,11 @@ pub(super) enum Restriction {
     LoadOnly,
     /// The plugin has rejected its configuration, and must be reloaded for another attempt.
     Reload,
-    /// Nothing helps but a restart of ldmsd. The text says so.
+    /// Only a restart of ldmsd helps. The text is the message for the operator.
     Withhold(&'static str),
 }
 
-/// `entry` is what is remembered of the instance once it is configured.
+/// Returns the restriction on a plugin instance, if any. `entry` is the instance's record once it is configured.
 pub(super) fn restriction(
     instance: &Name,
     library: &str,
@@ -154,11 +154,11 @@ pub fn withhold_premature_policies(
             return true;
         };
         let plugin = Subject::Plugin(instance_name(&wanted.instance, &wanted.library, numbering));
-        has_permanent_config(&wanted.library, last_applied) || last_applied.is_in_force(&plugin)
+        has_permanent_config(&wanted.library, last_applied) || last_applied.is_active(&plugin)
     });
 }
 
-/// Returns the store plugins that keep a configuration other than the wanted one until ldmsd restarts.
+/// Returns the store plugins that keep a configuration other than the desired one until ldmsd restarts.
 pub fn stores_needing_restart<'c>(
     config: &'c DaemonConfig,
     last_applied: &LastApplied,

@@ -1,7 +1,9 @@
-//! Finds objects on an aggregator that no maestro has made, and that fetch what maestro's objects fetch.
+//! Finds unmanaged objects on an aggregator: objects that maestro did not create, and that fetch the same sets as
+//! maestro's objects.
 //!
-//! maestro never removes them: somebody may need them. But they cost twice, and the level above may miss samples,
-//! because a daemon has each metric set only once ([`crate::ldmsd::operations::ticks`]).
+//! maestro never removes them, because the operator may need them. However, they double the cost, and downstream
+//! aggregators may miss samples, because a daemon holds each metric set only once
+//! ([`crate::ldmsd::operations::ticks`]).
 
 use std::cell::LazyCell;
 use std::collections::HashSet;
@@ -14,28 +16,29 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::notation::{Name, NameSet};
 
-/// The most producers whose sets are compared. They are much alike.
-const MOST_COMPARED: usize = 1_000;
+/// The maximum number of producers whose sets are compared. Producers are very similar, so a sample is enough.
+const MAX_COMPARED_PRODUCERS: usize = 1_000;
 
 #[derive(Debug, Default)]
 pub struct Strangers {
-    /// Updaters for producers that maestro's updaters are for.
+    /// Unmanaged updaters that fetch sets that maestro's updaters also fetch.
     pub updaters: NameSet,
-    /// Producers for daemons that producers of the group are for.
+    /// Unmanaged producers that connect to the same address as a producer of the group.
     pub producers: NameSet,
 }
 
 impl Site {
-    /// The strangers on an aggregator that should be as `config` says.
+    /// Returns the unmanaged objects on an aggregator whose desired state is `config`.
     pub fn strangers(&self, aggregator: &Name, config: &DaemonConfig, observed: &Observation) -> Strangers {
         let running = || observed.updaters.iter().filter(|(_, updater)| updater.running);
         let updaters = running()
-            .filter(|(name, updater)| !is_made_by_maestro(name) && fetches_what_ours_fetch(updater, config, observed));
+            .filter(|(name, updater)| !is_made_by_maestro(name) && overlaps_managed_updater(updater, config, observed));
         let updaters = updaters.map(|(name, _)| name.clone()).collect();
 
         let Some(group) = self.producers_of(aggregator) else { return Strangers { updaters, ..Strangers::default() } };
         let is_unknown = |name: &Name, found: &ObservedProducer| {
-            // A producer that advertised itself, or by which the daemon advertises itself, is none that somebody added.
+            // Advertised producers and the daemon's own advertisers were not added manually, so only `active` ones
+            // count.
             found.state.is_started()
                 && found.kind == "active"
                 && !group.definitions.contains_key(name)
@@ -55,13 +58,13 @@ impl Site {
     }
 }
 
-/// Whether an updater fetches a set of a producer that an updater of the configuration fetches, too.
-fn fetches_what_ours_fetch(updater: &ObservedUpdater, config: &DaemonConfig, observed: &Observation) -> bool {
+/// Returns whether an updater fetches a set that a configured updater also fetches.
+fn overlaps_managed_updater(updater: &ObservedUpdater, config: &DaemonConfig, observed: &Observation) -> bool {
     let Some(sets) = SetCoverage::of_observed(updater) else { return false };
     let ours: Vec<Coverage> = config.updaters.iter().filter_map(|wanted| Coverage::of(wanted)).collect();
     let common = updater.producers.iter().filter(|name| config.producers.contains_key(*name));
     let started = common.filter_map(|name| Some((name, observed.producers.get(name)?)));
-    let mut started = started.filter(|(_, found)| found.state.is_started()).take(MOST_COMPARED);
+    let mut started = started.filter(|(_, found)| found.state.is_started()).take(MAX_COMPARED_PRODUCERS);
     started.any(|(name, found)| {
         let ours: Vec<&Coverage> = ours.iter().filter(|coverage| coverage.has(name)).collect();
         found

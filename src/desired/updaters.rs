@@ -1,19 +1,19 @@
-//! Makes and removes the lasting updaters of the configuration. [`boosts`] has the temporary ones.
+//! Creates and removes the permanent updaters of the configuration. [`boosts`] handles the temporary ones.
 //!
-//! A running updater cannot be changed, and it does not get producers that are added later. So an updater that is not
-//! as it should be is replaced: a new one is started under another name, and when it is seen to run, the old one is
-//! stopped and deleted. Their overlap neither loses nor doubles a sample ([`crate::ldmsd::operations::updaters`]).
+//! A running updater cannot be changed, and does not pick up producers that are added later. An outdated updater is
+//! therefore replaced: a new one is started under another name, and once it is observed running, the old one is stopped
+//! and deleted. The overlap neither loses nor duplicates a sample ([`crate::ldmsd::operations::updaters`]).
 //!
-//! The new updater ticks first after the next full multiple of its interval: if it is started between a multiple and
-//! its offset, it misses that tick. So the old updater has to go on until the new one has ticked. The controller delays
-//! the removal until then, because this module does not know the time.
+//! The new updater first ticks after the next multiple of its interval. If it is started between a multiple and its
+//! offset, it misses that tick. The old updater must therefore keep running until the new one has ticked. The
+//! controller delays the removal until then, because this module has no clock.
 //!
-//! On the daemon an updater is called `updtr_0`, or `updtr_0.1`, …; the Python maestro's `updtr_0_l1-agg-1` counts as
-//! ours as well and is kept where it is right.
+//! On the daemon, an updater is named `updtr_0`, `updtr_0.1` and so on. The Python maestro's `updtr_0_l1-agg-1` is also
+//! recognized, and is kept if it matches the configuration.
 //!
-//! On a daemon, a share is a producer like any other, and it lists the whole directory of its sampler. So a share has
-//! updaters of its own, which fetch only its sets. An updater without a list of sets must not include a share, because
-//! it would fetch all sets.
+//! A *share* is a subset of a producer's metric sets. On a daemon, it is an ordinary producer that lists the whole
+//! directory of its sampler. A share therefore has its own updaters, which fetch only its sets. An updater without a
+//! list of sets must not include a share, because it would fetch all sets.
 
 mod boosts;
 
@@ -27,7 +27,7 @@ use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{Assignment, BoostConfig, DaemonConfig, UpdaterWanted};
 use super::coverage::{Coverage, ProducerCoverage};
 use super::sent::LastApplied;
-use super::unshown::Unshown;
+use super::unshown::WriteOnlyAttributes;
 use crate::cluster::{AggregatorGroup, MatchField, SetMatch, Share, Updater, UpdaterMode};
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
@@ -42,20 +42,20 @@ pub(super) fn changes(
     config: &DaemonConfig,
     observed: &Observation,
     last_applied: &LastApplied,
-    going: &BTreeSet<&Name>,
+    to_delete: &BTreeSet<&Name>,
     changes: &mut Vec<Change>,
 ) {
-    // Temporary updaters come first: after a loss, each millisecond counts.
+    // Temporary updaters come first: after an aggregator failure, each millisecond counts.
     boosts::start(config, observed, changes);
-    let mut of_one_updater: BTreeMap<&Name, Vec<&UpdaterWanted>> = BTreeMap::new();
+    let mut parts_by_name: BTreeMap<&Name, Vec<&UpdaterWanted>> = BTreeMap::new();
     for wanted in &config.updaters {
-        of_one_updater.entry(&wanted.name).or_default().push(wanted);
+        parts_by_name.entry(&wanted.name).or_default().push(wanted);
     }
-    for (name, parts) in &of_one_updater {
-        one_updater(name, parts, (config, observed, last_applied), going, changes);
+    for (name, parts) in &parts_by_name {
+        reconcile_updater(name, parts, (config, observed, last_applied), to_delete, changes);
     }
-    for name in observed.updaters.keys().filter(|name| is_lasting(name)) {
-        if !of_one_updater.keys().any(|wanted| belongs_to(name, wanted)) {
+    for name in observed.updaters.keys().filter(|name| is_permanent(name)) {
+        if !parts_by_name.keys().any(|wanted| belongs_to(name, wanted)) {
             changes.push(Change::visible(Subject::Updater(name.clone()), remove(name).into()));
         }
     }
@@ -64,48 +64,49 @@ pub(super) fn changes(
 
 /// Brings one updater of the cluster up to date. An aggregator that collects shares has it in several `parts`.
 ///
-/// A part may run as one updater on the daemon or as several pieces. It is right if these list all producers that it is
-/// for. While producers are being handed over, new producers get an updater that names only them, and the running
-/// updaters are not touched. When nothing moves any more, one updater replaces all pieces.
-fn one_updater(
+/// A part may run as one updater on the daemon or as several pieces. The part is complete if the pieces together list
+/// all of its producers. While producers are being handed over, new producers get an updater that names only them, and
+/// the running updaters are not touched. Once no producer is moving, one updater replaces all pieces.
+fn reconcile_updater(
     name: &Name,
     parts: &[&UpdaterWanted],
     (config, observed, last_applied): (&DaemonConfig, &Observation, &LastApplied),
-    going: &BTreeSet<&Name>,
+    to_delete: &BTreeSet<&Name>,
     changes: &mut Vec<Change>,
 ) {
     let mut ours: BTreeMap<&Name, &ObservedUpdater> =
         observed.updaters.iter().filter(|(on_daemon, _)| belongs_to(on_daemon, name)).collect();
     let mut missing: Vec<Cow<'_, UpdaterWanted>> = Vec::new();
     for wanted in parts {
-        let given = Unshown::of_updater(wanted);
+        let given = WriteOnlyAttributes::of_updater(wanted);
         let coverage = LazyCell::new(|| ProducerCoverage::of(wanted));
         let is_for = |name: &Name| match &*wanted.producers {
             [all] if all == ALL => Some(true),
             _ => coverage.as_ref().map(|coverage| coverage.has(name)),
         };
         let was_given = |name: &Name| !last_applied.contradicts(&AppliedEntry::of_updater(name, given));
-        let right: Vec<(&Name, &ObservedUpdater)> = ours
+        let matching: Vec<(&Name, &ObservedUpdater)> = ours
             .iter()
             .map(|(name, found)| (*name, *found))
-            .filter(|(name, found)| was_given(name) && is_right(wanted, &is_for, found, going))
+            .filter(|(name, found)| was_given(name) && matches_desired(wanted, &is_for, found, to_delete))
             .collect();
-        let lacking =
-            |pieces: &[(&Name, &ObservedUpdater)]| lacking(wanted, &is_for, pieces, (config, observed), going);
-        let whole = right.iter().find(|piece| lacking(&[**piece]).is_empty());
+        let missing_producers = |pieces: &[(&Name, &ObservedUpdater)]| {
+            missing_producers(wanted, &is_for, pieces, (config, observed), to_delete)
+        };
+        let whole = matching.iter().find(|piece| missing_producers(&[**piece]).is_empty());
         let pieces = match whole {
             Some(whole) => vec![*whole],
-            None if right.is_empty() || config.is_calm => {
+            None if matching.is_empty() || config.is_calm => {
                 missing.push(Cow::Borrowed(*wanted));
                 continue;
             }
             None => {
-                let newcomers = lacking(&right);
+                let newcomers = missing_producers(&matching);
                 if !newcomers.is_empty() {
                     let only_producers = Some(newcomers.into_iter().cloned().collect());
                     missing.push(Cow::Owned(UpdaterWanted { only_producers, ..(*wanted).clone() }));
                 }
-                right
+                matching
             }
         };
         for (piece, found) in pieces {
@@ -118,30 +119,30 @@ fn one_updater(
     }
     let mut names = free_names(name, observed);
     for wanted in missing {
-        let without = going.iter().copied().filter(|name| observed.producers.contains_key(*name));
+        let without = to_delete.iter().copied().filter(|name| observed.producers.contains_key(*name));
         let Some(on_daemon) = names.next() else { continue };
         let mut steps = add(&on_daemon, &wanted, without);
-        // The updaters that the new one replaces go on until it runs: one, or several with different producers, which
-        // it unites. All others are removed at once, since they would pile up.
+        // The replaced updaters keep running until the new one runs: either one, or several with disjoint producers
+        // that the new one merges. All others are removed immediately, since they would accumulate.
         let replaced = |found: &ObservedUpdater| match &wanted.only_producers {
             Some(producers) if parts.len() > 1 => !producers.is_disjoint(&found.producers),
             _ => true,
         };
         let replaced: BTreeMap<&Name, &ObservedUpdater> = ours.extract_if(.., |_, found| replaced(found)).collect();
-        let mut going_on: Vec<&ObservedUpdater> = Vec::new();
+        let mut kept_running: Vec<&ObservedUpdater> = Vec::new();
         for (name, found) in replaced {
-            let unites = |other: &&ObservedUpdater| {
+            let is_disjoint_piece = |other: &&ObservedUpdater| {
                 !other.producers.is_empty()
                     && !found.producers.is_empty()
                     && other.producers.is_disjoint(&found.producers)
             };
-            if going_on.iter().all(unites) {
-                going_on.push(found);
+            if kept_running.iter().all(is_disjoint_piece) {
+                kept_running.push(found);
             } else {
                 steps.extend(remove(name));
             }
         }
-        let remember = Some(AppliedEntry::of_updater(&on_daemon, Unshown::of_updater(&wanted)));
+        let remember = Some(AppliedEntry::of_updater(&on_daemon, WriteOnlyAttributes::of_updater(&wanted)));
         changes.push(Change { subject: Subject::Updater(label(&wanted, parts)), steps, remember });
     }
     for name in ours.keys() {
@@ -157,24 +158,25 @@ fn label(wanted: &UpdaterWanted, parts: &[&UpdaterWanted]) -> Name {
     }
 }
 
-/// Whether an updater that maestro has made still lists a producer. Such an updater will let the producer go.
-pub(super) fn still_list(observed: &Observation, producer: &Name) -> bool {
+/// Returns whether an updater that maestro created still lists a producer. Such an updater will be replaced by one
+/// without the producer.
+pub(super) fn still_lists(observed: &Observation, producer: &Name) -> bool {
     observed.updaters.iter().any(|(name, found)| is_made_by_maestro(name) && found.producers.contains(producer))
 }
 
-/// Whether the name tells that a maestro made the updater, a lasting or a temporary one.
+/// Returns whether the name is that of a permanent or temporary updater that maestro created.
 pub(crate) fn is_made_by_maestro(on_daemon: &Name) -> bool {
-    is_lasting(on_daemon) || on_daemon.starts_with(BoostConfig::PREFIX)
+    is_permanent(on_daemon) || on_daemon.starts_with(BoostConfig::PREFIX)
 }
 
-/// Whether the name tells that a maestro made the lasting updater: `updtr_` and a number, and what may follow.
-pub(super) fn is_lasting(on_daemon: &Name) -> bool {
+/// Returns whether the name is that of a permanent maestro updater: `updtr_`, a number, and an optional suffix.
+pub(super) fn is_permanent(on_daemon: &Name) -> bool {
     let Some(rest) = on_daemon.strip_prefix("updtr_") else { return false };
     let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
     digits > 0 && (rest.len() == digits || rest[digits..].starts_with(['_', '.']))
 }
 
-/// Whether an updater on the daemon stands for the updater `name` of the cluster.
+/// Returns whether an updater on the daemon implements the configured updater `name`.
 pub(crate) fn belongs_to(on_daemon: &Name, name: &Name) -> bool {
     match on_daemon.strip_prefix(name.as_str()) {
         Some(rest) => rest.is_empty() || rest.starts_with(['_', '.']),
@@ -182,28 +184,28 @@ pub(crate) fn belongs_to(on_daemon: &Name, name: &Name) -> bool {
     }
 }
 
-/// Names for an updater that are free on the daemon, in order.
+/// Returns the names for an updater that are unused on the daemon, in order.
 fn free_names<'a>(name: &'a Name, observed: &'a Observation) -> impl Iterator<Item = Name> + 'a {
     let numbered = (1..).map(move |number| Name::from(format!("{name}.{number}")));
     std::iter::once(name.clone()).chain(numbered).filter(|candidate| !observed.updaters.contains_key(candidate))
 }
 
-/// Whether the expressions of an updater match the name of a producer; `None` if they cannot be compiled here.
+/// Returns whether the expressions of an updater match a producer name; `None` if maestro cannot compile them.
 type IsFor<'a> = &'a dyn Fn(&Name) -> Option<bool>;
 
-/// The producers that an updater is for and that none of its `pieces` lists. If its expressions cannot be compiled, no
-/// producer counts as missing.
-fn lacking<'a>(
+/// Returns the producers that an updater covers but none of its `pieces` lists. If the expressions cannot be compiled,
+/// no producer counts as missing.
+fn missing_producers<'a>(
     wanted: &'a UpdaterWanted,
     is_for: IsFor<'_>,
     pieces: &[(&Name, &ObservedUpdater)],
     (config, observed): (&'a DaemonConfig, &Observation),
-    going: &BTreeSet<&Name>,
+    to_delete: &BTreeSet<&Name>,
 ) -> Vec<&'a Name> {
     // A producer that the daemon refuses to add must not cause its updaters to be replaced again and again.
     let is_missing = |name: &&Name| {
         observed.producers.contains_key(*name)
-            && !going.contains(*name)
+            && !to_delete.contains(*name)
             && !pieces.iter().any(|(_, found)| found.producers.contains(*name))
     };
     let mut missing: Vec<&Name> = match &wanted.only_producers {
@@ -214,8 +216,13 @@ fn lacking<'a>(
     missing
 }
 
-/// Whether an updater fetches as it should, and has no producer that it must not have.
-fn is_right(wanted: &UpdaterWanted, is_for: IsFor<'_>, found: &ObservedUpdater, going: &BTreeSet<&Name>) -> bool {
+/// Returns whether an updater has the desired schedule, mode and match list, and no producer that it must not have.
+fn matches_desired(
+    wanted: &UpdaterWanted,
+    is_for: IsFor<'_>,
+    found: &ObservedUpdater,
+    to_delete: &BTreeSet<&Name>,
+) -> bool {
     let interval = wanted.interval.us().is_none_or(|interval_us| interval_us == found.interval_us);
     let offset = match offset(wanted) {
         None => found.offset_us == Some(0),
@@ -228,13 +235,15 @@ fn is_right(wanted: &UpdaterWanted, is_for: IsFor<'_>, found: &ObservedUpdater, 
     interval
         && offset
         && found.producers.iter().all(may_have)
-        && !going.iter().any(|name| found.producers.contains(*name))
+        && !to_delete.iter().any(|name| found.producers.contains(*name))
         && found.mode == wanted.mode
-        && in_effect(found.matches.iter().map(|(field, regex)| (field.as_str(), regex.as_str())))
-            == in_effect(set_matches(wanted).iter().map(|SetMatch { regex, field }| (field.word(), regex.as_str())))
+        && normalize_matches(found.matches.iter().map(|(field, regex)| (field.as_str(), regex.as_str())))
+            == normalize_matches(
+                set_matches(wanted).iter().map(|SetMatch { regex, field }| (field.word(), regex.as_str())),
+            )
 }
 
-/// The match list of an updater.
+/// Returns the match list of an updater.
 fn set_matches(wanted: &UpdaterWanted) -> Cow<'_, [SetMatch]> {
     match &wanted.only_sets {
         None => Cow::Borrowed(&wanted.updater.sets),
@@ -246,27 +255,27 @@ fn set_matches(wanted: &UpdaterWanted) -> Cow<'_, [SetMatch]> {
     }
 }
 
-/// The match list for just these sets.
+/// Returns a match list for exactly these sets.
 pub fn sets_by_name(sets: &BTreeSet<String>) -> Vec<SetMatch> {
     let regexes = alternations(sets.iter().map(String::as_str)).into_iter();
     regexes.map(|regex| SetMatch { regex, field: MatchField::Instance }).collect()
 }
 
-/// The offset of an updater, `None` for zero: a daemon takes a missing offset as zero, and the store keeps no zeros.
+/// Returns the offset of an updater, or `None` for zero. A daemon treats a missing offset as zero, and the store keeps
+/// no zeros.
 fn offset(wanted: &Updater) -> Option<&Interval> {
     wanted.offset.as_ref().filter(|offset| offset.us() != Some(0))
 }
 
-/// A match list in a form that can be compared: an entry that matches every set means the same as no list.
-fn in_effect<'a>(matches: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeSet<(&'a str, &'a str)> {
+/// Normalizes a match list for comparison: an entry that matches every set is equivalent to an empty list.
+fn normalize_matches<'a>(matches: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeSet<(&'a str, &'a str)> {
     let matches: BTreeSet<_> = matches.collect();
     if matches.iter().any(|(_, regex)| *regex == ALL) { BTreeSet::new() } else { matches }
 }
 
-/// The steps that add an updater and start it. A producer can only be deleted when no updater lists it
-/// ([`crate::ldmsd::operations::producers`]). So if the expressions match producers that have to go, these are taken
-/// out again.
-fn add<'a>(name: &Name, wanted: &UpdaterWanted, going: impl Iterator<Item = &'a Name>) -> Vec<Step> {
+/// Returns the steps that add and start an updater. A producer can be deleted only when no updater lists it
+/// ([`crate::ldmsd::operations::producers`]), so the producers in `to_delete` are removed from the updater again.
+fn add<'a>(name: &Name, wanted: &UpdaterWanted, to_delete: impl Iterator<Item = &'a Name>) -> Vec<Step> {
     let add = Command::new(Verb::UpdtrAdd)
         .with(Attribute::Name, name)
         .with(Attribute::Interval, &wanted.interval)
@@ -277,7 +286,7 @@ fn add<'a>(name: &Name, wanted: &UpdaterWanted, going: impl Iterator<Item = &'a 
     let producers = producer_expressions(wanted)
         .into_iter()
         .map(|regex| Command::new(Verb::UpdtrPrdcrAdd).with(Attribute::Name, name).with(Attribute::Regex, regex));
-    let without = alternations(going.map(Name::as_str))
+    let without = alternations(to_delete.map(Name::as_str))
         .into_iter()
         .map(|regex| Command::new(Verb::UpdtrPrdcrDel).with(Attribute::Name, name).with(Attribute::Regex, regex));
     let sets = set_matches(wanted);
@@ -293,8 +302,8 @@ fn match_add(updater: &Name, set: &SetMatch) -> Command {
         .with(Attribute::Match, set.field.word())
 }
 
-/// The expressions of an updater's producers: those of the cluster, or the names of certain producers if it is only for
-/// these.
+/// Returns the producer expressions of an updater: the configured ones, or an alternation of names if the updater is
+/// restricted to certain producers.
 fn producer_expressions(wanted: &UpdaterWanted) -> Vec<String> {
     let Some(only) = &wanted.only_producers else { return wanted.updater.producers.clone() };
     let coverage = ProducerCoverage::of(wanted);
@@ -308,7 +317,7 @@ fn remove(name: &Name) -> [Step; 2] {
     [stop.into(), delete.into()]
 }
 
-/// The updaters of an aggregator: those of its group, and one more of each for every share that is collected here.
+/// Returns the updaters of an aggregator: those of its group, plus a copy of each for every share that it collects.
 pub(super) fn updaters_of(group: &AggregatorGroup, assignment: &Assignment) -> Vec<UpdaterWanted> {
     let Assignment { started, kept, names_producers, .. } = assignment;
     if !names_producers {
@@ -381,7 +390,7 @@ mod tests {
         }
     }
 
-    /// The commands for a daemon that has these producers and updaters, a line for each change.
+    /// Returns the commands for a daemon that has these producers and updaters, one line per change.
     fn sent(wanted: &[UpdaterWanted], producers: &[&str], updaters: &[(&str, ObservedUpdater)]) -> Vec<String> {
         let config = DaemonConfig { updaters: wanted.to_vec(), is_calm: true, ..DaemonConfig::default() };
         let producer: ObservedProducer = serde_json::from_str(r#"{"name":"n","state":"CONNECTED"}"#).unwrap();
@@ -400,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn an_updater_for_certain_producers_names_those_that_its_expressions_match() {
+    fn restricted_updater_names_the_producers_that_its_expressions_match() {
         let wanted = part(&["node-1", "node-2", "other"], None);
         assert_eq!(
             sent(&[wanted], &["node-1", "node-2"], &[]),
@@ -410,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn an_updater_that_has_a_producer_too_many_is_replaced_new_then_old() {
+    fn updater_with_an_extra_producer_is_replaced_before_it_is_removed() {
         let wanted = part(&["node-1"], None);
         assert_eq!(sent(std::slice::from_ref(&wanted), &["node-1"], &[("updtr_0", found(&["node-1"], &[]))]), [""; 0]);
         let more = found(&["node-1", "node-2"], &[]);
@@ -424,10 +433,10 @@ mod tests {
     }
 
     #[test]
-    fn exact_sets_take_the_place_of_the_match_list() {
+    fn exact_sets_replace_the_match_list() {
         let wanted = part(&["node-1"], Some(&["node-1/a.b", "node-1/c"]));
-        let right = found(&["node-1"], &["^(node-1/a\\.b|node-1/c)$"]);
-        assert_eq!(sent(std::slice::from_ref(&wanted), &["node-1"], &[("updtr_0", right)]), [""; 0]);
+        let matching = found(&["node-1"], &["^(node-1/a\\.b|node-1/c)$"]);
+        assert_eq!(sent(std::slice::from_ref(&wanted), &["node-1"], &[("updtr_0", matching)]), [""; 0]);
         assert!(sent(&[wanted], &["node-1"], &[("updtr_0", found(&["node-1"], &[]))])[0].contains(
             "updtr_match_add name=updtr_0.1 regex=^(node-1/a\\.b|node-1/c)$ match=inst; updtr_start name=updtr_0.1"
         ));
@@ -436,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_that_are_united_go_on_until_the_whole_runs_and_nothing_piles_up() {
+    fn merged_parts_keep_running_until_replaced_and_do_not_accumulate() {
         let whole = part(&["node-1", "node-2"], None);
         let parts = [("updtr_0", found(&["node-1"], &["^a$"])), ("updtr_0.1", found(&["node-2"], &["^b$"]))];
         let add = "updtr_add name=updtr_0.2 interval=1000000; updtr_prdcr_add name=updtr_0.2 regex=^(node-1|node-2)$; \
@@ -448,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_parts_only_the_changed_one_is_replaced() {
+    fn only_the_changed_part_is_replaced() {
         let parts = [part(&["node-1"], Some(&["a"])), part(&["node-2"], Some(&["b", "c"]))];
         let there = [("updtr_0", found(&["node-1"], &["^a$"])), ("updtr_0.1", found(&["node-2"], &["^b$"]))];
         assert_eq!(
@@ -458,7 +467,7 @@ mod tests {
         );
     }
 
-    /// The updaters of an aggregator that has one whole producer and a share: producers and sets of each.
+    /// Returns the producers and sets of each updater of an aggregator that has one whole producer and one share.
     fn updaters(sets: &str) -> Vec<String> {
         let yaml = format!(
             "daemons:
@@ -486,12 +495,12 @@ aggregators:
     }
 
     #[test]
-    fn a_share_has_an_updater_for_just_its_sets() {
+    fn share_has_an_updater_for_only_its_sets() {
         assert_eq!(updaters(""), ["s-2-ep: ", "s-1-ep~2: n-1/mem n-1/net"]);
     }
 
     #[test]
-    fn the_match_list_of_the_yaml_goes_for_a_share_too() {
+    fn configured_match_list_also_applies_to_a_share() {
         assert_eq!(updaters("{ regex: '^net$', field: schema }"), ["s-2-ep: ", "s-1-ep~2: n-1/net"]);
         assert_eq!(updaters("{ regex: 'mem', field: inst }"), ["s-2-ep: ", "s-1-ep~2: n-1/mem"]);
     }

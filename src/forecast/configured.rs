@@ -1,4 +1,4 @@
-//! The groups of another configuration, as a running maestro would go on with them.
+//! Builds the placement input of each group for a new configuration, as a running maestro would carry it over.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,41 +9,41 @@ use crate::controller::match_renamed_groups;
 use crate::notation::Name;
 use crate::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
 
-/// The groups of a cluster, where producers that stay are where they are `now`. Groups that the cluster no longer has
-/// are there too, without producers.
+/// Returns the groups of `cluster`, with the remaining producers at their current placement (`now`). Groups that the
+/// cluster no longer has are included, without producers.
 pub fn configured(now: &BTreeMap<Name, Situation>, cluster: &Cluster) -> BTreeMap<Name, Assumed> {
     let aggregators = |situation: &Situation| situation.candidates.iter().map(|each| each.name.clone()).collect();
     let before: BTreeMap<&Name, Vec<Name>> =
         now.iter().map(|(name, situation)| (name, aggregators(situation))).collect();
-    let formers =
+    let predecessors =
         match_renamed_groups(cluster, before.iter().map(|(name, aggregators)| (*name, aggregators.as_slice())));
     let known: BTreeMap<&Name, &Candidate> =
         now.values().flat_map(|situation| &situation.candidates).map(|each| (&each.name, each)).collect();
     let is_elsewhere = |name: &Name| cluster.groups.values().any(|group| group.aggregators.contains(name));
     let nothing = Situation::default();
-    let goes_on = |(name, group): (&Name, &AggregatorGroup)| {
-        let former = formers.get(name).and_then(|former| now.get(*former)).unwrap_or(&nothing);
-        (name.clone(), go_on(former, group, cluster, &known, &is_elsewhere))
+    let carried_over = |(name, group): (&Name, &AggregatorGroup)| {
+        let previous = predecessors.get(name).and_then(|previous| now.get(*previous)).unwrap_or(&nothing);
+        (name.clone(), carry_over(previous, group, cluster, &known, &is_elsewhere))
     };
-    let kept: BTreeSet<&Name> = formers.values().copied().collect();
+    let kept: BTreeSet<&Name> = predecessors.values().copied().collect();
     let ended = now.iter().filter(|(name, _)| !kept.contains(name));
-    let ended = ended.map(|(name, former)| {
-        (name.clone(), go_on(former, &AggregatorGroup::default(), cluster, &known, &is_elsewhere))
+    let ended = ended.map(|(name, previous)| {
+        (name.clone(), carry_over(previous, &AggregatorGroup::default(), cluster, &known, &is_elsewhere))
     });
-    ended.chain(cluster.groups.iter().map(goes_on)).collect()
+    ended.chain(cluster.groups.iter().map(carried_over)).collect()
 }
 
-/// A group that goes on with the work of a former one.
-fn go_on(
-    former: &Situation,
+/// Returns the scenario for a group that succeeds the group `previous`.
+fn carry_over(
+    previous: &Situation,
     group: &AggregatorGroup,
     cluster: &Cluster,
     known: &BTreeMap<&Name, &Candidate>,
     is_elsewhere: &dyn Fn(&Name) -> bool,
 ) -> Assumed {
-    let before: BTreeSet<&Name> = former.candidates.iter().map(|each| &each.name).collect();
+    let before: BTreeSet<&Name> = previous.candidates.iter().map(|each| &each.name).collect();
     let after: BTreeSet<&Name> = group.aggregators.iter().collect();
-    // An aggregator that has left hands over its producers, unless it is down or has a place in another group.
+    // A removed aggregator hands over its producers, unless it is down or has moved to another group.
     let is_lost = |name: &Name| !known.get(name).is_some_and(|known| known.is_up) || is_elsewhere(name);
     let gone: BTreeSet<Name> = before.difference(&after).map(|name| (*name).clone()).collect();
     let candidate = |name: &&Name| match known.get(*name) {
@@ -54,13 +54,13 @@ fn go_on(
     };
     let candidates: Vec<Candidate> = before.union(&after).map(candidate).collect();
     let numbers: BTreeMap<&Name, u16> = candidates.iter().map(|each| &each.name).zip(0..).collect();
-    let number = |before: Option<u16>| numbers.get(former.name_of(before)?).copied();
-    // A producer that has been cut into shares stays so.
+    let number = |before: Option<u16>| numbers.get(previous.name_of(before)?).copied();
+    // A producer that was split into shares stays split.
     let mut placed: BTreeMap<Name, Vec<(&Name, &Unit)>> = BTreeMap::new();
-    for (name, unit) in former.producers.iter().zip(&former.units) {
+    for (name, unit) in previous.producers.iter().zip(&previous.units) {
         placed.entry(whole_of(name).map_or_else(|| name.clone(), |(of, _)| of)).or_default().push((name, unit));
     }
-    let weights: Vec<Weight> = former.units.iter().map(|unit| unit.weight).collect();
+    let weights: Vec<Weight> = previous.units.iter().map(|unit| unit.weight).collect();
     let weight = if weights.is_empty() { Weight::unit() } else { Weight::average(&weights) };
     let mut units: BTreeMap<Name, Unit> = BTreeMap::new();
     for name in group.producers.keys() {
@@ -72,7 +72,7 @@ fn go_on(
             None => drop(units.insert(name.clone(), Unit { weight, ..Unit::default() })),
         }
     }
-    let unlisted = former.advertised.iter().filter(|(name, _)| !group.producers.contains_key(*name));
+    let unlisted = previous.advertised.iter().filter(|(name, _)| !group.producers.contains_key(*name));
     let advertised = unlisted.map(|(name, each)| {
         let connected_to = each.connected_to.iter().filter_map(|before| number(Some(*before)));
         (name.clone(), Advertised { owner: number(each.owner), connected_to: connected_to.collect() })
@@ -88,8 +88,8 @@ fn go_on(
             candidates,
             producers,
             units,
-            is_weighed: former.is_weighed,
-            band: if former.is_placed { former.band } else { Band::default() },
+            is_weighed: previous.is_weighed,
+            band: if previous.is_placed { previous.band } else { Band::default() },
             advertised,
             is_placed: true,
         },
@@ -102,7 +102,7 @@ mod tests {
     use crate::spec;
 
     #[test]
-    fn only_the_operators_command_outlives_a_configuration_without_drains() {
+    fn only_drain_by_command_survives_a_configuration_without_drains() {
         let yaml = "
 daemons:
   - { names: s-1, hosts: n-1, endpoints: [ { names: s-1-ep, ports: 1, maestro_comm: true } ] }

@@ -1,6 +1,7 @@
-//! Predicts who would collect what, if aggregators were drained or lost, or if another configuration were loaded.
+//! Predicts which aggregator would collect which producers if aggregators were drained or failed, or if another
+//! configuration were loaded.
 //!
-//! It places the groups with the same function as a running maestro, from the same data. Nothing is changed.
+//! The prediction uses the same placement function and input as a running maestro, and changes nothing.
 
 mod configured;
 pub mod consequences;
@@ -15,14 +16,15 @@ use crate::notation::counted;
 use crate::notation::{Name, NameSet};
 use crate::placement::{Candidate, Situation, Weight};
 
+/// The predicted placement of one aggregator group.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Forecast {
-    /// How many producers it has; shares of producers count as producers.
+    /// The number of producers in the group. Each share of a split producer counts as one.
     pub producers: usize,
-    /// Whether it is balanced by what the metric sets weigh; else by the number of producers.
+    /// Whether the group is balanced by the weight of the metric sets, instead of by the number of producers.
     pub is_weighed: bool,
     pub aggregators: Vec<AggregatorForecast>,
-    /// The producers that another aggregator than now would collect.
+    /// The producers that would move to another aggregator.
     pub moves: Vec<Move>,
     /// Producers that the configuration no longer has in the group.
     #[serde(with = "counted")]
@@ -41,33 +43,36 @@ pub struct AggregatorForecast {
     pub after: Collected,
 }
 
+/// The load of one aggregator.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Collected {
     pub producers: usize,
-    /// Their weight, in groups that are balanced by that.
+    /// The total weight of the producers, in groups that are balanced by weight.
     pub weight: Weight,
 }
 
+/// The state of an aggregator in a forecast.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
     Up,
-    /// It has come back, and gets its work in some seconds.
+    /// The aggregator has recovered, and gets its producers back in a few seconds.
     Returning,
-    /// It is new in the configuration, and taken to be up.
+    /// The aggregator is new in the configuration, and is assumed to be up.
     New,
-    /// It is up and should have no work.
+    /// The aggregator is up, but should have no producers.
     Drained,
-    /// It is up, keeps its producers, and gets no more.
+    /// The aggregator is up and keeps its producers, but gets no more.
     Paused,
     Down,
-    /// It has left the group in the configuration.
+    /// The configuration has removed the aggregator from the group.
     Gone,
 }
 
+/// Producers that would move between the same two aggregators for the same reason.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Move {
-    /// The one that collects them now; `None` if none does.
+    /// The current aggregator of the producers, if any.
     pub from: Option<Name>,
     pub to: Name,
     pub why: Why,
@@ -75,34 +80,35 @@ pub struct Move {
     pub producers: NameSet,
 }
 
+/// The reason why producers move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Why {
-    /// Their aggregator is down. They miss samples for about a second.
+    /// The current aggregator is down. The producers miss samples for about a second.
     Down,
-    /// Their aggregator is drained. Nothing is lost.
+    /// The current aggregator is drained. No samples are lost.
     Drained,
-    /// Their aggregator has left the group in the configuration.
+    /// The configuration has removed the current aggregator from the group.
     Gone,
-    /// They belong to the other aggregator, which was away.
+    /// The producers return to their preferred aggregator, which was down.
     Home,
-    /// The load is more even so.
+    /// The move balances the load.
     Balance,
-    /// No aggregator collects them yet.
+    /// No aggregator collects the producers yet.
     New,
 }
 
-/// A group of which something is assumed.
+/// A what-if scenario for one group: its placement input, and the assumed changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Assumed {
     pub situation: Situation,
-    /// Aggregators that would be lost.
+    /// Aggregators that are assumed to fail.
     pub lost: BTreeSet<Name>,
     /// Aggregators that the configuration no longer has in the group.
     pub gone: BTreeSet<Name>,
-    /// Aggregators that it has not had there before.
+    /// Aggregators that the configuration adds to the group.
     pub new: BTreeSet<Name>,
-    /// Producers that it no longer has there.
+    /// Producers that the configuration removes from the group.
     pub dropped: NameSet,
 }
 
@@ -114,7 +120,7 @@ impl From<Situation> for Assumed {
 }
 
 impl Assumed {
-    /// Assumes that an aggregator is drained, if it is one of this group.
+    /// Assumes that an aggregator is drained, if it belongs to this group.
     pub fn drain(&mut self, aggregator: &Name) {
         for candidate in self.situation.candidates.iter_mut().filter(|candidate| candidate.name == *aggregator) {
             candidate.is_drained = true;
@@ -180,8 +186,8 @@ impl Assumed {
         }
     }
 
-    /// The group when everything has moved. The controller plans it twice: at once, and when aggregators that have just
-    /// come back may be given work and those that have left the configuration have handed over theirs.
+    /// Returns the group after all moves. Like the controller, it plans twice: immediately, and again once recovered
+    /// aggregators may get producers and removed aggregators have handed over theirs.
     fn settled(&self) -> Situation {
         let mut then = self.situation.clone();
         for candidate in then.candidates.iter_mut().filter(|candidate| self.lost.contains(&candidate.name)) {
@@ -193,7 +199,8 @@ impl Assumed {
             candidate.is_schedulable = true;
             candidate.is_disconnected = false;
             if self.gone.contains(&candidate.name) && load.producers == 0 {
-                (candidate.is_up, candidate.capacity_percent) = (false, 0);
+                candidate.is_up = false;
+                candidate.capacity_percent = 0;
             }
         }
         then.take(&then.place());
@@ -201,13 +208,14 @@ impl Assumed {
     }
 }
 
-/// All producers of a group with their aggregators; those that have advertised themselves come last.
+/// Returns all producers of a group with their aggregators. Advertised producers come last.
 fn owners(situation: &Situation) -> impl Iterator<Item = (&Name, Option<u16>)> {
     let configured = situation.producers.iter().zip(situation.units.iter().map(|unit| unit.owner));
     configured.chain(situation.advertised.iter().map(|(name, advertised)| (name, advertised.owner)))
 }
 
-/// The load of each aggregator: nothing if it is down. The weight of advertised producers is not known.
+/// Returns the load of each aggregator, which is zero if it is down. Advertised producers add no weight, since theirs
+/// is unknown.
 fn loads(situation: &Situation) -> Vec<Collected> {
     let mut loads = vec![Collected::default(); situation.candidates.len()];
     let weights = situation.units.iter().map(|unit| unit.weight).chain(std::iter::repeat(Weight::default()));
@@ -222,7 +230,7 @@ fn loads(situation: &Situation) -> Vec<Collected> {
 }
 
 impl Forecast {
-    /// How many producers would be collected by another aggregator than now.
+    /// Returns how many producers would move from one aggregator to another.
     pub fn moving(&self) -> usize {
         self.moves.iter().filter(|moved| moved.from.is_some()).map(|moved| moved.producers.len()).sum()
     }

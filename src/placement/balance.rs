@@ -1,97 +1,96 @@
 //! Decides which aggregator collects which unit. A unit is a producer, or a share of one.
 //!
-//! Each unit has a *home*, the aggregator where it belongs. Homes alone decide how much each aggregator carries in the
-//! long run, and whether an aggregator is up has no influence on them. So a loss moves only the units of the lost
-//! aggregator, and its return brings back exactly the placement from before. While its home is away, a unit is a
-//! *guest* elsewhere.
+//! Each unit has a *home*, its preferred aggregator. Homes alone determine the long-term load of each aggregator, and
+//! do not depend on which aggregators are up. A failure therefore moves only the units of the failed aggregator, and
+//! its recovery restores exactly the previous placement. While its home is down, a unit is a *guest* on another
+//! aggregator.
 //!
-//! Homes and guests are placed by the same rule, [`super::settling`]. Placement is a pure function of numbers: the same
-//! numbers give the same placement, and a second call moves nothing.
+//! Homes and guests are placed by the same algorithm, [`super::settling`]. Placement is a pure function: the same input
+//! gives the same placement, and a second call moves nothing.
 
 mod memory;
 
-use super::settling::{self, Carrier, Item, Purpose, settle};
+use super::settling::{self, Bin, Item, Purpose, settle};
 use super::{Band, Weight};
 
 /// A producer, or a share of one: collected by exactly one aggregator.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Unit {
-    /// The cost of collecting it; [`Weight::unit`] for all units where only their number counts. Units that weigh
-    /// nothing may all end on one aggregator, so a producer whose sets are not known yet had better get the average
-    /// weight of the others.
+    /// The cost of collecting the unit; [`Weight::unit`] when balancing by count. Units of zero weight may all end up
+    /// on one aggregator, so a producer whose sets are not yet known should get the average weight of the others.
     pub weight: Weight,
-    /// Where it belongs when no aggregator is away. `None` if the unit is new, or if its home has been forgotten. A
-    /// unit with an owner but no home then belongs to its owner, as far as the balance allows.
+    /// The preferred aggregator. `None` if the unit is new or its home was forgotten. A unit with an owner but no home
+    /// gets its owner as its home, as far as the balance allows.
     pub home: Option<u16>,
-    /// The aggregator that collects it now.
+    /// The aggregator that currently collects the unit.
     pub owner: Option<u16>,
-    /// Where it stands by: the preferred place when its owner is lost.
+    /// The aggregator that holds a standby connection, and is preferred if the owner fails.
     pub standby: Option<u16>,
 }
 
 impl Unit {
-    /// The aggregators where its metric sets take room.
+    /// Returns the aggregators on which the unit's metric sets use memory.
     fn places(&self) -> impl Iterator<Item = u16> + use<> {
         self.owner.into_iter().chain(self.standby.filter(|standby| self.owner != Some(*standby)))
     }
 }
 
-/// An aggregator, as far as placement is concerned. Units name it by its number.
+/// The properties of an aggregator that matter for placement. Units refer to aggregators by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Aggregator {
-    /// How much it takes, in hundredths of an even share: 100 is usual, 0 takes nothing.
+    /// The relative capacity, in percent of an even share. 100 is the default, and 0 means no units.
     pub capacity_percent: u32,
-    /// Whether it may collect now: no aggregator of its group is more ready.
+    /// Whether the aggregator may collect now, because no other member of its group is more ready.
     pub is_usable: bool,
-    /// Whether its units stay although it is not usable.
+    /// Whether the aggregator keeps its units even though it is not usable.
     pub keeps_units: bool,
-    /// How many units its memory has room for; `None` if that is no question.
-    pub most_units: Option<u32>,
+    /// How many units fit into the aggregator's memory; `None` if memory is no constraint.
+    pub max_units: Option<u32>,
 }
 
 impl Aggregator {
-    /// One with memory for everything.
+    /// Creates an aggregator without a memory limit.
     pub fn of(capacity_percent: u32, is_usable: bool) -> Aggregator {
-        Aggregator { capacity_percent, is_usable, keeps_units: false, most_units: None }
+        Aggregator { capacity_percent, is_usable, keeps_units: false, max_units: None }
     }
 
     pub(super) fn may_collect(&self) -> bool {
         self.is_usable && self.capacity_percent > 0
     }
 
-    /// What it takes now, while it carries nothing yet.
-    fn carrier(&self) -> Carrier {
-        Carrier { capacity: if self.is_usable { self.capacity_percent.into() } else { 0.0 }, load: 0.0 }
+    /// Returns an empty bin with the aggregator's current capacity.
+    fn bin(&self) -> Bin {
+        Bin { capacity: if self.is_usable { self.capacity_percent.into() } else { 0.0 }, load: 0.0 }
     }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Placement {
-    /// For each unit, where it belongs from now on: where it did, if no aggregator takes anything.
+    /// The new home of each unit. Unchanged if no aggregator has capacity.
     pub homes: Vec<Option<u16>>,
-    /// For each unit, the aggregator that is to collect it now.
+    /// The aggregator that should now collect each unit.
     pub owners: Vec<Option<u16>>,
 }
 
-/// Decides where every unit belongs and which aggregator is to collect it now: the same as before if none can.
+/// Decides the home and the owner of every unit. The owners are unchanged if no aggregator can collect.
 pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Band) -> Placement {
     let group = Group::of(units, aggregators, band);
-    let usable: Vec<Carrier> = aggregators.iter().map(Aggregator::carrier).collect();
+    let usable: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
     let mut owners = group.owners(usable, Purpose::Guests);
-    memory::respect(&mut owners, units, aggregators);
+    memory::enforce_limits(&mut owners, units, aggregators);
     Placement { homes: group.homes, owners }
 }
 
-/// Where each unit stands by: the aggregator that [`place`] would give it to if its owner were lost.
+/// Returns the standby of each unit: the aggregator that [`place`] would choose if the unit's owner failed.
 ///
-/// [`place`] decides otherwise only where guests of earlier losses have to move as well, because the heaviest
-/// aggregator would be beyond the band. A unit without a usable owner has no standby, and no unit has one while fewer
-/// than two aggregators can collect.
+/// [`place`] decides differently only if guests from earlier failures must move too, because the heaviest aggregator
+/// would exceed the tolerance. A unit without a usable owner has no standby, and no unit has one while fewer than two
+/// aggregators can collect.
 pub fn standbys(units: &[Unit], aggregators: &[Aggregator], band: Band) -> Vec<Option<u16>> {
     let group = Group::of(units, aggregators, band);
     let mut standbys = vec![None; units.len()];
     for (lost, _) in (0..).zip(aggregators).filter(|(_, each)| each.may_collect()) {
-        let mut left: Vec<Carrier> = aggregators.iter().map(Aggregator::carrier).collect();
+        let mut left: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
         left[usize::from(lost)].capacity = 0.0;
         let hosts = group.owners(left, Purpose::Standbys);
         for ((standby, unit), host) in standbys.iter_mut().zip(units).zip(hosts) {
@@ -100,16 +99,16 @@ pub fn standbys(units: &[Unit], aggregators: &[Aggregator], band: Band) -> Vec<O
             }
         }
     }
-    memory::leave_out(&mut standbys, units, aggregators);
+    memory::drop_excess_standbys(&mut standbys, units, aggregators);
     standbys
 }
 
-/// What the heaviest of the usable aggregators would carry for each hundred of its capacity if units of these weights
-/// were placed anew: the best that can be expected.
-pub(super) fn heaviest_anew(weights: impl Iterator<Item = Weight>, aggregators: &[Aggregator]) -> Weight {
+/// Returns the load of the heaviest usable aggregator, scaled to a capacity of 100%, if units of these weights were
+/// placed from scratch. That is the best that can be expected.
+pub(super) fn heaviest_from_scratch(weights: impl Iterator<Item = Weight>, aggregators: &[Aggregator]) -> Weight {
     let items: Vec<Item> = weights.map(|weight| Item { weight: weight.0, at: None, preferred: None }).collect();
-    let carriers: Vec<Carrier> = aggregators.iter().map(Aggregator::carrier).collect();
-    Weight((settling::heaviest_anew(&items, &carriers) * 100.0).round() as u64)
+    let bins: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
+    Weight((settling::heaviest_from_scratch(&items, &bins) * 100.0).round() as u64)
 }
 
 /// Returns whether a producer stays with `owner` whatever the balance.
@@ -117,11 +116,11 @@ pub(super) fn is_kept(owner: Option<u16>, aggregators: &[Aggregator]) -> bool {
     owner.and_then(|owner| aggregators.get(usize::from(owner))).is_some_and(|owner| owner.keeps_units)
 }
 
-/// Units with homes that are decided.
+/// The units of a group after their homes have been decided.
 struct Group<'a> {
     units: &'a [Unit],
     aggregators: &'a [Aggregator],
-    /// `None` if all units weigh the same. Then each counts one.
+    /// `None` if all units have the same weight, in which case each counts as 1.
     band: Option<Band>,
     homes: Vec<Option<u16>>,
 }
@@ -132,7 +131,7 @@ impl<'a> Group<'a> {
         let mut group = Group { units, aggregators, band, homes: Vec::new() };
         let belongs = |unit: &Unit| Item { weight: group.weight(unit), at: unit.home, preferred: unit.owner };
         let items: Vec<Item> = units.iter().map(belongs).collect();
-        let all = aggregators.iter().map(|each| Aggregator { is_usable: true, ..*each }.carrier());
+        let all = aggregators.iter().map(|each| Aggregator { is_usable: true, ..*each }.bin());
         group.homes = settle(&items, &all.collect::<Vec<_>>(), band, Purpose::Homes);
         group
     }
@@ -141,16 +140,18 @@ impl<'a> Group<'a> {
         if self.band.is_some() { unit.weight.0 } else { 1 }
     }
 
-    /// Who collects each unit if only these aggregators are left: its home, or a host instead.
-    fn owners(&self, mut left: Vec<Carrier>, purpose: Purpose) -> Vec<Option<u16>> {
-        let (mut owners, mut guests, mut items) = (self.homes.clone(), Vec::new(), Vec::new());
+    /// Returns the owner of each unit, given the capacities in `left`: the unit's home, or else a temporary host.
+    fn owners(&self, mut left: Vec<Bin>, purpose: Purpose) -> Vec<Option<u16>> {
+        let mut owners = self.homes.clone();
+        let mut guests = Vec::new();
+        let mut items = Vec::new();
         for ((number, unit), home) in self.units.iter().enumerate().zip(&self.homes) {
             if is_kept(unit.owner, self.aggregators) {
                 owners[number] = unit.owner;
                 continue;
             }
             let weight = self.weight(unit);
-            match home.and_then(|home| left.get_mut(usize::from(home))).filter(|home| home.takes()) {
+            match home.and_then(|home| left.get_mut(usize::from(home))).filter(|home| home.has_capacity()) {
                 Some(home) => home.load += weight as f64,
                 None => {
                     guests.push(number);

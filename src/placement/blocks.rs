@@ -1,22 +1,22 @@
-//! Places items from nothing, by number: in contiguous blocks, in counting order.
+//! Computes an initial placement by count: contiguous blocks of items, in natural sort order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Aggregator, Band, Unit, Weight, place};
 use crate::notation::Name;
 
-/// The holder of each item. Holders get contiguous blocks in the order given, the earlier holders one item more (8 over
-/// 3 → {1,2,3} {4,5,6} {7,8}). Without holders nothing is placed.
+/// Returns the holder of each item. Holders get contiguous blocks in the order given, and earlier holders get the
+/// remainder (8 over 3 → {1,2,3} {4,5,6} {7,8}). Without holders, nothing is placed.
 pub fn blocks(items: &[Name], holders: &[Name]) -> BTreeMap<Name, Name> {
     blocks_by(items, holders, |_| Aggregator::of(100, true))
 }
 
-/// Like [`blocks`], but only the holders in `usable` may have anything. The blocks of the others are spread evenly.
+/// Like [`blocks`], but only the holders in `usable` get items. The blocks of the others are spread evenly.
 pub fn blocks_among(items: &[Name], holders: &[Name], usable: &BTreeSet<Name>) -> BTreeMap<Name, Name> {
     blocks_by(items, holders, |holder| Aggregator::of(100, usable.contains(holder)))
 }
 
-/// Like [`blocks`], but `aggregator` says how much each holder takes, and whether it may have anything now.
+/// Like [`blocks`], but `aggregator` returns the capacity of each holder and whether it is usable.
 pub fn blocks_by(items: &[Name], holders: &[Name], aggregator: impl Fn(&Name) -> Aggregator) -> BTreeMap<Name, Name> {
     let units = vec![Unit { weight: Weight::unit(), ..Unit::default() }; items.len()];
     let placement = place(&units, &holders.iter().map(aggregator).collect::<Vec<_>>(), Band::default());
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn the_block_of_one_that_is_away_is_spread_and_nothing_else_moves() {
+    fn block_of_an_unusable_holder_is_spread_and_nothing_else_moves() {
         let usable = ["a-1", "a-3"].map(Name::from).into();
         let placed = blocks_among(&names("p", 8), &names("a", 3), &usable);
         let all = blocks(&names("p", 8), &names("a", 3));

@@ -1,8 +1,8 @@
-//! Decides where items go: the one rule of placement.
+//! Implements the placement algorithm: sticky, least-loaded assignment of weighted items to aggregators.
 //!
-//! An item stays where it is, else it goes where it prefers to be, else, the heaviest first, to the aggregator that
-//! carries least. What has a place leaves it for two reasons only: an empty aggregator gets its share, and the heaviest
-//! aggregator is beyond the band above what it would carry if all items were placed anew.
+//! An item stays where it is if possible, or else goes to its preferred aggregator. The remaining items go, heaviest
+//! first, to the least loaded aggregator. A placed item moves for only two reasons: an empty aggregator gets its share,
+//! or the heaviest aggregator exceeds its load in a placement from scratch by more than the tolerance.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -13,118 +13,118 @@ use super::Band;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Item {
     pub(super) weight: u64,
-    /// Where it is now. It stays there if it can.
+    /// The current aggregator. The item stays there if possible.
     pub(super) at: Option<u16>,
-    /// Where it goes when it is nowhere yet.
+    /// The aggregator to use if the item has no usable current one.
     pub(super) preferred: Option<u16>,
 }
 
 /// An aggregator and its load while items are placed.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Carrier {
-    /// In percent of the usual; one of 0 takes nothing.
+pub(super) struct Bin {
+    /// The capacity in percent of the default. A bin with capacity 0 takes no items.
     pub(super) capacity: f64,
     pub(super) load: f64,
 }
 
-impl Carrier {
-    pub(super) fn takes(&self) -> bool {
+impl Bin {
+    pub(super) fn has_capacity(&self) -> bool {
         self.capacity > 0.0
     }
 
-    /// Its load for its capacity if it had so much more.
-    fn with(&self, more: f64) -> f64 {
-        if self.takes() { (self.load + more) / self.capacity } else { 0.0 }
+    /// Returns the load relative to the capacity, after adding `more`.
+    fn relative_load(&self, more: f64) -> f64 {
+        if self.has_capacity() { (self.load + more) / self.capacity } else { 0.0 }
     }
 }
 
-/// What items are placed for.
+/// The purpose of a placement, which determines what may move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// For good: an empty aggregator gets its share.
+    /// A permanent placement, in which an empty aggregator gets its share.
     Homes,
-    /// Until the homes of these items are back.
+    /// A temporary placement until the homes of the items recover.
     Guests,
-    /// In case an aggregator is lost. What runs does not move for that.
+    /// A contingency placement for an aggregator failure. Running items do not move for it.
     Standbys,
 }
 
-/// The reason why an item stays where it is.
+/// How strongly an item is bound to its aggregator, weakest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Hold {
-    /// It has only just been put there.
+    /// The item was placed in this run.
     Nothing,
-    /// It is at its preferred place, such as its standby.
+    /// The item is on its preferred aggregator, such as its standby.
     StandingBy,
-    /// It was there before.
+    /// The item was already on the aggregator.
     Settled,
 }
 
-/// The weight and the number of an item.
+/// The weight and the index of an item.
 type Weighed = (u64, usize);
-/// An item that goes from one aggregator to another.
+/// The move of an item: source, destination and item.
 type Shift = (usize, usize, Weighed);
 
-/// How near to the best possible the heaviest aggregator is brought, where the items allow it.
+/// The target ratio of the heaviest load to the optimum, if the items allow it.
 const CLOSE: f64 = 1.01;
 /// How many items of an aggregator are tried for an exchange.
 const CANDIDATES: usize = 128;
 
-/// The aggregator of each item. `carriers` have what stays whatever happens. Without a `band`, all items weigh the same,
-/// and no aggregator gets more than it must.
-pub(super) fn settle(items: &[Item], carriers: &[Carrier], band: Option<Band>, purpose: Purpose) -> Vec<Option<u16>> {
-    if !carriers.iter().any(Carrier::takes) {
+/// Returns the aggregator of each item. The initial loads of `bins` are fixed. If `band` is `None`, all items have
+/// the same weight, and no imbalance is tolerated.
+pub(super) fn settle(items: &[Item], bins: &[Bin], band: Option<Band>, purpose: Purpose) -> Vec<Option<u16>> {
+    if !bins.iter().any(Bin::has_capacity) {
         return items.iter().map(|item| item.at).collect();
     }
-    let mut settling = Settling::of(items, carriers);
+    let mut settling = Settling::of(items, bins);
     let mut rest = Vec::new();
     for (number, item) in items.iter().enumerate() {
-        let wishes = [(item.at, Hold::Settled), (item.preferred, Hold::StandingBy)];
-        let mut wishes = wishes.into_iter().filter_map(|(at, hold)| Some((usize::from(at?), hold)));
-        match wishes.find(|(at, _)| carriers.get(*at).is_some_and(Carrier::takes)) {
+        let preferences = [(item.at, Hold::Settled), (item.preferred, Hold::StandingBy)];
+        let mut preferences = preferences.into_iter().filter_map(|(at, hold)| Some((usize::from(at?), hold)));
+        match preferences.find(|(at, _)| bins.get(*at).is_some_and(Bin::has_capacity)) {
             Some(place) => {
-                settling.carriers[place.0].load += item.weight as f64;
+                settling.bins[place.0].load += item.weight as f64;
                 settling.at[number] = place;
             }
             None => rest.push(number),
         }
     }
-    // Where all items are new, no aggregator is.
+    // If all items are new, no aggregator counts as a newcomer.
     let newcomers = if rest.len() < items.len() { settling.empty() } else { Vec::new() };
     settling.place(rest);
     if purpose == Purpose::Homes {
         settling.fill(&newcomers);
     }
     loop {
-        settling.even_out(carriers, band, purpose);
-        // The next call would take an aggregator that is empty now for a new one, so it gets its share at once.
+        settling.even_out(bins, band, purpose);
+        // The next call would treat an aggregator that is still empty as new, so it gets its share now.
         if purpose != Purpose::Homes || !settling.fill(&settling.empty()) {
             return settling.at.into_iter().map(|(at, _)| u16::try_from(at).ok()).collect();
         }
     }
 }
 
-/// What the heaviest aggregator would carry for its capacity if all items were placed anew: the best that can be
-/// expected.
-pub(super) fn heaviest_anew(items: &[Item], carriers: &[Carrier]) -> f64 {
-    let mut settling = Settling::of(items, carriers);
+/// Returns the highest relative load if all items were placed from scratch. That is the best that can be expected.
+pub(super) fn heaviest_from_scratch(items: &[Item], bins: &[Bin]) -> f64 {
+    let mut settling = Settling::of(items, bins);
     settling.place((0..items.len()).collect());
     settling.heaviest()
 }
 
+/// A placement in progress.
 struct Settling<'a> {
     items: &'a [Item],
-    /// The place of each item, and what holds it there.
+    /// The aggregator of each item, and how strongly the item is bound to it.
     at: Vec<(usize, Hold)>,
-    carriers: Vec<Carrier>,
+    bins: Vec<Bin>,
 }
 
 impl<'a> Settling<'a> {
-    fn of(items: &'a [Item], carriers: &[Carrier]) -> Settling<'a> {
-        Settling { items, at: vec![(0, Hold::Nothing); items.len()], carriers: carriers.to_vec() }
+    fn of(items: &'a [Item], bins: &[Bin]) -> Settling<'a> {
+        Settling { items, at: vec![(0, Hold::Nothing); items.len()], bins: bins.to_vec() }
     }
 
-    /// Gives items, the heaviest first, to the aggregator that carries least. Of equal ones, neighbours stay together.
+    /// Assigns items, heaviest first, to the least loaded aggregator. Adjacent items of equal weight stay together.
     fn place(&mut self, mut rest: Vec<usize>) {
         if rest.is_empty() {
             return;
@@ -134,35 +134,35 @@ impl<'a> Settling<'a> {
             let weight = self.items[alike[0]].weight as f64;
             let next = |_: &usize| {
                 let lightest = self.lightest(|_| true, weight)?;
-                self.carriers[lightest].load += weight;
+                self.bins[lightest].load += weight;
                 Some(lightest)
             };
             let mut chosen: Vec<usize> = alike.iter().filter_map(next).collect();
             chosen.sort_unstable();
             alike.iter().zip(chosen).for_each(|(item, at)| self.at[*item].0 = at);
         }
-        self.lighten(Hold::Nothing, self.all().with(0.0) * CLOSE, &[]);
+        self.lighten(Hold::Nothing, self.all().relative_load(0.0) * CLOSE, &[]);
     }
 
-    /// The aggregator that would carry least for its capacity with so much more.
+    /// Returns the eligible aggregator with the lowest relative load after adding `more`.
     fn lightest(&self, may: impl Fn(usize) -> bool, more: f64) -> Option<usize> {
-        let takers = (0..self.carriers.len()).filter(|number| self.carriers[*number].takes() && may(*number));
-        takers.min_by(|a, b| self.carriers[*a].with(more).total_cmp(&self.carriers[*b].with(more)))
+        let takers = (0..self.bins.len()).filter(|number| self.bins[*number].has_capacity() && may(*number));
+        takers.min_by(|a, b| self.bins[*a].relative_load(more).total_cmp(&self.bins[*b].relative_load(more)))
     }
 
     fn heaviest(&self) -> f64 {
-        self.carriers.iter().map(|carrier| carrier.with(0.0)).fold(0.0, f64::max)
+        self.bins.iter().map(|bin| bin.relative_load(0.0)).fold(0.0, f64::max)
     }
 
-    /// All aggregators together.
-    fn all(&self) -> Carrier {
-        let sum = |part: fn(&Carrier) -> f64| self.carriers.iter().map(part).sum();
-        Carrier { capacity: sum(|each| each.capacity), load: sum(|each| each.load) }
+    /// Returns the total capacity and load of all aggregators.
+    fn all(&self) -> Bin {
+        let sum = |part: fn(&Bin) -> f64| self.bins.iter().map(part).sum();
+        Bin { capacity: sum(|each| each.capacity), load: sum(|each| each.load) }
     }
 
     fn empty(&self) -> Vec<usize> {
-        let is_empty = |number: &usize| self.carriers[*number].takes() && self.carriers[*number].load == 0.0;
-        (0..self.carriers.len()).filter(is_empty).collect()
+        let is_empty = |number: &usize| self.bins[*number].has_capacity() && self.bins[*number].load == 0.0;
+        (0..self.bins.len()).filter(is_empty).collect()
     }
 
     /// Gives empty aggregators their even share, a little from each of the others. Returns whether anything has moved.
@@ -170,34 +170,32 @@ impl<'a> Settling<'a> {
         !newcomers.is_empty() && self.lighten(Hold::Settled, self.even_share(), newcomers)
     }
 
-    /// What each aggregator would carry for its capacity if all were even, but for those that a single item makes
-    /// heavier.
+    /// Returns the relative load of an even distribution, excluding the aggregators that a single item makes heavier.
     fn even_share(&self) -> f64 {
-        let mut alone: Vec<Carrier> = self.carriers.iter().map(|carrier| Carrier { load: 0.0, ..*carrier }).collect();
+        let mut alone: Vec<Bin> = self.bins.iter().map(|bin| Bin { load: 0.0, ..*bin }).collect();
         for (item, (at, _)) in self.items.iter().zip(&self.at) {
             alone[*at].load = alone[*at].load.max(item.weight as f64);
         }
-        alone.sort_by(|a, b| b.with(0.0).total_cmp(&a.with(0.0)));
+        alone.sort_by(|a, b| b.relative_load(0.0).total_cmp(&a.relative_load(0.0)));
         let mut others = self.all();
         for heavy in alone {
-            if heavy.with(0.0) <= others.with(0.0) {
+            if heavy.relative_load(0.0) <= others.relative_load(0.0) {
                 break;
             }
             others.load -= heavy.load;
             others.capacity -= heavy.capacity;
         }
-        others.with(0.0)
+        others.relative_load(0.0)
     }
 
-    /// Makes the heaviest aggregators lighter if they are beyond the band. `before` is what aggregators carry without
-    /// the items.
-    fn even_out(&mut self, before: &[Carrier], band: Option<Band>, purpose: Purpose) {
+    /// Unloads the heaviest aggregators if they exceed the tolerance. `before` holds the loads without the items.
+    fn even_out(&mut self, before: &[Bin], band: Option<Band>, purpose: Purpose) {
         let band = band.map(|band| 1.0 + band.percent as f64 / 100.0);
         let best = match band {
-            None => self.lightest(|_| true, 1.0).map_or(0.0, |lightest| self.carriers[lightest].with(1.0)),
-            // Placing anew takes longer, and nothing is better than the mean.
-            Some(band) if self.heaviest() <= self.all().with(0.0) * band => return,
-            Some(_) => heaviest_anew(self.items, before),
+            None => self.lightest(|_| true, 1.0).map_or(0.0, |lightest| self.bins[lightest].relative_load(1.0)),
+            // A placement from scratch is slower to compute, and cannot be better than the mean.
+            Some(band) if self.heaviest() <= self.all().relative_load(0.0) * band => return,
+            Some(_) => heaviest_from_scratch(self.items, before),
         };
         for hold in [Hold::StandingBy, Hold::Settled] {
             let may_move = hold < Hold::Settled || purpose != Purpose::Standbys;
@@ -207,13 +205,14 @@ impl<'a> Settling<'a> {
         }
     }
 
-    /// Moves items off aggregators that carry more than `goal`, the heaviest first, as long as that makes it lighter.
-    /// Only items that nothing holds more than `hold` move, to `newcomers` if there are any. Says whether any has moved.
+    /// Moves items off aggregators whose relative load exceeds `goal`, heaviest first, as long as that helps. Only
+    /// items bound no more strongly than `hold` move, and only to `newcomers` if there are any. Returns whether any
+    /// moved.
     fn lighten(&mut self, hold: Hold, goal: f64, newcomers: &[usize]) -> bool {
         if self.heaviest() <= goal {
             return false;
         }
-        let mut movable = vec![BTreeSet::new(); self.carriers.len()];
+        let mut movable = vec![BTreeSet::new(); self.bins.len()];
         for (number, (item, (at, held_by))) in self.items.iter().zip(&self.at).enumerate() {
             if item.weight > 0 && *held_by <= hold {
                 movable[*at].insert((item.weight, number));
@@ -228,72 +227,73 @@ impl<'a> Settling<'a> {
             for (from, to, item) in shifts {
                 movable[from].remove(&item);
                 movable[to].insert(item);
-                self.carriers[from].load -= item.0 as f64;
-                self.carriers[to].load += item.0 as f64;
+                self.bins[from].load -= item.0 as f64;
+                self.bins[to].load += item.0 as f64;
                 self.at[item.1].0 = to;
             }
         }
         has_moved
     }
 
-    /// The aggregators that carry more than `goal` and have something to give, the heaviest first. Of equal ones the last is
-    /// first: samplers most often leave at the end of the hostlist, and so neighbours stay together.
+    /// Returns the aggregators that exceed `goal` and have movable items, heaviest first. Ties go to the last
+    /// aggregator: samplers are most often removed from the end of the hostlist, so this keeps neighbours together.
     fn heavy(&self, movable: &[BTreeSet<Weighed>], goal: f64) -> Vec<usize> {
-        let load = |number: &usize| self.carriers[*number].with(0.0);
+        let load = |number: &usize| self.bins[*number].relative_load(0.0);
         let mut heavy: Vec<usize> = (0..movable.len()).rev().filter(|number| load(number) > goal).collect();
         heavy.retain(|number| !movable[*number].is_empty());
         heavy.sort_by(|a, b| load(b).total_cmp(&load(a)));
         heavy
     }
 
-    /// An item that the heaviest aggregator gives to the lightest, or any heavy one to a newcomer, which gets no more than
-    /// `goal`.
+    /// Finds a move from the heaviest aggregator to the lightest, or from any heavy one to a newcomer. A newcomer is
+    /// filled only up to `goal`.
     fn shift(&self, movable: &[BTreeSet<Weighed>], goal: f64, newcomers: &[usize]) -> Option<Vec<Shift>> {
-        // Where the heaviest cannot be helped, nothing is won if others give something away.
+        // If the heaviest aggregator cannot be unloaded, unloading the others gains nothing.
         let tries = if newcomers.is_empty() { 1 } else { movable.len() };
         self.heavy(movable, goal).into_iter().take(tries).find_map(|heavy| {
             let may_take = |to: usize| to != heavy && (newcomers.is_empty() || newcomers.contains(&to));
             let light = self.lightest(may_take, movable[heavy].first()?.0 as f64)?;
-            let [from, to] = [heavy, light].map(|number| self.carriers[number]);
+            let [from, to] = [heavy, light].map(|number| self.bins[number]);
             let room = if newcomers.is_empty() { f64::MAX } else { goal * to.capacity - to.load };
-            let helps =
-                |(weight, _): &Weighed| *weight as f64 <= room && after(from, to, *weight as f64) < from.with(0.0);
-            let item = near(&movable[heavy], wanted(from, to, goal).min(room)).find(helps)?;
+            let helps = |(weight, _): &Weighed| {
+                *weight as f64 <= room && load_after_move(from, to, *weight as f64) < from.relative_load(0.0)
+            };
+            let item = near(&movable[heavy], weight_to_move(from, to, goal).min(room)).find(helps)?;
             Some(vec![(heavy, light, item)])
         })
     }
 
-    /// An item of the heaviest aggregator, and the lighter one in exchange for which it gets noticeably lighter.
+    /// Finds a swap of an item of the heaviest aggregator for a lighter item that noticeably reduces its load.
     fn exchange(&self, movable: &[BTreeSet<Weighed>], goal: f64) -> Option<Vec<Shift>> {
         let heavy = *self.heavy(movable, goal).first()?;
-        let from = self.carriers[heavy];
+        let from = self.bins[heavy];
         let exchanges = (0..movable.len()).filter(|light| *light != heavy).flat_map(|light| {
-            let to = self.carriers[light];
+            let to = self.bins[light];
             movable[heavy].iter().rev().take(CANDIDATES).flat_map(move |given| {
-                let taken = near(&movable[light], given.0 as f64 - wanted(from, to, goal));
+                let taken = near(&movable[light], given.0 as f64 - weight_to_move(from, to, goal));
                 taken.map(move |taken| {
-                    let heavier = after(from, to, given.0 as f64 - taken.0 as f64);
+                    let heavier = load_after_move(from, to, given.0 as f64 - taken.0 as f64);
                     (heavier.max(goal), [(heavy, light, *given), (light, heavy, taken)])
                 })
             })
         });
         let (heavier, shifts) = exchanges.min_by(|a, b| a.0.total_cmp(&b.0))?;
-        (heavier < from.with(0.0) * 0.999).then(|| shifts.to_vec())
+        (heavier < from.relative_load(0.0) * 0.999).then(|| shifts.to_vec())
     }
 }
 
-/// What the heavier of both carries once this weight has gone from one to the other.
-fn after(from: Carrier, to: Carrier, weight: f64) -> f64 {
-    from.with(-weight).max(to.with(weight))
+/// Returns the higher relative load of two aggregators after `weight` has moved from one to the other.
+fn load_after_move(from: Bin, to: Bin, weight: f64) -> f64 {
+    from.relative_load(-weight).max(to.relative_load(weight))
 }
 
-/// The weight to give away so that `from` carries no more than the goal, or both the same.
-fn wanted(from: Carrier, to: Carrier, goal: f64) -> f64 {
+/// Returns the weight to move so that `from` reaches `goal` or both relative loads are equal, whichever is less.
+fn weight_to_move(from: Bin, to: Bin, goal: f64) -> f64 {
     let even = (from.load * to.capacity - to.load * from.capacity) / (from.capacity + to.capacity);
     even.min(from.load - goal * from.capacity)
 }
 
-/// The item that weighs this much or a little less, then the next heavier one.
+/// Returns the heaviest item of at most `weight`, followed by the next heavier item.
 fn near(items: &BTreeSet<Weighed>, weight: f64) -> impl Iterator<Item = Weighed> {
     let weight = weight.max(0.0) as u64;
     let below = items.range(..=(weight, usize::MAX)).next_back();

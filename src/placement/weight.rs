@@ -1,4 +1,4 @@
-//! What it costs to collect metric sets, and how even the aggregators have to be.
+//! Defines the cost of collecting metric sets, and the tolerated imbalance between aggregators.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ impl Weight {
         Weight(u64::try_from(per_second).unwrap_or(u64::MAX))
     }
 
-    /// The weight of each unit where only the number of units counts.
+    /// Returns the weight of each unit when balancing by count.
     pub fn unit() -> Weight {
         Weight(1_000_000)
     }
@@ -36,7 +36,7 @@ impl Weight {
         Weight(self.0.abs_diff(other.0))
     }
 
-    /// The mean of some weights; zero if there are none.
+    /// Returns the mean weight, or zero for an empty slice.
     pub fn average(weights: &[Weight]) -> Weight {
         let total: Weight = weights.iter().copied().sum();
         Weight(total.0 / (weights.len().max(1) as u64))
@@ -56,10 +56,10 @@ impl std::iter::Sum for Weight {
     }
 }
 
-/// How far the heaviest aggregator may be above the best possible before something moves for the balance alone.
+/// The tolerated imbalance: how far the heaviest load may exceed the optimum before units move just for balance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Band {
-    /// In percent of the best possible.
+    /// The tolerance in percent of the optimum.
     pub percent: u64,
 }
 
@@ -70,14 +70,14 @@ impl Default for Band {
 }
 
 impl Band {
-    /// The heaviest load that is still within the band, where `best` is the best possible.
+    /// Returns the heaviest tolerated load, given the optimum `best`.
     pub(super) fn limit(self, best: u64) -> u64 {
         let percent = u128::from(self.percent);
         u64::try_from(u128::from(best) * (100 + percent) / 100).unwrap_or(u64::MAX)
     }
 }
 
-/// Metric sets, by their number and their weight.
+/// The number and the total weight of some metric sets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Load {
     pub weight: Weight,

@@ -1,7 +1,7 @@
-//! Writes the options of a daemon: memory, threads, log, default quota. Only some can be set while it runs.
+//! Converts daemon options (memory, threads, log, default quota) to commands. Only some can be set at run time.
 //!
-//! In the YAML they are keys of a `daemons` entry, beside maestro's own keys. A value becomes `option --KEY VALUE`, as
-//! on the command line of ldmsd; a mapping becomes a command of its own, `KEY name=value …` (ldmsd(8),
+//! In the YAML file, the options are keys of a `daemons` entry, next to maestro's own keys. A scalar becomes `option
+//! --KEY VALUE`, as on the ldmsd command line. A mapping becomes a command of its own, `KEY name=value …` (ldmsd(8),
 //! ldmsd_yaml_parser(5)).
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use crate::notation::{Interval, size, truth};
 use crate::spec::daemon_options::{SHORTEST_ROTATION_US, expected};
 use crate::spec::diagnostic::nearest;
 
-/// The options of ldmsd's command line that its configuration file takes, too.
+/// The ldmsd command-line options that a configuration file also accepts.
 const KNOWN: [&str; 17] = [
     "banner",
     "daemon_name",
@@ -34,22 +34,22 @@ const KNOWN: [&str; 17] = [
     "worker_threads",
 ];
 
-/// Former names of some options, and names that mean the same.
-const FORMER: [(&str, &str); 4] =
+/// Old names and synonyms of options, each with the canonical name.
+const ALIASES: [(&str, &str); 4] =
     [("credits", "default_quota"), ("loglevel", "log_level"), ("memory", "set_memory"), ("quota", "default_quota")];
 
-/// The variable that tells ldmsd how much memory it has for metric sets, if no option does. All lines read it, but a
-/// 4.4 daemon ends when its file has `set_memory`.
+/// The environment variable that sets the memory for metric sets, if no option does. All LDMS releases read it, whereas
+/// 4.4 exits if its file contains `set_memory`.
 const MEMORY: &str = "LDMSD_MEM_SZ";
 
-/// The variable, with its value, that a daemon needs in its environment to have room for many metric sets: ldmsd's own
-/// 512 kB are full with some 130. `None` if the YAML says how much memory there is, or if the daemon listens on ugni,
-/// which takes all of that memory from the node at once.
+/// Returns the environment variable and value that give a daemon room for many metric sets. The ldmsd default of 512 kB
+/// holds only about 130. Returns `None` if the YAML file specifies the memory, or if the daemon listens on ugni, which
+/// allocates all of that memory immediately.
 pub fn enough_memory(daemon: &Daemon) -> Option<(&'static str, &'static str)> {
-    let is_said = ["memory", "set_memory"].iter().any(|option| daemon.options.contains_key(*option))
+    let is_configured = ["memory", "set_memory"].iter().any(|option| daemon.options.contains_key(*option))
         || daemon.environment.contains_key(MEMORY);
-    let is_dear = daemon.endpoints.iter().any(|endpoint| endpoint.xprt == "ugni");
-    (!is_said && !is_dear).then_some((MEMORY, "1G"))
+    let uses_ugni = daemon.endpoints.iter().any(|endpoint| endpoint.xprt == "ugni");
+    (!is_configured && !uses_ugni).then_some((MEMORY, "1G"))
 }
 
 /// An option with which the daemon would not start.
@@ -61,13 +61,13 @@ pub enum OptionError {
     )]
     Unknown {
         option: String,
-        /// The option that was probably meant.
+        /// The option that was probably intended.
         meant: Option<&'static str>,
     },
     /// More than one word, where the option takes one.
     #[error("option `{option}` must be a single word, not `{value}`")]
     NotAWord { option: String, value: String },
-    /// Something else than a size, a number, a level or a time.
+    /// The value is not the expected size, number, level or duration.
     #[error("`{option}`: `{value}` is not {expected}")]
     NotA { option: String, value: String, expected: &'static str },
 }
@@ -76,17 +76,17 @@ pub enum OptionError {
 const LOGS_FROM_THE_START: [&str; 10] =
     ["config", "failover", "ldms.msg", "producer", "sampler", "store", "stream", "updater", "xprt.ldms", "xprt.zap"];
 
-/// The time after which a daemon begins another log file. ldmsd has no such option: maestro tells it to.
+/// The option for the log rotation interval. ldmsd has no such option: maestro sends the rotation command.
 const LOG_ROTATION: &str = "log_rotation";
 
-/// For how long a daemon writes into one log file, if its configuration says so.
+/// Returns the log rotation interval, if the options specify a valid one.
 pub fn log_rotation_interval(options: &BTreeMap<String, String>) -> Option<Duration> {
     let interval = Interval::parse(options.get(LOG_ROTATION)?).ok()?;
     if interval.us()? >= SHORTEST_ROTATION_US { interval.duration() } else { None }
 }
 
-/// The options that ldmsd takes while it runs, as requests. One that is wrong is left out: `--check` tells of it.
-pub(in crate::desired) fn while_running(options: &BTreeMap<String, String>) -> Vec<Command> {
+/// Returns the requests for the options that a running ldmsd accepts. Skips invalid options, which `--check` reports.
+pub(in crate::desired) fn runtime_commands(options: &BTreeMap<String, String>) -> Vec<Command> {
     let commands = options.iter().filter_map(|(option, value)| commands_of(option, value).ok()).flatten();
     let taken = commands.filter(|command| {
         matches!(command.verb, Verb::LogLevel | Verb::MetricSetsDefaultAuthz | Verb::SmplrpAdd | Verb::SmplrpStart)
@@ -95,14 +95,18 @@ pub(in crate::desired) fn while_running(options: &BTreeMap<String, String>) -> V
     taken.filter_map(|command| Command::from_words(command.to_string().split_whitespace()).ok()).collect()
 }
 
-/// The commands of a file, and the logs whose level it cannot set, because a plugin has to be loaded first.
-pub(super) fn in_a_file(options: &BTreeMap<String, String>) -> Result<(Vec<Command>, Vec<String>), OptionError> {
+/// Returns the commands for a configuration file, and the logs whose level a file cannot set because their plugin must
+/// be loaded first.
+pub(super) fn file_commands(options: &BTreeMap<String, String>) -> Result<(Vec<Command>, Vec<String>), OptionError> {
     let mut commands = Vec::new();
     for (option, value) in options {
         commands.extend(commands_of(option, value)?);
     }
     let comes_late = |command: &Command| {
-        let log = command.get(Attribute::Name).filter(|_| command.verb == Verb::LogLevel)?;
+        if command.verb != Verb::LogLevel {
+            return None;
+        }
+        let log = command.get(Attribute::Name)?;
         (!LOGS_FROM_THE_START.contains(&log)).then(|| log.to_owned())
     };
     let late = commands.iter().filter_map(comes_late).collect();
@@ -122,14 +126,14 @@ fn commands_of(option: &str, value: &str) -> Result<Vec<Command>, OptionError> {
             Ok(levels.map(level).collect())
         }
         LOG_ROTATION => Ok(Vec::new()),
-        // ldmsd takes the option alone for a yes, whatever its value, and ends where it has no such device.
+        // ldmsd enables this option whatever its value, and exits if the kernel device does not exist.
         "publish_kernel" if truth::parse(value) == Ok(false) => Ok(Vec::new()),
         _ => command(option, value).map(|command| vec![command]),
     }
 }
 
 fn command(option: &str, value: &str) -> Result<Command, OptionError> {
-    let known = FORMER.iter().find(|(former, _)| *former == option).map_or(option, |(_, known)| known);
+    let known = ALIASES.iter().find(|(alias, _)| *alias == option).map_or(option, |(_, known)| known);
     let has_parameters = !value.is_empty() && value.split_whitespace().all(|word| word.contains('='));
     if let Some(verb) = Verb::from_word(option).filter(|verb| has_parameters && !verb.only_asks()) {
         return Ok(Command::new(verb).with(Attribute::String, value));
@@ -141,8 +145,7 @@ fn command(option: &str, value: &str) -> Result<Command, OptionError> {
         return Err(OptionError::NotAWord { option: option.to_owned(), value: value.to_owned() });
     }
     Ok(match *known {
-        // Written as an option, `log_level` kills a 4.5 daemon, and one of the development line, whose command line has
-        // `-v`.
+        // Written as an option, `log_level` crashes ldmsd 4.5, and the development branch, whose command line has `-v`.
         "log_level" => Command::new(Verb::LogLevel).with(Attribute::Level, value),
         "storage_threads" => Command::new(Verb::StorageThreads).with(Attribute::Count, value),
         "storage_queue" => Command::new(Verb::StorageQueue).with(Attribute::Depth, value),
@@ -184,26 +187,26 @@ mod tests {
     }
 
     #[test]
-    fn a_file_cannot_name_the_log_of_a_plugin_and_a_running_daemon_is_told_to_begin_another_log_file() {
+    fn plugin_log_levels_and_log_rotation_are_left_to_run_time() {
         let given = [("log_levels", "store=DEBUG sampler.meminfo.mem=INFO"), ("log_rotation", "1d")];
         let given = given.map(|(option, value)| (option.to_owned(), value.to_owned())).into();
-        let (commands, late) = in_a_file(&given).unwrap();
+        let (commands, late) = file_commands(&given).unwrap();
         assert_eq!(commands.iter().map(ToString::to_string).collect::<Vec<_>>(), ["log_level level=DEBUG name=store"]);
-        assert_eq!((late, while_running(&given).len()), (vec!["sampler.meminfo.mem".to_owned()], 2));
+        assert_eq!((late, runtime_commands(&given).len()), (vec!["sampler.meminfo.mem".to_owned()], 2));
         assert_eq!(log_rotation_interval(&given), Some(Duration::from_secs(86_400)));
     }
 
     #[test]
-    fn a_running_daemon_is_sent_what_it_takes() {
+    fn running_daemon_gets_only_run_time_options() {
         let options = [("set_memory", "1G"), ("log_level", "INFO"), ("metric_sets_default_authz", "perm=0640 uid=0")];
-        let sent = while_running(&options.map(|(option, value)| (option.to_owned(), value.to_owned())).into());
+        let sent = runtime_commands(&options.map(|(option, value)| (option.to_owned(), value.to_owned())).into());
         let [level, access] = sent.as_slice() else { panic!("{sent:?}") };
         assert_eq!((level.verb, level.get(Attribute::Level)), (Verb::LogLevel, Some("INFO")));
         assert_eq!((access.get(Attribute::Perm), access.get(Attribute::Uid)), (Some("0640"), Some("0")));
     }
 
     #[test]
-    fn memory_is_given_where_the_yaml_says_none_and_it_costs_nothing() {
+    fn memory_default_applies_unless_configured_or_on_ugni() {
         let memory = |keys: &str, xprt: &str| {
             let endpoint = format!("{{ names: e, ports: 10001, xprt: {xprt} }}");
             let yaml = format!("daemons: [ {{ names: n, hosts: h, {keys} endpoints: [ {endpoint} ] }} ]");
@@ -214,8 +217,8 @@ mod tests {
             assert_eq!(memory("", xprt), Some(("LDMSD_MEM_SZ", "1G")));
         }
         assert_eq!(memory("", "ugni"), None);
-        for said in ["memory: 2G,", "set_memory: { size: 2G },", "environment: { LDMSD_MEM_SZ: 2G },"] {
-            assert_eq!(memory(said, "sock"), None, "{said}");
+        for setting in ["memory: 2G,", "set_memory: { size: 2G },", "environment: { LDMSD_MEM_SZ: 2G },"] {
+            assert_eq!(memory(setting, "sock"), None, "{setting}");
         }
     }
 

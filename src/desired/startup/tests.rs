@@ -1,4 +1,4 @@
-//! Tests what the startup files say where they cannot be compared with those of the Python program.
+//! Tests the parts of the startup files that cannot be compared with the output of the Python maestro.
 
 use super::*;
 use crate::spec;
@@ -12,13 +12,13 @@ fn text(cluster: &Cluster, daemon: &str) -> String {
     StartupFiles::of(&Arc::new(cluster.clone())).unwrap().file(&Name::from(daemon)).unwrap()
 }
 
-/// The commands with one of these verbs.
+/// Returns the commands with one of these verbs.
 fn lines(cluster: &Cluster, daemon: &str, verbs: &[&str]) -> Vec<String> {
     let text = text(cluster, daemon);
     text.lines().filter(|line| verbs.contains(&line.split(' ').next().unwrap())).map(str::to_owned).collect()
 }
 
-/// Aggregators `a-1` to `a-3` that accept advertisers, and collect some of the twelve nodes themselves.
+/// Returns a cluster whose aggregators `a-1` to `a-3` accept advertisers, and have some of twelve nodes as peers.
 fn advertising(collected: &str, advertise: &str) -> Cluster {
     cluster(&format!(
         "daemons:
@@ -36,7 +36,7 @@ plugins: {{ m: {{ name: meminfo, interval: 1s, config: [{{ schema: meminfo }}] }
     ))
 }
 
-/// The advertisers of each node, without what all have in common.
+/// Returns the name, host and port of each node's advertisers.
 fn advertisers_of(cluster: &Cluster) -> Vec<String> {
     let mut all = Vec::new();
     for number in 1..=12 {
@@ -73,7 +73,7 @@ fn advertisers_fill_up_what_the_aggregators_collect_already() {
 }
 
 #[test]
-fn advertisers_are_called_after_the_names_in_the_yaml() {
+fn advertisers_are_named_as_in_the_yaml() {
     let names = |advertise: &str| {
         let lines = lines(&advertising("ep-1", advertise), "node-10", &["advertiser_start"]);
         lines.into_iter().map(|line| line.replace("advertiser_start name=", "")).collect::<Vec<_>>()
@@ -84,7 +84,7 @@ fn advertisers_are_called_after_the_names_in_the_yaml() {
 }
 
 #[test]
-fn addresses_that_are_no_aggregators_stay_as_written() {
+fn targets_that_are_not_aggregators_are_kept() {
     let cluster = advertising("ep-1", "{ hosts: 'b-[2-3],elsewhere', port: 10101, xprt: rdma, reconnect: 2s }");
     assert_eq!(
         lines(&cluster, "node-2", &["advertiser_add"]),
@@ -97,7 +97,7 @@ fn addresses_that_are_no_aggregators_stay_as_written() {
 }
 
 #[test]
-fn two_targets_on_one_host_are_told_apart_by_their_ports() {
+fn targets_on_one_host_are_distinguished_by_port() {
     let advertise = "[{ hosts: elsewhere, port: 1, reconnect: 1s }, { hosts: 'elsewhere', port: 2, reconnect: 1s }]";
     let mut cluster = advertising("ep-1", advertise);
     // One entry with both targets, as `to` can give it.
@@ -111,7 +111,7 @@ fn two_targets_on_one_host_are_told_apart_by_their_ports() {
 }
 
 #[test]
-fn a_daemon_that_is_advertised_twice_to_a_group_is_collected_once() {
+fn daemon_advertised_twice_to_a_group_is_collected_once() {
     let to = "to: 'a-ep-[1-3]', reconnect: 1s";
     let cluster = advertising("ep-1", &format!("[{{ names: 'node-[2-12]', {to} }}, {{ names: 'ep-[2-12]', {to} }}]"));
     assert_eq!(lines(&cluster, "node-2", &["advertiser_add"]).len(), 1);
@@ -124,7 +124,7 @@ fn daemons_that_advertise_to_subscribers_have_the_stream_service() {
 }
 
 #[test]
-fn a_daemon_says_once_where_it_listens_and_first_where_it_is_configured() {
+fn listeners_are_unique_and_control_endpoint_comes_first() {
     let yaml = "
 daemons:
   - names: n
@@ -157,7 +157,7 @@ listen xprt=rdma port=10001 auth=none host=h
 }
 
 #[test]
-fn what_a_file_cannot_hold_is_an_error_that_says_whose() {
+fn unwritable_configuration_is_an_error_that_names_its_owner() {
     let failure = |cluster: &Cluster, daemon: &str| {
         StartupFiles::of(&Arc::new(cluster.clone())).and_then(|files| files.file(&daemon.into()).map(drop)).unwrap_err()
     };
@@ -189,7 +189,7 @@ fn what_a_file_cannot_hold_is_an_error_that_says_whose() {
 }
 
 #[test]
-fn a_heavier_aggregator_collects_more_and_a_drained_one_nothing() {
+fn aggregator_load_follows_weight_and_drain() {
     let yaml = |a_1: &str, a_2: &str| {
         format!(
             "daemons:
@@ -214,7 +214,7 @@ aggregators:
 }
 
 #[test]
-fn nobody_advertises_itself_to_a_drained_aggregator() {
+fn drained_aggregator_gets_no_advertisers() {
     let mut cluster = advertising("ep-[1-4]", "{ names: 'node-[5-12]', to: 'a-ep-[1-3]', reconnect: 2s }");
     cluster.daemons.get_mut(&Name::from("a-2")).unwrap().drained = true;
     let advertisers = advertisers_of(&cluster);

@@ -1,4 +1,5 @@
-//! Makes and removes boosts: temporary updaters that fetch some producers quickly. The controller decides when.
+//! Creates and removes boosts: temporary updaters that fetch from some producers at a short interval. The controller
+//! decides when.
 
 use super::{match_add, remove};
 use crate::desired::change::{Change, Step, Subject};
@@ -20,7 +21,7 @@ pub(super) fn start(config: &DaemonConfig, observed: &Observation, changes: &mut
     }
 }
 
-/// Removes the temporary updaters that are not wanted. A maestro that died may have left some behind.
+/// Removes the temporary updaters that are not desired. A maestro instance that crashed may have left some behind.
 pub(super) fn remove_unwanted(config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
     for name in observed.updaters.keys().filter(|name| name.starts_with(BoostConfig::PREFIX)) {
         if !config.boosts.iter().any(|boost| boost.name == *name) {
@@ -44,28 +45,30 @@ fn start_one(boost: &BoostConfig) -> Vec<Step> {
 ///
 /// A set is first updated at the first tick that is at least a second after the tick that looked it up. Ten intervals
 /// of 105 ms are just more than a second; ten of 100 ms would be just less.
-const SHORTEST_US: u64 = 105_000;
-/// Every interval is a whole fraction or a multiple of this time, for the same reason.
-pub const JUST_MORE_THAN_A_SECOND_US: u64 = 10 * SHORTEST_US;
-/// The time that a daemon takes to fetch a set, and to match a set with an alternation of some hundred names. Both are
-/// at least twice what a real daemon took (2 000 sets each second, on the development line: 4 µs and 0.3 µs).
+const MIN_INTERVAL_US: u64 = 105_000;
+/// Every interval is an integer fraction or a multiple of this time, so that a tick falls just after the one-second
+/// delay between the lookup of a set and its first update.
+pub const JUST_MORE_THAN_A_SECOND_US: u64 = 10 * MIN_INTERVAL_US;
+/// The time that a daemon takes to fetch a set, and to match a set against an alternation of a few hundred names. Both
+/// are at least twice the measured times (4 µs and 0.3 µs at 2,000 sets per second, on the development branch).
 const FETCH_US: u64 = 10;
-const TRY_US: u64 = 1;
-/// The part of the time that a daemon may be busy with a temporary updater, as a divisor.
-const BUSY: u64 = 2;
+const MATCH_US: u64 = 1;
+/// A temporary updater may keep a daemon busy for at most 1/N of the time.
+const BUSY_DIVISOR: u64 = 2;
 
-/// The interval of a temporary updater, in microseconds. Its producers offer `offered` sets, and its match list names
-/// `named` of them; 0 means that there is no match list, and that it fetches all sets.
+/// Returns the interval of a temporary updater, in microseconds. Its producers offer `offered` sets, and its match list
+/// names `named` of them. 0 means that there is no match list, so that all sets are fetched.
 ///
-/// It ticks almost ten times a second, unless the daemon would then be busy for more than half of the time. An updater
-/// of 50 000 sets that ticks faster than they can be fetched gains nothing, and keeps the daemon from everything else.
+/// The updater ticks almost ten times per second, unless the daemon would then be busy more than half of the time. An
+/// updater of 50,000 sets that ticks faster than they can be fetched gains nothing, and starves the daemon's other
+/// work.
 pub fn boost_interval_us(named: usize, offered: usize) -> i64 {
     let count = |sets: usize| u64::try_from(sets).unwrap_or(u64::MAX);
     let fetched = if named == 0 { offered } else { named };
     let tried = count(named.div_ceil(NAMES_IN_ONE)).saturating_mul(count(offered));
-    let busy_us = count(fetched).saturating_mul(FETCH_US).saturating_add(tried.saturating_mul(TRY_US));
-    let at_least_us = busy_us.saturating_mul(BUSY);
-    let interval_us = match JUST_MORE_THAN_A_SECOND_US / at_least_us.max(SHORTEST_US) {
+    let busy_us = count(fetched).saturating_mul(FETCH_US).saturating_add(tried.saturating_mul(MATCH_US));
+    let at_least_us = busy_us.saturating_mul(BUSY_DIVISOR);
+    let interval_us = match JUST_MORE_THAN_A_SECOND_US / at_least_us.max(MIN_INTERVAL_US) {
         0 => at_least_us.div_ceil(JUST_MORE_THAN_A_SECOND_US).saturating_mul(JUST_MORE_THAN_A_SECOND_US),
         ticks => JUST_MORE_THAN_A_SECOND_US / ticks,
     };
@@ -77,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn some_thousand_sets_are_fetched_ten_times_a_second() {
+    fn thousands_of_sets_are_fetched_ten_times_per_second() {
         let intervals =
             [(0, 0), (1, 1), (500, 20_000), (0, 5_000)].map(|(named, offered)| boost_interval_us(named, offered));
         assert_eq!(intervals, [105_000; 4]);
@@ -91,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn naming_sets_among_very_many_costs_too() {
+    fn matching_names_against_many_sets_lengthens_the_interval() {
         assert_eq!(boost_interval_us(500, 100_000), 525_000);
         assert_eq!(boost_interval_us(5_000, 10_000), 525_000);
         assert_eq!(boost_interval_us(20_000, 20_000), 4_200_000);

@@ -32,7 +32,7 @@ pub struct Change {
     pub moved_producers: usize,
     pub loss: Loss,
     pub consequences: Vec<Consequence>,
-    /// The description for people, without the names of the daemons or producers.
+    /// The human-readable description, without the names of the daemons or producers.
     pub text: String,
 }
 
@@ -142,7 +142,7 @@ pub struct OptionValues {
 }
 
 impl Change {
-    /// A change that affects no daemon or producer yet. `summary` has no final period.
+    /// Creates a change that affects no daemon or producer yet. `summary` has no final period.
     pub(super) fn new(kind: ChangeKind, loss: Loss, summary: &str) -> Change {
         Change {
             kind,
@@ -230,8 +230,8 @@ impl Consequence {
 }
 
 impl Object {
-    /// `None` for subjects that are not reported as objects: producers have their own kinds of change, and the log file
-    /// and temporary updaters do not affect the data.
+    /// Returns `None` for subjects that are not reported as objects: producers have their own kinds of change, and the
+    /// log file and temporary updaters do not affect the data.
     pub(super) fn of(subject: &Subject) -> Option<Object> {
         let (kind, name) = match subject {
             Subject::Advertiser(name) => (ObjectKind::Advertiser, name.to_string()),

@@ -1,22 +1,22 @@
-//! Daemons that come and go, and daemons that get another name or another address. Aggregators that come and go are the
-//! business of `aggregators`.
+//! Predicts the effects of adding, removing, renaming or readdressing daemons. The module `aggregators` handles added
+//! and removed aggregators.
 
 use std::collections::BTreeMap;
 
-use super::{Change, ChangeKind, Consequence, Load, Loss, OptionChange, differing};
+use super::{Change, ChangeKind, Comparison, Consequence, Loss, OptionChange, differing};
 use crate::notation::NameSet;
 
-impl Load<'_> {
+impl Comparison<'_> {
     pub(super) fn compare_daemons(&mut self) {
-        let Load { before, after, .. } = *self;
+        let Comparison { before, after, .. } = *self;
         let new = after.cluster.daemons.values().filter(|daemon| !before.cluster.daemons.contains_key(&daemon.name));
         let mut new_at: BTreeMap<_, _> =
             new.clone().filter_map(|daemon| Some((daemon.address()?, &daemon.name))).collect();
-        let mut former_names = Vec::new();
+        let mut old_names = Vec::new();
         for (name, was) in &before.cluster.daemons {
             let Some(is) = after.cluster.daemons.get(name) else {
                 if let Some(other) = was.address().and_then(|address| new_at.remove(&address)) {
-                    former_names.push(name);
+                    old_names.push(name);
                     self.renamed.insert(other.clone());
                 } else if before.relations.group_of(name).is_none() {
                     let change = Change::new(ChangeKind::DaemonRemoved, Loss::Data, "removed from the configuration");
@@ -51,12 +51,12 @@ impl Load<'_> {
             change.groups.extend(groups.iter().cloned());
             self.record((!self.renamed.contains(name)).then_some(name), change);
         }
-        // The plugins go on as they were configured under the former name.
+        // The plugins keep the configuration that they got under the previous name.
         let samples = self.renamed.iter().any(|name| after.should_sample(name));
         let summary = format!("renamed to {}", self.renamed.excerpt());
         let mut change = Change::new(ChangeKind::DaemonRenamed, Loss::Nothing, &summary);
         change.new_names = self.renamed.clone();
-        self.record(former_names.clone(), change.causing(samples.then_some(Consequence::OldNamesInData)));
-        self.renamed.extend(former_names.into_iter().cloned());
+        self.record(old_names.clone(), change.causing(samples.then_some(Consequence::OldNamesInData)));
+        self.renamed.extend(old_names.into_iter().cloned());
     }
 }

@@ -1,9 +1,9 @@
-//! How many samples a change costs, as measured on real daemons ([`crate::ldmsd::operations::moving`],
-//! [`crate::ldmsd::operations::plugins`]).
+//! Estimates how many samples a change loses, based on measurements with real daemons
+//! ([`crate::ldmsd::operations::moving`], [`crate::ldmsd::operations::plugins`]).
 //!
-//! An aggregator looks a new set up at a tick of its updater, and does not update it for a second
-//! ([`crate::ldmsd::operations::ticks`]). So the first samples of the set are not fetched: two at intervals of 1 s, one
-//! at 10 s, six at 200 ms.
+//! An aggregator looks up a new set at a tick of its updater, and then does not update it for a second
+//! ([`crate::ldmsd::operations::ticks`]). The first samples of the set are therefore not fetched: two at an interval of
+//! 1 s, one at 10 s, six at 200 ms.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -15,25 +15,25 @@ use crate::desired::Site;
 use crate::notation::words::{are, many};
 use crate::notation::{Interval, Name};
 
-/// So long a set is not updated after it has been looked up.
+/// How long a set is not updated after its lookup.
 const NOT_UPDATED_US: u64 = 1_000_000;
-/// So long it takes on average until a producer that was started is connected.
+/// The average time from starting a producer until it is connected.
 const CONNECTED_AFTER_US: u64 = 500_000;
 
-/// The loss that a change causes, the worst last.
+/// The loss that a change causes, ordered by increasing severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(tag = "kind", content = "samples", rename_all = "snake_case")]
 pub enum Loss {
     #[serde(rename = "none")]
     Nothing,
-    /// About so many samples of each metric set, on downstream aggregators only.
+    /// The approximate number of lost samples per metric set, on downstream aggregators only.
     #[serde(rename = "downstream_samples")]
     SamplesAbove(usize),
-    /// About so many samples of each metric set.
+    /// The approximate number of lost samples per metric set.
     Samples(usize),
     /// The rows that a store has not yet delivered to its server.
     QueuedRows,
-    /// Data are no longer collected or stored.
+    /// Data is no longer collected or stored.
     Data,
 }
 
@@ -52,39 +52,40 @@ impl fmt::Display for Loss {
     }
 }
 
-/// How long each sampler keeps its samples at least: a slower updater leaves some out.
-pub(super) fn kept_us(site: &Site) -> u64 {
+/// Returns the shortest time for which any sampler buffers its samples. A slower updater misses some.
+pub(super) fn buffered_us(site: &Site) -> u64 {
     shortest_us(site, |plugin| {
         let cards = plugin.config.iter().flat_map(|config| config.values_of("set_array_card"));
         cards.filter_map(|card| card.parse().ok()).min().unwrap_or(1)
     })
 }
 
-/// The shortest time in which a sampler takes so many samples.
+/// Returns the shortest time that any sampler needs to take `samples(plugin)` samples.
 fn shortest_us(site: &Site, samples: impl Fn(&Plugin) -> u64) -> u64 {
     let time_us = |plugin: &Plugin| Some(us(plugin.interval.as_ref()?)?.saturating_mul(samples(plugin)));
     site.cluster.plugins.values().filter_map(time_us).min().unwrap_or(NOT_UPDATED_US)
 }
 
-/// A daemon makes a metric set anew that it samples at this interval; `None` if only the daemon knows it.
+/// Returns the loss when a daemon re-creates a metric set. `sampled_us` is the sampling interval, or `None` if only the
+/// daemon knows it.
 pub(super) fn of_new_set(site: &Site, daemon: &Name, sampled_us: Option<u64>) -> Loss {
     worst(site, daemon, |tick_us| samples(tick_us, sampled_us.unwrap_or(NOT_UPDATED_US), 0))
 }
 
-/// Aggregators connect to a daemon anew.
+/// Returns the loss when aggregators reconnect to a daemon.
 pub(super) fn of_new_connection(site: &Site, daemon: &Name) -> Loss {
     worst(site, daemon, |tick_us| samples(tick_us, shortest_us(site, |_| 1), CONNECTED_AFTER_US))
 }
 
-/// Aggregators of a group take over producers that another has just stopped.
+/// Returns the loss when aggregators of a group take over producers that another aggregator has just stopped.
 pub(super) fn of_takeover(site: &Site, group: &Name) -> Loss {
     let producers = site.cluster.groups[group].producers.values();
     let mut daemons = producers.map(|producer| &producer.daemon).chain(site.relations.advertising_to(group));
     daemons.next().map_or(Loss::Nothing, |daemon| of_new_connection(site, daemon))
 }
 
-/// Aggregators of a group hand over producers. The level above has to look their sets up on another aggregator,
-/// which it can do between two samples if these are a second apart.
+/// Returns the loss when aggregators of a group hand over producers. Downstream aggregators must look up the sets on
+/// the new aggregator, which loses nothing if the samples are at least a second apart.
 pub(super) fn of_handover(site: &Site, group: &AggregatorGroup) -> Loss {
     let fastest_us = shortest_us(site, |_| 1);
     let lost = |tick_us: Option<u64>| match tick_us.unwrap_or(0).max(fastest_us) {
@@ -97,14 +98,17 @@ pub(super) fn of_handover(site: &Site, group: &AggregatorGroup) -> Loss {
     }
 }
 
-/// The most that any level above a daemon loses. `lost` is given the interval of an updater.
+/// Returns the largest loss at any level downstream of a daemon. `lost` maps an updater's interval to lost samples.
 fn worst(site: &Site, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
-    let (mut below, mut seen, mut worst) = (vec![daemon], BTreeSet::new(), None);
+    let mut below = vec![daemon];
+    let mut seen = BTreeSet::new();
+    let mut worst = None;
     while let Some(daemon) = below.pop() {
         for name in site.relations.groups_above(daemon).filter(|name| seen.insert(*name)) {
             let AggregatorGroup { updaters, aggregators, .. } = &site.cluster.groups[name];
-            let ticks_us =
-                updaters.iter().map(|updater| us(&updater.interval).filter(|_| updater.mode != UpdaterMode::Auto));
+            let ticks_us = updaters
+                .iter()
+                .map(|updater| if updater.mode == UpdaterMode::Auto { None } else { us(&updater.interval) });
             worst = worst.max(ticks_us.map(&lost).max());
             below.extend(aggregators.first());
         }
@@ -112,13 +116,13 @@ fn worst(site: &Site, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Los
     worst.map_or(Loss::Nothing, Loss::Samples)
 }
 
-/// How many samples are not fetched if a set has to be looked up after a while. An updater without an interval goes by
-/// that of the set.
+/// Returns how many samples are missed if a set must be looked up after a delay of `after_us`. An updater without an
+/// interval (`tick_us`) uses the interval of the set.
 fn samples(tick_us: Option<u64>, sampled_us: u64, after_us: u64) -> usize {
     let tick_us = tick_us.unwrap_or(sampled_us).max(1);
-    let hole_us = after_us + tick_us + tick_us * (NOT_UPDATED_US / tick_us + 1);
+    let gap_us = after_us + tick_us + tick_us * (NOT_UPDATED_US / tick_us + 1);
     let step_us = tick_us.max(sampled_us);
-    usize::try_from((hole_us + step_us / 2) / step_us).unwrap_or(usize::MAX).saturating_sub(1)
+    usize::try_from((gap_us + step_us / 2) / step_us).unwrap_or(usize::MAX).saturating_sub(1)
 }
 
 fn us(interval: &Interval) -> Option<u64> {
@@ -130,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn as_many_samples_are_lost_as_on_real_daemons() {
+    fn estimated_loss_matches_real_daemons() {
         const SECOND_US: u64 = 1_000_000;
         let lost =
             |tick_us, sampled_us| [0, CONNECTED_AFTER_US].map(|after_us| samples(Some(tick_us), sampled_us, after_us));

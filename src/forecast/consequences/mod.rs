@@ -1,9 +1,9 @@
-//! Says what loading another configuration does to the running daemons: what is lost, what moves, what changes its
-//! names, and what stays as it is although the configuration says otherwise. Daemons that are affected in the same way
-//! share one [`Change`].
+//! Predicts the effects of loading a new configuration on the running daemons: which data is lost, which producers
+//! move, what is renamed, and which settings stay active despite the new configuration. Daemons that are affected in
+//! the same way share one [`Change`].
 //!
-//! What daemons are asked to be comes from the functions that a running maestro asks, too, and so does the placement.
-//! How many samples a change costs was measured on real daemons (`losses`).
+//! The desired state and the placement come from the same functions that a running maestro uses. The number of lost
+//! samples is based on measurements with real daemons (`losses`).
 
 mod aggregators;
 mod change;
@@ -27,28 +27,28 @@ use crate::desired::Site;
 use crate::notation::{Name, NameSet};
 use crate::placement::Situation;
 
-/// The changes on the daemons when the configuration `after` replaces `before`, the greatest loss first.
+/// Returns the changes on the daemons when the configuration `after` replaces `before`, the greatest loss first.
 ///
-/// `running` has the placement of the running maestro, as far as it is known, and is `None` if no maestro runs. Where
-/// the placement is not known, the producers are taken to be in blocks, with all aggregators up.
+/// `running` holds the known placement of the running maestro, and is `None` if maestro is not running. Where the
+/// placement is unknown, the producers are assumed to be in contiguous blocks, with all aggregators up.
 pub fn predict_changes(before: Cluster, after: Cluster, running: Option<&BTreeMap<Name, Situation>>) -> Vec<Change> {
     let [before, after] = &[before, after].map(|cluster| Site::of(Arc::new(cluster).in_full()));
     let groups = before.cluster.groups.iter().map(|(name, group)| (name, group.aggregators.as_slice()));
-    let mut load = Load {
+    let mut comparison = Comparison {
         before,
         after,
-        formers: match_renamed_groups(&after.cluster, groups),
+        predecessors: match_renamed_groups(&after.cluster, groups),
         renamed: NameSet::default(),
         changes: BTreeMap::new(),
     };
-    load.compare_daemons();
-    load.compare_aggregators(running);
-    load.compare_producers();
-    load.compare_objects();
-    load.changes.into_values().collect()
+    comparison.compare_daemons();
+    comparison.compare_aggregators(running);
+    comparison.compare_producers();
+    comparison.compare_objects();
+    comparison.changes.into_values().collect()
 }
 
-/// The loss and the line of text for each change of [`predict_changes`].
+/// Returns the loss and the line of text for each change of [`predict_changes`].
 pub fn consequences(
     before: Cluster,
     after: Cluster,
@@ -57,19 +57,19 @@ pub fn consequences(
     predict_changes(before, after, running).iter().map(|change| (change.loss, change.to_string())).collect()
 }
 
-/// One configuration takes the place of another.
-struct Load<'a> {
+/// A comparison of two configurations, with the changes found so far.
+struct Comparison<'a> {
     before: &'a Site,
     after: &'a Site,
-    /// The former group whose work each group goes on with.
-    formers: BTreeMap<&'a Name, &'a Name>,
-    /// The former and the new names of daemons that get another one: these neither come nor go.
+    /// Maps each group in `after` to the group in `before` that it succeeds.
+    predecessors: BTreeMap<&'a Name, &'a Name>,
+    /// The old and new names of renamed daemons, which count as neither added nor removed.
     renamed: NameSet,
     /// Changes with the same loss and text are merged.
     changes: BTreeMap<(Reverse<Loss>, String), Change>,
 }
 
-impl Load<'_> {
+impl Comparison<'_> {
     /// Records a change for these daemons, if there are any.
     fn record<'n>(&mut self, daemons: impl IntoIterator<Item = &'n Name>, change: Change) {
         let mut daemons = daemons.into_iter().cloned().peekable();
@@ -91,7 +91,7 @@ impl Load<'_> {
     }
 }
 
-/// The keys that have other values in one map than in the other.
+/// Returns the keys whose values differ between two maps.
 fn differing<'m>(was: &'m BTreeMap<String, String>, is: &'m BTreeMap<String, String>) -> Vec<&'m str> {
     let keys = was.keys().chain(is.keys().filter(|key| !was.contains_key(*key)));
     keys.filter(|key| was.get(*key) != is.get(*key)).map(String::as_str).collect()

@@ -1,35 +1,35 @@
-//! Compares the objects of daemons that stay: what each would be made of if it were empty now, by the commands that it
-//! would be sent. Then says what follows from each that comes, goes or changes.
+//! Compares the objects of the daemons that both configurations have, by the commands that an empty daemon would be
+//! sent. Then predicts the consequences of each added, removed or changed object.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{
-    Change, ChangeKind, Consequence, Load, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
+    Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
 };
 use crate::desired::{self, Advertising, DaemonConfig, LastApplied, Roles, Site, Step, Subject, changes};
 use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
 use crate::notation::secrets::{hide, is_secret};
 use crate::notation::{Name, excerpt};
 
-/// The options of an object as its commands have them. A repeated one has all its values.
+/// The options of an object, taken from its commands. The values of a repeated option are joined by commas.
 type Options = BTreeMap<String, String>;
 
 /// The option that marks a service as disabled.
 const DISABLED: &str = "disabled";
 pub(super) type Objects = BTreeMap<Subject, Options>;
 
-impl Load<'_> {
-    /// Compares the daemons that both configurations have. What makes a daemon an aggregator is compared only where it
-    /// goes on in its group.
+impl Comparison<'_> {
+    /// Compares the managed daemons that both configurations have. An aggregator is compared only if it stays in its
+    /// group.
     pub(super) fn compare_objects(&mut self) {
-        let Load { before, after, .. } = *self;
+        let Comparison { before, after, .. } = *self;
         let sites = [before, after];
-        // Daemons for which nothing differs but their groups change alike, so that one of thousands is compared for all.
+        // Daemons in the same groups whose own definitions are unchanged change alike, so only one of them is compared.
         let mut alike: BTreeMap<_, Vec<&Name>> = BTreeMap::new();
         for daemon in after.cluster.daemons.keys() {
-            let former = after.relations.group_of(daemon).map(|group| self.formers.get(group).copied());
-            if former == before.relations.group_of(daemon).map(Some)
+            let previous = after.relations.group_of(daemon).map(|group| self.predecessors.get(group).copied());
+            if previous == before.relations.group_of(daemon).map(Some)
                 && sites.iter().all(|site| site.cluster.is_managed(daemon))
             {
                 let [was, is] = sites.map(|site| (site.cluster.daemons.get(daemon), site.advertisers.get(daemon)));
@@ -45,14 +45,15 @@ impl Load<'_> {
         }
         for daemons in alike.values() {
             let [mut was, is] = sites.map(|site| config(site, daemons[0]));
-            // Updaters are numbered over the whole YAML. Another number changes nothing.
+            // Updaters are numbered across the whole YAML file. A different number is not a change.
             for (was, is) in was.updaters.iter_mut().zip(&is.updaters) {
                 was.updater.name.clone_from(&is.name);
             }
-            let (was, mut is) = (objects(&was), objects(&is));
+            let was = objects(&was);
+            let mut is = objects(&is);
             let mut pairs = Vec::new();
             for (object, options) in &was {
-                // A plugin that goes while another with the same options comes has got another name.
+                // A removed plugin counts as renamed if a plugin with the same options is added.
                 let is_alike = |other: &Subject, now: &mut Options| {
                     matches!((object, other), (Subject::Plugin(_), Subject::Plugin(_)))
                         && !was.contains_key(other)
@@ -74,7 +75,7 @@ impl Load<'_> {
     }
 }
 
-/// The change when an object of a daemon `was` one way and is `now` another; `None` if it has no visible effect.
+/// Returns the change when the options of an object go from `was` to `now`; `None` if it has no visible effect.
 fn object_change(
     site: &Site,
     daemon: &Name,
@@ -104,7 +105,7 @@ fn object_change(
             (ChangeKind::ObjectRenamed, format!("is renamed to {name}"))
         }
         (Some(was), Some((_, is))) if was == is => return None,
-        // A variable has one value, often another one on each daemon, and the options of a domain are secret.
+        // A variable has a single value, which often differs per daemon, and the options of a domain are secret.
         _ if matches!(object, Subject::Environment(_) | Subject::AuthDomain(_)) => {
             (ChangeKind::ObjectChanged, "changes".to_owned())
         }
@@ -113,8 +114,8 @@ fn object_change(
             (ChangeKind::ObjectChanged, format!("changes ({})", describe_options(&options)))
         }
     };
-    let for_store = was.zip(now).and_then(|(was, (_, is))| stores::judge(site, daemon, object, was, is));
-    let (loss, consequences) = for_store.or_else(|| judge(site, daemon, object, was, now))?;
+    let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
+    let (loss, consequences) = for_store.or_else(|| assess(site, daemon, object, was, now))?;
     let mut change = Change {
         object: Some(Object::of(object)?),
         new_names: new_name.into_iter().collect(),
@@ -128,9 +129,9 @@ fn object_change(
     Some(change.causing(consequences))
 }
 
-/// The loss when an object of a daemon `was` one way and is `now` another, and what else follows; `None` if nobody
-/// notices.
-fn judge(
+/// Returns the loss and the consequences when the options of an object go from `was` to `now`; `None` if the change has
+/// no visible effect.
+fn assess(
     site: &Site,
     daemon: &Name,
     object: &Subject,
@@ -141,14 +142,16 @@ fn judge(
         Advertiser, AuthDomain, Environment, Listener, LogFile, Plugin, ProducerListener, Service, Setting,
         StoragePolicy, Subscription, Updater,
     };
-    let (is_renamed, is) = (now.is_some_and(|(other, _)| other != object), now.map(|(_, is)| is));
+    let is_renamed = now.is_some_and(|(other, _)| other != object);
+    let is = now.map(|(_, is)| is);
     let changed = was.zip(is).map(|(was, is)| differing(was, is)).unwrap_or_default();
     let interval_us = |options: Option<&Options>| options?.get("interval")?.parse::<u64>().ok();
-    let is_taken_running = changed == ["perm"] || changed.iter().all(|option| ["interval", "offset"].contains(option));
+    let applies_at_runtime =
+        changed == ["perm"] || changed.iter().all(|option| ["interval", "offset"].contains(option));
     let samples = was.or(is)?.contains_key("interval");
     let groups = site.relations.groups_above(daemon).chain(site.relations.group_of(daemon));
     let is_subscribed_to = groups.map(|group| &site.cluster.groups[group]).any(|group| !group.subscriptions.is_empty());
-    let anew = losses::of_new_connection(site, daemon);
+    let reconnect_loss = losses::of_new_connection(site, daemon);
     let (loss, consequence) = match (object, was, is) {
         (Environment(_) | Setting(_) | Listener(_) | Subscription(_), _, None) => {
             (Loss::Nothing, Some(Consequence::RestartRequired))
@@ -157,15 +160,15 @@ fn judge(
         (AuthDomain(_), Some(_), Some(_)) | (ProducerListener(_), _, None) => {
             (Loss::Nothing, Some(Consequence::ConnectionsKept))
         }
-        // Subscriptions need a connection that was made after the service was switched on.
-        (Service(_), None, _) if is_subscribed_to => (anew, Some(Consequence::ProducersReconnect)),
+        // Subscriptions need a connection that was made after the service was enabled.
+        (Service(_), None, _) if is_subscribed_to => (reconnect_loss, Some(Consequence::ProducersReconnect)),
         (Setting(_) | LogFile | Service(_) | AuthDomain(_), ..) => return None,
-        // A store comes and goes with its policies.
+        // A store is added and removed with its policies, which are reported instead.
         (Plugin(_), None, _) | (Plugin(_), _, None) if !samples => return None,
         (_, None, _) => (Loss::Nothing, None),
-        // It is stopped, which ends the connection. Another aggregator may be told of the daemon as well.
+        // Stopping the advertiser closes its connection. The daemon may also advertise itself to another aggregator.
         (Advertiser(_), _, None) if site.relations.groups_above(daemon).next().is_some() => {
-            (anew, Some(Consequence::ConnectionCloses))
+            (reconnect_loss, Some(Consequence::ConnectionCloses))
         }
         (StoragePolicy(_), _, None) => (Loss::Data, Some(Consequence::StorageEnds)),
         (Updater(_), _, None) => (Loss::Data, Some(Consequence::CollectionEnds)),
@@ -175,11 +178,11 @@ fn judge(
         (StoragePolicy(_), ..) if changed.contains(&"schema") || changed.contains(&"regex") => {
             (Loss::Data, Some(Consequence::StorageEnds))
         }
-        (Updater(_), ..) if interval_us(is) > interval_us(was).max(Some(losses::kept_us(site))) => {
+        (Updater(_), ..) if interval_us(is) > interval_us(was).max(Some(losses::buffered_us(site))) => {
             (Loss::Data, Some(Consequence::SamplesSkipped))
         }
-        // A sampler takes another schedule or permission while it runs. Otherwise it is loaded anew, with its sets.
-        (Plugin(_), ..) if samples && (is_renamed || !is_taken_running) => {
+        // A running sampler accepts a new schedule or permission. Any other change reloads it and re-creates its sets.
+        (Plugin(_), ..) if samples && (is_renamed || !applies_at_runtime) => {
             let loss = losses::of_new_set(site, daemon, interval_us(is));
             let effects = [
                 (changed.contains(&"instance"), Consequence::SetsRenamed),
@@ -193,13 +196,13 @@ fn judge(
         (Plugin(_), ..) if !samples && changed.contains(&"path") => {
             (Loss::Nothing, Some(Consequence::PathMustBeCreatable))
         }
-        // Stores and policies are replaced between two ticks, and a new updater begins before the former one ends.
+        // Stores and policies are replaced between two ticks, and a new updater starts before the old one stops.
         _ => (Loss::Nothing, None),
     };
     Some((loss, Vec::from_iter(consequence)))
 }
 
-/// The options that differ, without secrets and without values that differ from daemon to daemon.
+/// Returns the options that differ, omitting secret values and values that differ per daemon.
 pub(super) fn option_changes(was: &Options, is: &Options) -> Vec<OptionChange> {
     let change = |option: &str| {
         let is_duration = ["flush", "interval", "offset", "reconnect"].contains(&option);
@@ -214,7 +217,7 @@ pub(super) fn option_changes(was: &Options, is: &Options) -> Vec<OptionChange> {
     differing(was, is).into_iter().map(change).collect()
 }
 
-/// `interval 1s -> 2s, password`
+/// Formats option changes, for example as `interval 1s -> 2s, password`.
 pub(super) fn describe_options(options: &[OptionChange]) -> String {
     let shown = |value: &Option<String>| excerpt(value.as_deref().unwrap_or("unset"));
     let describe = |OptionChange { name, values }: &OptionChange| match values {
@@ -224,20 +227,20 @@ pub(super) fn describe_options(options: &[OptionChange]) -> String {
     options.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
-/// The configuration of a daemon, apart from its producers.
+/// Returns the desired state of a daemon, apart from its producers.
 fn config(site: &Site, daemon: &Name) -> DaemonConfig {
     let advertisers = site.advertisers.get(daemon).cloned().unwrap_or_default();
     let advertising = Some(Advertising { advertisers, starts_what_comes: false });
     site.daemon_config(daemon, &Roles { advertising, ..Roles::default() }, &Observation::default())
 }
 
-/// The objects that an empty daemon would be given.
+/// Returns the objects that would be created on an empty daemon.
 pub(super) fn objects(config: &DaemonConfig) -> Objects {
     let changes = changes(config, &Observation::default(), &LastApplied::default(), Numbering::V45);
     let object = |change: desired::Change| {
         let options = options(&change.steps);
         match (&change.subject, options.get("host"), options.get("port")) {
-            // Its name begins with that of its daemon.
+            // An advertiser's name begins with its daemon's name, so it is identified by its target instead.
             (Subject::Advertiser(_), Some(host), Some(port)) => {
                 (Subject::Advertiser(format!("to {host}:{port}").into()), options)
             }
@@ -262,7 +265,7 @@ fn options(steps: &[Step]) -> Options {
         }
         for (attribute, value) in &command.attributes {
             match (command.verb, attribute) {
-                // Every policy is for all producers.
+                // Every policy covers all producers.
                 (_, Attribute::Name) | (Verb::StrgpPrdcrAdd, _) => {}
                 (Verb::UpdtrPrdcrAdd, _) => add("producers", value),
                 (Verb::UpdtrMatchAdd, _) => add("sets", value),
@@ -272,7 +275,7 @@ fn options(steps: &[Step]) -> Options {
                         let (option, value) = word.split_once('=').unwrap_or((word, ""));
                         add(option, value);
                     }
-                    // Another secret is a change, too. A quoted one may consist of several words.
+                    // A changed secret is a change too. A quoted secret may consist of several words.
                     let mut secret = "";
                     for word in value.split_whitespace().filter(|word| !public.contains(word)) {
                         // A later word of a quoted secret may contain `=`, and must not become an option of its own.

@@ -1,28 +1,31 @@
-//! What groups of aggregators collect from.
+//! Predicts the effects of adding, removing, renaming or changing the producers of aggregator groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::objects::{Objects, describe_options, objects, option_changes};
-use super::{Change, ChangeKind, Consequence, Load, Loss, losses};
+use super::{Change, ChangeKind, Comparison, Consequence, Loss, losses};
 use crate::cluster::Daemon;
 use crate::desired::{Assignment, DaemonConfig, Roles, Site, Subject};
 use crate::ldmsd::Observation;
 use crate::notation::{Name, NameSet};
 
-impl Load<'_> {
-    /// Compares the producers of groups that go on. A producer with another name or another attribute is deleted and made
-    /// anew. Producers whose daemons come, go or move are left to `daemons`.
+impl Comparison<'_> {
+    /// Compares the producers of the groups that both configurations have. A producer with a new name or attribute is
+    /// re-created. The module `daemons` handles producers whose daemons are added, removed or moved.
     pub(super) fn compare_producers(&mut self) {
-        let (before, after, renamed) = (self.before, self.after, self.renamed.clone());
+        let Comparison { before, after, .. } = *self;
+        let renamed = self.renamed.clone();
         let stays = |daemon: &Name| {
             let [was, is] = [before, after].map(|site| site.cluster.daemons.get(daemon).map(Daemon::address));
             was == is || renamed.contains(daemon)
         };
-        for (group, former) in self.formers.clone() {
-            let (was, is) = (&before.cluster.groups[former].producers, &after.cluster.groups[group].producers);
-            let (were, are) = changed(config(before, former), config(after, group));
-            let (mut new, mut former_names, mut names) = (BTreeMap::new(), Vec::new(), NameSet::default());
+        for (group, previous) in self.predecessors.clone() {
+            let (was, is) = (&before.cluster.groups[previous].producers, &after.cluster.groups[group].producers);
+            let (were, are) = changed(config(before, previous), config(after, group));
+            let mut new = BTreeMap::new();
+            let mut old_names = Vec::new();
+            let mut names = NameSet::default();
             for producer in is.values().filter(|producer| stays(&producer.daemon)) {
                 let object = Subject::Producer(producer.name.clone());
                 if let Some((was, is)) = were.get(&object).zip(are.get(&object)).filter(|(was, is)| was != is) {
@@ -43,13 +46,13 @@ impl Load<'_> {
                     self.record_for_producers([&gone.name], change.causing([Consequence::CollectionEnds]));
                     continue;
                 };
-                former_names.push(&gone.name);
+                old_names.push(&gone.name);
                 names.insert(name.clone());
                 loss = loss.max(losses::of_new_connection(after, &gone.daemon));
             }
             let summary = format!("renamed to {} in the producers of group {group}", names.excerpt());
             let renamed = Change { new_names: names, ..Change::new(ChangeKind::ProducerRenamed, loss, &summary) };
-            self.record_for_producers(former_names, renamed.in_group(group).stating_loss());
+            self.record_for_producers(old_names, renamed.in_group(group).stating_loss());
             let summary = format!("added to the producers of group {group}");
             let added = Change::new(ChangeKind::ProducerAdded, Loss::Nothing, &summary);
             self.record_for_producers(new.into_values(), added.in_group(group));
@@ -57,7 +60,7 @@ impl Load<'_> {
     }
 }
 
-/// The configuration of an aggregator of a group, with all producers of the group.
+/// Returns the desired state of an aggregator of a group, with all producers of the group.
 fn config(site: &Site, group: &Name) -> DaemonConfig {
     let assignment = Arc::new(Assignment { has_all: true, ..Assignment::default() });
     let roles = Roles { assignment, ..Roles::default() };
@@ -65,11 +68,11 @@ fn config(site: &Site, group: &Name) -> DaemonConfig {
     aggregator.map(|aggregator| site.daemon_config(aggregator, &roles, &Observation::default())).unwrap_or_default()
 }
 
-/// The producers of both that are not defined alike, as the commands for them have them.
+/// Returns the old and new options of the producers that are in both configurations but defined differently.
 fn changed(mut was: DaemonConfig, mut is: DaemonConfig) -> (Objects, Objects) {
     was.producers.retain(|name, was| {
         let Some(is) = is.producers.get(name) else { return false };
-        // Where it is left out, any will do.
+        // If the new configuration omits `cache_ip`, any value is acceptable.
         if is.producer.cache_ip.is_none() && was.producer.cache_ip.is_some() {
             Arc::make_mut(&mut was.definition).producer.cache_ip = None;
         }

@@ -9,7 +9,7 @@ use crate::notation::Name;
 
 /// Returns the loss and the consequences when the options of an object change from `was` to `is`. Returns `None` if the
 /// object is not part of a store, or the store behaves like `store_csv`.
-pub(super) fn judge(
+pub(super) fn assess(
     site: &Site,
     daemon: &Name,
     object: &Subject,

@@ -1,4 +1,4 @@
-//! Edits of a YAML, and what is said of them. `tests/worlds/consequences.rs` shows that it is true.
+//! Tests the predictions for edits of a YAML file. `tests/worlds/consequences.rs` checks that they come true.
 
 use super::ChangeKind::*;
 use super::Consequence::*;
@@ -62,7 +62,7 @@ fn object(kind: ObjectKind, name: &str) -> Option<Object> {
 }
 
 #[test]
-fn aggregators_that_come_and_go() {
+fn added_removed_and_drained_aggregators() {
     let mut seen = Transcript::default();
     let fewer = [("agg-[1-3]", "agg-[1-2]"), ("[21-23]", "[21-22]")];
     let removed =
@@ -87,7 +87,7 @@ fn aggregators_that_come_and_go() {
 }
 
 #[test]
-fn samplers_that_come_and_go() {
+fn added_removed_and_renamed_samplers() {
     let mut seen = Transcript::default();
     let fewer = [("sampler-[1-8]", "sampler-[1-7]"), ("NETWORK.[1-8]", "NETWORK.[1-7]")];
     let removed = seen.check(
@@ -168,7 +168,7 @@ fn producers_and_updaters() {
 }
 
 #[test]
-fn a_slower_updater_misses_nothing_that_samplers_keep() {
+fn slower_updater_misses_no_buffered_samples() {
     let cards = [
         ("schema: meminfo ", "set_array_card: 12\n        schema: meminfo "),
         ("{ schema: loadavg,", "{ set_array_card: 4, schema: loadavg,"),
@@ -197,7 +197,7 @@ fn stores() {
 }
 
 #[test]
-fn what_daemons_do_not_show() {
+fn write_only_settings() {
     let mut seen = Transcript::default();
     let entry = "  - names: &samplers";
     let environment = format!("  - environment: {{ LDMS_COMPONENT_ID: 5 }}\n    default_quota: 1M\n{entry}");
@@ -233,7 +233,7 @@ fn what_daemons_do_not_show() {
 }
 
 #[test]
-fn what_changes_no_daemon_is_not_told() {
+fn edit_that_affects_no_daemon_is_not_reported() {
     let first = "aggregators:\n";
     let another = "aggregators:\n  - { daemons: extra, peers: [ { endpoints: *second, reconnect: 1s, updaters: [ { \
        interval: 1s, offset: 300ms } ] } ] }\n";

@@ -1,19 +1,21 @@
-//! Keeps units off aggregators whose memory has no room for them, as long as another one has.
+//! Keeps units off aggregators that lack the memory for them, as long as another aggregator has room.
 
 use super::{Aggregator, Unit};
 
-/// An aggregator gives units away only when it has more than so many percent of what fits, and then all that are too
-/// many. So it does not give and take by turns when the estimate of what fits changes a little.
+/// An aggregator sheds units only when it exceeds this percentage of its limit, and then sheds the whole excess. This
+/// hysteresis prevents flapping when the estimated limit changes slightly.
 const TOLERATED_PERCENT: u64 = 110;
 
-/// Changes the owners that units are to get. A unit that finds no room stays with the owner that it has, else it goes to
-/// another aggregator with room. If none has room, it goes where it was to go: better some sets are lost than all.
-pub(super) fn respect(owners: &mut [Option<u16>], units: &[Unit], aggregators: &[Aggregator]) {
-    if !aggregators.iter().any(|each| each.may_collect() && each.most_units.is_some()) {
+/// Adjusts the planned `owners` to the memory limits. A unit that does not fit stays with its current owner, or else
+/// goes to another aggregator with room. If none has room, the unit is still placed, because losing some sets is better
+/// than losing all.
+pub(super) fn enforce_limits(owners: &mut [Option<u16>], units: &[Unit], aggregators: &[Aggregator]) {
+    if !aggregators.iter().any(|each| each.may_collect() && each.max_units.is_some()) {
         return;
     }
     let most = room(aggregators);
-    let (mut present, mut given) = (vec![0; most.len()], vec![0; most.len()]);
+    let mut present = vec![0; most.len()];
+    let mut given = vec![0; most.len()];
     for place in units.iter().flat_map(Unit::places) {
         if let Some(present) = present.get_mut(usize::from(place)) {
             *present += 1;
@@ -39,15 +41,15 @@ pub(super) fn respect(owners: &mut [Option<u16>], units: &[Unit], aggregators: &
             (given[usize::from(*number)] + 1) * 1_000_000
                 / u64::from(aggregators[usize::from(*number)].capacity_percent)
         };
-        let wishes = [Some(to), now, others.min_by_key(part)];
-        let chosen = wishes.into_iter().flatten().find(has_room).or(now).unwrap_or(to);
+        let preferences = [Some(to), now, others.min_by_key(part)];
+        let chosen = preferences.into_iter().flatten().find(has_room).or(now).unwrap_or(to);
         given[usize::from(chosen)] += 1;
         owners[unit] = Some(chosen);
     }
 }
 
-/// Leaves out standbys that have no room: the owners of other units need it.
-pub(super) fn leave_out(standbys: &mut [Option<u16>], units: &[Unit], aggregators: &[Aggregator]) {
+/// Removes the standbys that do not fit into the memory that remains after each aggregator's own units.
+pub(super) fn drop_excess_standbys(standbys: &mut [Option<u16>], units: &[Unit], aggregators: &[Aggregator]) {
     let mut room = room(aggregators);
     for owner in units.iter().filter_map(|unit| unit.owner) {
         if let Some(room) = room.get_mut(usize::from(owner)) {
@@ -64,5 +66,5 @@ pub(super) fn leave_out(standbys: &mut [Option<u16>], units: &[Unit], aggregator
 }
 
 fn room(aggregators: &[Aggregator]) -> Vec<u64> {
-    aggregators.iter().map(|aggregator| aggregator.most_units.map_or(u64::MAX, u64::from)).collect()
+    aggregators.iter().map(|aggregator| aggregator.max_units.map_or(u64::MAX, u64::from)).collect()
 }

@@ -1,4 +1,4 @@
-//! The rules by example.
+//! Example-based tests of the placement rules.
 
 use super::*;
 
@@ -7,7 +7,7 @@ fn numbers(owners: &[Option<u16>]) -> Vec<u16> {
 }
 
 #[test]
-fn from_nothing_neighbours_stay_together() {
+fn initial_placement_keeps_neighbours_together() {
     let cluster = Cluster::of_equals(8, 3);
     assert_eq!(numbers(&cluster.owners()), [0, 0, 0, 1, 1, 1, 2, 2]);
     assert_eq!(cluster.homes(), cluster.owners());
@@ -19,7 +19,7 @@ fn from_nothing_neighbours_stay_together() {
 }
 
 #[test]
-fn a_new_aggregator_that_is_not_up_yet_changes_nothing_until_it_is() {
+fn new_aggregator_changes_nothing_until_it_is_up() {
     let mut cluster = Cluster::of_equals(100, 4);
     let before = cluster.owners();
     cluster.aggregators.push(Aggregator::of(100, false));
@@ -29,7 +29,7 @@ fn a_new_aggregator_that_is_not_up_yet_changes_nothing_until_it_is() {
 }
 
 #[test]
-fn units_go_where_they_stand_by() {
+fn units_fail_over_to_their_standbys() {
     let mut cluster = Cluster::of_equals(9, 4);
     for (unit, standby) in cluster.units.iter_mut().zip([3, 2, 1]) {
         unit.standby = Some(standby);
@@ -39,7 +39,7 @@ fn units_go_where_they_stand_by() {
 }
 
 #[test]
-fn weights_that_swing_within_the_band_move_nothing_and_beyond_it_little() {
+fn weight_changes_move_nothing_within_the_tolerance_and_little_beyond_it() {
     let weights: Vec<u64> = (0..400).map(|number| 10_000 + number).collect();
     let mut cluster = Cluster::of(&weights, &[100; 4]);
     cluster.place();
@@ -60,7 +60,7 @@ fn weights_that_swing_within_the_band_move_nothing_and_beyond_it_little() {
 }
 
 #[test]
-fn weights_beyond_measure_are_shared_out_like_others() {
+fn maximum_weights_are_distributed_like_others() {
     let mut cluster = Cluster::of(&[u64::MAX, u64::MAX, u64::MAX, 1], &[100; 3]);
     cluster.place();
     cluster.stand_by();
@@ -72,7 +72,7 @@ fn weights_beyond_measure_are_shared_out_like_others() {
 }
 
 #[test]
-fn what_runs_stays_where_it_runs_when_nobody_remembers_homes() {
+fn units_without_homes_stay_with_their_owners() {
     for weights in [vec![50; 8], vec![50, 51, 50, 51, 50, 51, 50, 51]] {
         let mut cluster = Cluster::of(&weights, &[100; 3]);
         let owners = [1, 2, 0, 2, 1, 0, 0, 2].map(Some);
@@ -86,7 +86,7 @@ fn what_runs_stays_where_it_runs_when_nobody_remembers_homes() {
 
 /// The states are recorded from release 0.2.0, which placed by other rules.
 #[test]
-fn what_an_earlier_release_has_placed_stays() {
+fn placement_of_an_earlier_release_is_kept() {
     let blocks = |units: usize, aggregators: usize| -> Vec<usize> {
         let sizes = (0..aggregators).map(|number| units / aggregators + usize::from(number < units % aggregators));
         sizes.enumerate().flat_map(|(number, size)| vec![number; size]).collect()
@@ -105,7 +105,7 @@ fn what_an_earlier_release_has_placed_stays() {
         22_498, 34_259,
     ];
     stays(&weights, &homes, &homes, &[true; 6]);
-    // The second aggregator is away, and the one with the heaviest unit collects its units.
+    // The second aggregator is down, and the one with the heaviest unit collects its units.
     stays(
         &[3_511, 3_248, 2_545, 1_168, 3_115, 504, 1_321, 1_362, 1_100, 3_558, 113_997],
         &[2, 3, 3, 3, 1, 3, 1, 1, 3, 2, 0],
@@ -114,7 +114,7 @@ fn what_an_earlier_release_has_placed_stays() {
     );
 }
 
-/// Nothing moves where units belong and run like this, nor if it is forgotten where they belong.
+/// Asserts that nothing moves with these homes and owners, even if the homes are forgotten.
 fn stays(weights: &[u64], homes: &[usize], owners: &[usize], is_usable: &[bool]) {
     let mut cluster = Cluster::of(weights, &vec![100; is_usable.len()]);
     for (aggregator, is_usable) in cluster.aggregators.iter_mut().zip(is_usable) {
@@ -133,12 +133,12 @@ fn stays(weights: &[u64], homes: &[usize], owners: &[usize], is_usable: &[bool])
 }
 
 #[test]
-fn memory_decides_who_takes_a_unit_and_never_whether() {
+fn memory_limits_affect_the_owner_but_never_leave_a_unit_unplaced() {
     let mut cluster = Cluster::of_equals(12, 3);
-    cluster.aggregators[1].most_units = Some(5);
+    cluster.aggregators[1].max_units = Some(5);
     assert_eq!(cluster.turn(0, false), 4);
     assert_eq!(cluster.loads(), [0, 5, 7]);
-    cluster.aggregators[2].most_units = Some(5);
+    cluster.aggregators[2].max_units = Some(5);
     assert_eq!(cluster.turn(2, false), 7);
     assert_eq!(cluster.loads(), [0, 12, 0]);
     cluster.turn(0, true);
