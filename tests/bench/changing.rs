@@ -1,8 +1,9 @@
-//! How long another interval takes from `maestro_ctrl` to the samplers: `cargo bench --bench changing [-- SAMPLERS]`,
-//! with an etcd of its own and simulated daemons on loopback (`cargo build --profile bench --example ldmsd_sim` makes them).
+//! Measures how long an interval change takes from `maestro_ctrl` to the samplers:
+//! `cargo bench --bench changing [-- SAMPLERS]`. Uses a private etcd and simulated daemons on loopback (build them with
+//! `cargo build --profile bench --example ldmsd_sim`).
 //!
-//! Ten thousand samplers need `ulimit -n 12000`. Run as a test it uses a small
-//! cluster, to see that it works, and that the change reaches every sampler and no other plugin.
+//! 10,000 samplers require `ulimit -n 12000`. As a test, the benchmark uses a small cluster and checks that the change
+//! reaches every sampler and affects no other plugin.
 
 #![expect(clippy::unwrap_used, reason = "what fails in a benchmark fails the benchmark")]
 

@@ -1,6 +1,6 @@
-//! How long `maestro_ctrl --generate-config-path` takes, and how much memory, for a large cluster.
+//! Measures the time and memory that `maestro_ctrl --generate-config-path` needs for a large cluster.
 //!
-//! `cargo bench --bench generate` takes 30 000 samplers; a test run, which only sees that it works, takes a hundred.
+//! `cargo bench --bench generate` uses 30,000 samplers. As a smoke test, the benchmark uses 100.
 
 #![expect(clippy::unwrap_used, reason = "what fails here fails the run")]
 

@@ -1,6 +1,7 @@
-//! How long loading takes: `cargo bench --bench loading [-- SAMPLERS]`, with an etcd of its own on loopback.
+//! Measures how long loading a configuration into etcd takes: `cargo bench --bench loading [-- SAMPLERS]`. Uses a
+//! private etcd on loopback.
 //!
-//! Run as a test it uses a small cluster, to see that it works, and that a load writes what differs and nothing else.
+//! As a test, the benchmark uses a small cluster and checks that a load writes only the keys that changed.
 
 #![expect(clippy::unwrap_used, reason = "what fails in a benchmark fails the benchmark")]
 

@@ -1,7 +1,7 @@
-//! How long a large cluster takes from its YAML to the keys of etcd, and how much memory: `cargo bench --bench reading`.
+//! Measures the time and memory needed to convert a large YAML file to etcd keys: `cargo bench --bench reading`.
 //!
-//! Each case runs in a process of its own, since the system tells only the peak memory of a whole process. Without
-//! `--bench`, as the tests run it, the clusters are small.
+//! Each case runs in a separate process, because the kernel reports peak memory only per process. Without `--bench` (in
+//! a test run), the clusters are small.
 
 use std::env;
 use std::fmt::Write as _;

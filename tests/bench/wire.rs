@@ -1,13 +1,13 @@
-//! How fast the wire is: the codec, the reading of status replies, and a client over loopback.
+//! Measures the speed of the wire protocol: the codec, the parsing of status replies, and a client over loopback.
 //!
 //! ```text
 //! cargo bench --bench wire                   # figures
 //! taskset -c 0 cargo bench --bench wire      # client and daemon on one core
 //! ```
 //!
-//! Without `--bench`, as `cargo test --all-targets` runs it, everything is done once, and only what does not depend on the
-//! machine is judged: the allocations for each request. The daemon here answers without looking, so that it is the client
-//! that is measured; with `--daemon PORT` a real or simulated one is asked instead.
+//! Without `--bench` (as in `cargo test --all-targets`), each case runs once and checks only the allocations per
+//! request, which do not depend on the machine. The mock daemon responds without parsing requests, so that only the
+//! client is measured. `--daemon PORT` queries a real or simulated daemon instead.
 
 #![expect(clippy::expect_used, reason = "a measurement that cannot go on shall fail")]
 

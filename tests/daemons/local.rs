@@ -1,4 +1,4 @@
-//! Keeping the daemons of this machine running, with a script in the place of ldmsd.
+//! Tests the supervision of local daemons, with a script standing in for ldmsd.
 
 #[path = "../local_daemons/keeper.rs"]
 mod keeper;

@@ -1,11 +1,12 @@
-//! ldmsds: what maestro says to them and hears from them, and how it keeps those of its own machine running.
+//! Tests the communication with ldmsd and the supervision of local daemons.
 //!
-//! - `replay` and `status_replies`: conversations with real daemons, recorded, and what maestro makes of them.
-//! - `client`: the client against a peer that does what the test wants. `munge`: the same with credentials.
-//! - `simulated`: the simulated daemon, held against the recordings, measurements and hazards of real ones.
+//! - `replay` and `status_replies`: decoding of conversations recorded from real daemons.
+//! - `client`: the client against a scripted peer.
+//! - `munge`: the client with MUNGE authentication.
+//! - `simulated`: the simulated daemon, compared with the recordings, measurements and hazards of real daemons.
 //! - `real`: the client against a real ldmsd. These tests are ignored by default.
-//! - `request`: the program `ldmsd_request`.
-//! - `local`: the daemons of this machine, with a script in the place of ldmsd.
+//! - `request`: the `ldmsd_request` program.
+//! - `local`: supervision of local daemons, with a script standing in for ldmsd.
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on shall fail")]
 

@@ -1,4 +1,4 @@
-//! Authentication by MUNGE, over loopback, with a private munged. These tests fail if munge is not installed.
+//! Tests MUNGE authentication over loopback with a private munged. These tests fail if munge is not installed.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;

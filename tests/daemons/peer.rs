@@ -1,4 +1,4 @@
-//! One end of a connection that does what a test wants: a daemon for the client, or a client for a simulated daemon.
+//! A scripted end of a connection: a mock daemon for the client, or a mock client for a simulated daemon.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Conversations that were recorded between a plain client and real daemons: tests/fixtures/wire.
+//! Loads the conversations between a plain client and real daemons that are recorded in `tests/fixtures/wire`.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! The program `ldmsd_request` against a simulated daemon: what scripts and people rely on.
+//! Tests the output and exit statuses of `ldmsd_request` against a simulated daemon.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Status replies of real daemons, recorded, read into their types.
+//! Parses status replies that were recorded from real daemons.
 
 use maestro::ldmsd::observation::{
     ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PluginSets, ProducerState,

@@ -1,4 +1,4 @@
-//! The store against an etcd that wants to know who is asking.
+//! Tests the store against an etcd that requires TLS or authentication.
 
 use maestro::simulation::site::{EtcdFront, tls_file};
 use maestro::store::{Login, Presence, StateKey, StateKind, TlsFiles};

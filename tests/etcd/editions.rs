@@ -1,4 +1,4 @@
-//! The editions of a configuration: one for each save that changes what readers have.
+//! Tests the configuration history: each save that changes what readers see creates one edition.
 
 use maestro::cluster::Cluster;
 use maestro::store::{Draft, Edition, Origin};

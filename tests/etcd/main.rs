@@ -1,9 +1,9 @@
-//! The store against a real etcd.
+//! Tests the store against a real etcd.
 //!
-//! - `saving`, `unfinished_saves`, `editions`, `watching`: the configuration of a cluster.
-//! - `state`: what maestro keeps for itself, beside it.
-//! - `access`: an etcd that wants to know who is asking.
-//! - `instances`: several instances of maestro, as far as they meet in etcd.
+//! - `saving`, `unfinished_saves`, `history`, `watching`: the cluster configuration.
+//! - `state`: maestro's own state, which is stored next to the configuration.
+//! - `access`: TLS and authentication.
+//! - `instances`: coordination of several maestro instances.
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
 

@@ -1,4 +1,4 @@
-//! A configuration that is saved is loaded, whatever else etcd holds, and whichever of its members answers.
+//! Checks that a saved configuration loads unchanged, regardless of other keys and of which etcd member responds.
 
 use super::*;
 

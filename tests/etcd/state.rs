@@ -1,4 +1,4 @@
-//! The state that maestro keeps for itself, beside the configurations.
+//! Tests the state that maestro stores in etcd next to the configurations.
 
 use maestro::store::{StateChanges, StateKey, StateKind};
 

@@ -1,4 +1,4 @@
-//! Saves that do not come to their end, and saves at the same time.
+//! Tests interrupted and concurrent saves.
 
 use super::*;
 

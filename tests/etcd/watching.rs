@@ -1,4 +1,4 @@
-//! Following a configuration.
+//! Tests watching a configuration for changes.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The layout in etcd, compared with what the Python maestro writes for the same YAML.
+//! Compares the etcd key layout with the keys that the Python maestro writes for the same YAML file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

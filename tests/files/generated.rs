@@ -1,5 +1,5 @@
-//! YAML files that use any of the keys, and some that have much to say. Some have an error, such as two plugins of one name
-//! on one daemon.
+//! Generates YAML files that use any of the keys, including elaborate files. Some files contain an error, such as two
+//! plugins with the same name on one daemon.
 
 use proptest::collection::vec;
 use proptest::option;

@@ -1,11 +1,12 @@
-//! Files: those that people write and maestro reads, and those that maestro writes.
+//! Tests the files that maestro reads and writes.
 //!
-//! - `reading`: LDMS YAML in its three dialects. `mistakes`: what an operator is told who makes one.
-//! - `yaml_keys`: the command that each key of the YAML becomes, as the guide says.
-//! - `startup_files`: the configuration files of ldmsds, beside those of the Python program.
-//! - `importing`: such files, and scripts that start ldmsds, become a YAML.
-//! - `yaml_written` and `etcd_layout`: a cluster as YAML, and as the keys in etcd, reads as the same cluster.
-//! - `fuzzed`: damaged files and messages do no harm.
+//! - `reading`: LDMS YAML in its three dialects.
+//! - `diagnostics`: the errors and warnings for invalid files.
+//! - `yaml_keys`: the ldmsd command for each YAML key, as documented in the guide.
+//! - `startup_files`: generated ldmsd configuration files, compared with those of the Python maestro.
+//! - `importing`: conversion of ldmsd configuration files and startup scripts to YAML.
+//! - `yaml_round_trip` and `etcd_layout`: round trips of a cluster through YAML and through etcd keys.
+//! - `fuzzed`: robustness against corrupt files and messages.
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
 

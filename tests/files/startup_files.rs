@@ -1,6 +1,6 @@
-//! The generated v4 files against those that the Python `maestro_ctrl` made of the same YAML, command by command.
+//! Compares the generated v4 files, command by command, with the output of the Python `maestro_ctrl` for the same YAML.
 //!
-//! Differences that are meant are listed with their reasons ([`DIFFERENCES`]); any other fails.
+//! [`DIFFERENCES`] lists the intended differences and their reasons. Any other difference fails the test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,4 +1,5 @@
-//! A cluster written as YAML reads as the same cluster, with the same keys in etcd, and looks as people write it.
+//! Checks that a cluster written as YAML parses to the same cluster and the same etcd keys, and that the YAML is
+//! idiomatic.
 
 use maestro::cluster::Cluster;
 use maestro::spec::{self, read_cluster_with};

@@ -1,4 +1,4 @@
-//! Compares all that users see with the files beside this one. `GOLDEN=write cargo test golden` writes them anew.
+//! Compares user-visible output with the golden files in this directory. `GOLDEN=write cargo test golden` updates them.
 
 use std::path::Path;
 use std::{env, fs};

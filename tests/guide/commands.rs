@@ -1,4 +1,4 @@
-//! Runs the commands of a page as a user who pastes them, one block after the other.
+//! Runs the command blocks of a guide page in order, as a user would paste them.
 
 use std::fmt::Write as _;
 use std::fs;

@@ -1,4 +1,4 @@
-//! `--check` warns of the data loss that a file already shows, and accepts the file.
+//! Checks that `--check` warns about data loss that is evident from the file, and still accepts the file.
 
 use crate::compare::compare;
 use crate::{CLUSTER, Sandbox};

@@ -1,4 +1,4 @@
-//! A machine with a script in the place of ldmsd, and the process that keeps its daemons.
+//! Test fixtures: a machine with a script standing in for ldmsd, and the process that supervises its daemons.
 
 use std::collections::BTreeMap;
 use std::env;

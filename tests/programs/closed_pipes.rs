@@ -1,4 +1,4 @@
-//! Output that nobody reads, or that cannot be written, does not interrupt a command.
+//! Checks that a closed pipe or unwritable output does not interrupt a command.
 
 use std::fs::File;
 use std::io;

@@ -1,4 +1,4 @@
-//! Many commands at the same time, and commands with many names.
+//! Tests concurrent commands, and commands with many daemon names.
 
 use std::process::{Child, Stdio};
 

@@ -1,4 +1,4 @@
-//! From daemons without configuration to a cluster at rest, and what is left alone from then on.
+//! Checks that maestro brings unconfigured daemons to a steady state and then changes nothing.
 
 use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::ObservedPolicy;

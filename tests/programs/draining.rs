@@ -1,4 +1,4 @@
-//! Aggregators that the operator takes out of service, and gives their work back.
+//! Tests draining daemons, ending drains, and pausing.
 
 use maestro::cli::operator;
 use maestro::status::Verdict;

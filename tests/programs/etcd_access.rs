@@ -1,4 +1,4 @@
-//! etcd.yaml says with what maestro may talk to etcd, and the answer to what is missing there says what to write.
+//! Tests the etcd credentials in etcd.yaml, and that errors about missing credentials name the fix.
 
 use std::collections::BTreeSet;
 

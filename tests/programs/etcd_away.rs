@@ -1,4 +1,5 @@
-//! etcd is away, or has lost the cluster: as after a power cut, while maestro starts, and while an operator asks.
+//! Tests an etcd that is unreachable or has lost the cluster configuration, as after a power failure: during maestro's
+//! startup and during operator queries.
 
 use etcd_client::DeleteOptions;
 use maestro::simulation::site::{FreePort, eventually};

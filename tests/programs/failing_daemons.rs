@@ -1,4 +1,4 @@
-//! Aggregators that die or hang, and come back.
+//! Tests aggregators that crash or hang and then recover.
 
 use std::time::SystemTime;
 

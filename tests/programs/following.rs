@@ -1,4 +1,4 @@
-//! maestro follows the file of the cluster, and reads etcd.yaml again when it is told to.
+//! Checks that maestro watches the cluster configuration file, and reloads etcd.yaml on a signal.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! `maestro_ctrl events --follow` shows what happens, each event once.
+//! Checks that `maestro_ctrl events --follow` prints each event exactly once.
 
 use std::fs::{File, read_to_string};
 

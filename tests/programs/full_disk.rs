@@ -1,4 +1,4 @@
-//! The disk below a store is full, which no daemon notices.
+//! Tests a full disk under a store, which ldmsd itself does not detect.
 
 use std::fs;
 use std::path::Path;

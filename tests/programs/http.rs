@@ -1,4 +1,4 @@
-//! A plain HTTP client, which shows heads too.
+//! A minimal HTTP client that also returns the response headers.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

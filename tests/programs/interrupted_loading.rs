@@ -1,4 +1,4 @@
-//! Loads that are interrupted or have to wait, and what one sees of `maestro_ctrl` at a terminal.
+//! Tests interrupted and blocked loads, and the terminal output of `maestro_ctrl`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! A mistake in a file empties no cluster: what removes much is held back until an operator says that it is meant.
+//! Checks that an error in a file cannot empty a cluster: large removals are held back until an operator confirms them.
 
 use crate::site::{HOME, MISTYPED, SLOWER, Site, WITH_ETCD, WITH_FILE};
 

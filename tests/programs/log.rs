@@ -1,4 +1,4 @@
-//! The log: for programs, for nobody who reads it, and after a defect.
+//! Tests the log: the JSON format, a blocked reader, and panics.
 
 use std::io::{BufRead, BufReader, PipeReader, Write};
 use std::process::{Command, Stdio};

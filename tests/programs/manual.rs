@@ -1,4 +1,4 @@
-//! The manual pages and completions that the programs write for their packages.
+//! Tests the man pages and shell completions that the programs generate for packaging.
 
 use std::fs;
 use std::process::Command;

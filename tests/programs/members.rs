@@ -1,4 +1,4 @@
-//! Three maestros share the work, with three members of etcd: what becomes of it when processes and connections fail.
+//! Tests three maestro instances with a three-member etcd cluster while processes and connections fail.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};

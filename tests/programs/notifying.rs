@@ -1,4 +1,4 @@
-//! A command of the operator is told what is not OK.
+//! Tests the notifications that maestro passes to the operator's `--notify` command.
 
 use std::fs::{File, Permissions, read_to_string};
 use std::io::{BufRead, BufReader, Write};

@@ -1,4 +1,4 @@
-//! maestro comes and goes; the daemons do not notice.
+//! Checks that stopping and restarting maestro does not affect the daemons.
 
 use std::net::TcpListener;
 

@@ -1,4 +1,4 @@
-//! Secrets of daemons, and passwords in files: who gets to see them.
+//! Tests the handling of daemon secrets and of passwords in files, and where they may appear.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;

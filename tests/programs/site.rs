@@ -1,4 +1,4 @@
-//! A site: a simulated cluster in a loopback network of its own, and the programs that are run for it.
+//! The test site: a simulated cluster on a private loopback network, and the programs that run against it.
 
 use std::collections::BTreeMap;
 use std::fs::File;

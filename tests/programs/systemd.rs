@@ -1,4 +1,4 @@
-//! maestro tells systemd how the cluster is, and that it is at work. A socket stands for systemd.
+//! Tests the status and watchdog notifications that maestro sends to systemd. A socket stands in for systemd.
 
 use std::os::unix::net::UnixDatagram as Blocking;
 use std::time::Duration;

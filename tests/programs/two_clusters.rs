@@ -1,4 +1,4 @@
-//! Two clusters, each with a maestro of its own, that have one aggregator in common.
+//! Tests two clusters that share one aggregator, each managed by its own maestro.
 
 use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::{ObservedPolicy, ObservedUpdater};

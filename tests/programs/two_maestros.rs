@@ -1,4 +1,4 @@
-//! Two maestros that work alone, on one cluster: with etcd, and with a file.
+//! Tests two standalone maestro instances on the same cluster, with etcd and with a file.
 
 use maestro::simulation::site::Proxy;
 

@@ -1,4 +1,4 @@
-//! The YAML of a simulated cluster of any size.
+//! Generates the YAML configuration of a simulated cluster of any size.
 
 use std::fmt;
 use std::ops::RangeInclusive;

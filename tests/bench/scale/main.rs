@@ -1,16 +1,17 @@
-//! How maestro bears many samplers: `cargo bench --bench scale [-- --samplers 300,3000,10000]`, with an etcd of its own and
-//! simulated daemons on loopback (`cargo build --profile bench --example ldmsd_sim` makes them).
+//! Measures how maestro scales with the number of samplers: `cargo bench --bench scale [-- --samplers 300,3000,10000]`.
+//! Uses a private etcd and simulated daemons on loopback (build them with
+//! `cargo build --profile bench --example ldmsd_sim`).
 //!
-//! Each cluster is started, loses an aggregator, gets it back, and gets another interval of a plugin while an aggregator
-//! takes its work home. Times are those of the simulated daemons, not of maestro. Simulators and maestro share the
-//! machine. Ten thousand samplers need `ulimit -Hn 13000`.
+//! Each cluster starts, loses an aggregator and regains it. A plugin's interval then changes while producers are moving
+//! back to their preferred aggregator. Times come from the simulated daemons, not from maestro. The simulators and
+//! maestro share the machine. 10,000 samplers require `ulimit -Hn 13000`.
 //!
-//! With `--virtual`, the daemons are at virtual time in the same process, and only maestro's own code is measured: that is
-//! how the largest machine that there is, of 158 976 nodes, fits on a small one.
+//! With `--virtual`, the daemons run in the same process in virtual time, and only maestro's own code is measured. This
+//! lets a small machine simulate the largest existing system (158,976 nodes).
 //!
-//! With `--starts 20 --against PROGRAM`, a cluster is only started, in turns with another release's maestro.
+//! With `--starts 20 --against PROGRAM`, only startup is measured, alternating with the maestro of another release.
 //!
-//! Run as a test it uses a small cluster, to see that it works.
+//! As a smoke test, the benchmark uses a small cluster.
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a benchmark fails the benchmark")]
 

@@ -1,4 +1,4 @@
-//! Starts of the same cluster, again and again, in turns with another release where there is one.
+//! Measures repeated startups of one cluster, optionally alternating with another release.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! What happens to a cluster, one thing after the other, and what is measured of it.
+//! The steps of the scale benchmark and the measurements taken at each step.
 
 use std::collections::BTreeSet;
 use std::path::Path;

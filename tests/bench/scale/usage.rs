@@ -1,4 +1,4 @@
-//! What processes have used, as Linux tells it.
+//! Reads the resource usage that Linux reports for a process.
 
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::JoinHandle;

@@ -1,4 +1,4 @@
-//! The programs of one measurement: etcd, the simulations, and maestro. All end with the guard.
+//! The processes of one measurement: etcd, the simulators and maestro. Dropping the guard stops all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;

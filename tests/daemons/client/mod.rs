@@ -1,4 +1,4 @@
-//! The client against a daemon that does what the test wants, over loopback.
+//! Tests the client against a scripted daemon over loopback.
 
 mod strangers;
 

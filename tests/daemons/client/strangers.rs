@@ -1,4 +1,4 @@
-//! Peers that do harm: whoever listens on a daemon's port without its secret, and daemons that send what nobody wants.
+//! Tests the client against misbehaving peers: listeners that lack the secret, and daemons that send unsolicited data.
 
 use maestro::ldmsd::auth::Secret;
 use maestro::ldmsd::codec::record::MessageKind;

@@ -1,5 +1,5 @@
-//! Each command that the client withholds does harm, and is withheld: the rules against the simulated daemon, which suffers
-//! as real ones do.
+//! Checks that the client withholds each hazardous command, and that the command does harm the simulated daemon, which
+//! reproduces the defects of real daemons.
 
 use maestro::ldmsd::hazards::{Hazard, Known};
 use maestro::ldmsd::{Attribute, Command, Response, Verb};

@@ -1,4 +1,4 @@
-//! The simulated ldmsd behaves as real ones do.
+//! Checks that the simulated ldmsd behaves like a real ldmsd.
 
 mod hazards;
 mod orders;

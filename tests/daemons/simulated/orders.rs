@@ -1,4 +1,4 @@
-//! A running simulation is told what to do by its own commands, and the client finds it done.
+//! Sends control commands to a running simulator and checks their effects through the client.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The simulated daemon, over a socket, hears what recorded clients said and answers as the real daemon did.
+//! Replays recorded clients to the simulated daemon over a socket and compares its responses with the recorded ones.
 
 use maestro::ldmsd::codec::record::MAX_RECORD_BYTES;
 use maestro::ldmsd::codec::{FrameBody, LdmsMessage, RecordAssembler, Response};

@@ -1,4 +1,4 @@
-//! The simulated daemon answers recorded requests as the real daemon did that they were sent to.
+//! Checks that the simulated daemon responds to recorded requests as the real daemon did.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

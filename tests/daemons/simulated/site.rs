@@ -1,4 +1,4 @@
-//! Simulated daemons in a process of their own, in a directory of their own.
+//! Runs simulated daemons in a separate process with a private directory.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! The simulation loses, doubles and delays samples as the real daemons were measured to.
+//! Checks that the simulation loses, duplicates and delays samples as measured on real daemons.
 
 use std::ops::RangeInclusive;
 

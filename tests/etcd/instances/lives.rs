@@ -1,4 +1,4 @@
-//! Members are alive, and one of them leads: also where etcd answers late, and beside a maestro that works alone.
+//! Tests member leases and leader election, including with a slow etcd and alongside a standalone maestro.
 
 use maestro::store::{Cause, FencingToken, LiveKey, StateKey, StateKind, StoreError};
 

@@ -1,4 +1,4 @@
-//! Several instances of maestro, as far as they meet in a real etcd.
+//! Tests how several maestro instances coordinate through a real etcd.
 
 mod lives;
 mod publications;

@@ -1,4 +1,4 @@
-//! Publications of the members.
+//! Tests the data that members publish to each other through etcd.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The fuzz targets (`.fuzz`) with some thousand damaged fixtures and recordings: the same ones at each run.
+//! Runs the fuzz targets (`.fuzz`) on a few thousand mutated fixtures and recordings. The mutations are deterministic.
 
 #[allow(unreachable_pub, missing_docs, reason = "a library of the fuzz targets")]
 mod any_bytes;

@@ -1,4 +1,4 @@
-//! The wording of the remarks, compared with `tests/golden/import/remarks.txt`.
+//! Compares the wording of the import remarks with `tests/golden/import/remarks.txt`.
 
 use crate::compare;
 

@@ -1,4 +1,4 @@
-//! Configuration files of ldmsds become the cluster that they are of.
+//! Tests the import of ldmsd configuration files as a cluster configuration.
 
 mod golden;
 mod scripts;

@@ -1,4 +1,5 @@
-//! Scripts, units, files of containers and lists of processes that start ldmsds are followed, or named.
+//! Checks that the import interprets, or else reports, the scripts, systemd units, container files and process lists
+//! that start ldmsd.
 
 use maestro::cluster::Cluster;
 use maestro::import::RemarkKind::{self, NotFollowed, Omitted};

@@ -1,4 +1,4 @@
-//! Files that would exhaust the program get an error, and soon: nobody waits, and nothing is killed for want of memory.
+//! Checks that files that would exhaust time or memory are rejected quickly with an error.
 
 use std::fs;
 use std::time::Duration;

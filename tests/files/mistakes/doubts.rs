@@ -1,4 +1,4 @@
-//! Words that a file may say, but hardly means: it can be loaded, and the operator is told.
+//! Tests the warnings for settings that are valid but probably unintended. Such files still load.
 
 use super::{CLUSTER, assert_cases, assert_each_is_told_once, diagnostics, said_of};
 

@@ -1,4 +1,4 @@
-//! Files that are something else, or lack everything.
+//! Tests files that are empty or are not a configuration.
 
 use maestro::spec::{Diagnostic, Severity, decode};
 

@@ -1,5 +1,4 @@
-//! Mistakes in an LDMS YAML, and what the operator is told: one message for one mistake, at its place, with a help that
-//! says what to write.
+//! Tests the diagnostics for an LDMS YAML file: one message per error, with its position and a suggested fix.
 //!
 //! The tests check the position, the severity, and the keys and values that a diagnostic names. The files in
 //! `tests/golden/files` check the wording; `GOLDEN=write cargo test --test files` updates them.

@@ -1,4 +1,4 @@
-//! Names: hostlists, pairing, names that are given twice.
+//! Tests the diagnostics for names: invalid hostlists, mismatched counts and duplicates.
 
 use super::assert_each_is_told_once;
 

@@ -1,4 +1,4 @@
-//! Names of what is not there, or is something else.
+//! Tests references to names that are undefined or of the wrong kind.
 
 use super::assert_each_is_told_once;
 

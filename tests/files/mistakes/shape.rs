@@ -1,4 +1,4 @@
-//! Sections and entries that do not have the shape they should: keys, lists, mappings.
+//! Tests sections and entries with the wrong structure: keys, lists and mappings.
 
 use super::{assert_cases, assert_each_is_told_once, said_of};
 

@@ -1,4 +1,4 @@
-//! Habits of the files of sites: sections for values that repeat, templates, the spelling of other tools.
+//! Tests patterns that are common in site files: sections for shared values, templates, and the syntax of other tools.
 
 use maestro::spec::{Severity, report};
 

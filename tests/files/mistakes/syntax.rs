@@ -1,4 +1,4 @@
-//! Texts that are no YAML.
+//! Tests YAML syntax errors.
 
 use super::{CLUSTER, assert_cases, assert_each_is_told_once, said_of};
 

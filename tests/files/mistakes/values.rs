@@ -1,4 +1,4 @@
-//! Values that cannot be: times, ports, permissions, words, regular expressions.
+//! Tests invalid values: durations, ports, permissions, keywords and regular expressions.
 
 use super::{assert_each_is_told_once, diagnostics};
 

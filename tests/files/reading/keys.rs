@@ -1,4 +1,4 @@
-//! The rules of single keys.
+//! Tests the parsing rules of individual keys.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! LDMS YAML in its three dialects is read as it is meant: here whole files, as users have them; in `keys` the rules of
-//! single keys.
+//! Tests the parsing of complete LDMS YAML files in all three dialects. `keys` covers the rules of individual keys.
 
 mod keys;
 

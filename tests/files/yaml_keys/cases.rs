@@ -1,4 +1,4 @@
-//! Each key with an edit of the cluster that uses it. Keys without a command are not here.
+//! One case per YAML key: an edit that makes the cluster use the key. Keys that produce no command are omitted.
 
 use super::{Case, case};
 

@@ -1,4 +1,4 @@
-//! Each key of the YAML and the command that it becomes: what the table of the guide, `src/guide/yaml_keys.md`, says.
+//! Checks that each YAML key produces the command that the table in `src/guide/yaml_keys.md` documents.
 
 mod cases;
 mod real_daemon;

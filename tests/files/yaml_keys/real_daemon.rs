@@ -1,4 +1,4 @@
-//! The commands of each case, sent to a real ldmsd and given to one as its configuration file.
+//! Runs the commands of each case on a real ldmsd, both over a connection and as its configuration file.
 //!
 //! The test is ignored by default. To run it:
 //!

@@ -1,4 +1,4 @@
-//! The answers of the two programs where no daemon runs: to good and to bad input, with etcd and without.
+//! The output of both programs without running daemons: for valid and invalid input, with and without etcd.
 
 use maestro::simulation::site::FreePort;
 

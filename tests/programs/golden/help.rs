@@ -1,4 +1,4 @@
-//! The help of the two programs.
+//! The `--help` output of both programs.
 
 use std::process::Command;
 

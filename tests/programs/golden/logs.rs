@@ -1,4 +1,4 @@
-//! The log of maestro: when a configuration is not taken or cannot be read, when etcd goes away, and about other maestros.
+//! maestro's log messages about rejected or unreadable configurations, etcd outages and other maestro instances.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! All that users see of the two programs, compared with the files in `tests/golden/programs`.
+//! Compares the user-visible output of both programs with the files in `tests/golden/programs`.
 
 mod answers;
 #[path = "../../golden/compare.rs"]

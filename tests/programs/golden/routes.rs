@@ -1,4 +1,4 @@
-//! A maestro at work: what it keeps in etcd, what it answers at its port, and what `maestro_ctrl` tells of it.
+//! The output of a running maestro: its etcd keys, its HTTP responses, and the reports of `maestro_ctrl`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

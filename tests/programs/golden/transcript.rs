@@ -1,4 +1,4 @@
-//! Writes down what users see, with words in place of what differs from run to run.
+//! Records user-visible output, with placeholders for values that vary between runs.
 
 use std::fmt::Write;
 use std::thread;

@@ -1,4 +1,4 @@
-//! A real browser, as a user sees a page: Chromium without a window, steered over a pipe.
+//! Drives headless Chromium over a pipe.
 
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -1,4 +1,4 @@
-//! Made-up statuses of clusters, for the page to show.
+//! Synthetic cluster statuses for the web UI tests.
 
 use maestro::cluster::{Cluster, Exemption};
 use maestro::notation::{Name, NameSet};

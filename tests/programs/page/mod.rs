@@ -1,4 +1,4 @@
-//! The page at `/` of maestro's port, in a real browser, with what a maestro may tell.
+//! Tests the web UI (served at `/`) in a real browser with a range of cluster statuses.
 
 mod browser;
 mod cluster;

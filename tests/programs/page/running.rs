@@ -1,4 +1,4 @@
-//! The page of a running maestro, in a real browser that stays open.
+//! Tests the web UI of a running maestro in a real browser that stays open.
 
 use super::WALL;
 use super::browser::Browser;

@@ -1,4 +1,4 @@
-//! Texts that people write: YAML and its values, scripts, and the keys in etcd.
+//! Fuzz targets for text input: YAML files and their values, scripts, and etcd keys.
 
 use std::borrow::Cow;
 

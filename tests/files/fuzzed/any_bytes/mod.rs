@@ -1,5 +1,5 @@
-//! Fuzz targets, each a function: whatever bytes come, the code under test must not panic, hang or eat memory, and what it
-//! takes must be what it says.
+//! Fuzz targets, one function each. For any input, the code under test must not panic, hang or exhaust memory, and must
+//! interpret accepted input faithfully.
 
 pub mod files;
 pub mod wire;

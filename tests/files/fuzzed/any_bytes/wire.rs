@@ -1,4 +1,4 @@
-//! The other end of a connection to an ldmsd, layer by layer.
+//! Fuzz targets for each layer of the ldmsd wire protocol.
 
 use std::time::SystemTime;
 
