@@ -9,10 +9,10 @@
 //! ldmsd_sim down --dir /tmp/sim
 //! ```
 //!
-//! The daemons speak the wire protocol of real ones, answer with their codes and texts, and keep their state as they do;
-//! only the metrics are missing. Aggregators connect to their producers over TCP and read their directories at each tick of
-//! an updater, in place of the transfer of metric sets. The hosts of the cluster have to be addresses of this machine:
-//! 127.0.0.1, 127.0.0.2 and so on all are.
+//! The daemons implement ldmsd's wire protocol, result codes, messages and state, but have no metric values.
+//! Aggregators connect to their producers over TCP. At each updater tick they read the set directory instead of
+//! transferring metric sets. The hosts of the cluster must be addresses of this machine, such as 127.0.0.1 and
+//! 127.0.0.2.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use clap::{Args, Parser, Subcommand};
-use maestro::simulation::control::{self, Order, socket_path};
+use maestro::simulation::control::{self, ControlRequest, socket_path};
 use maestro::simulation::daemon::Imitation;
 use maestro::simulation::{Fault, FaultKind, NodeConfig, SimulatedCluster, config_of_word, configs_of_file, now_us};
 use tokio::net::UnixListener;
@@ -128,7 +128,7 @@ struct MakeFault {
 }
 
 fn main() -> ExitCode {
-    match obey(Arguments::parse().command) {
+    match execute(Arguments::parse().command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("ldmsd_sim: {error:#}");
@@ -137,29 +137,29 @@ fn main() -> ExitCode {
     }
 }
 
-fn obey(command: Command) -> anyhow::Result<()> {
-    let (simulation, order) = match command {
+fn execute(command: Command) -> anyhow::Result<()> {
+    let (simulation, request) = match command {
         Command::Up(up) => return run(&up),
-        Command::Kill(named) => (named.simulation, Order::Kill { names: named.names }),
-        Command::Start(named) => (named.simulation, Order::Start { names: named.names }),
-        Command::Restart(named) => (named.simulation, Order::Restart { names: named.names }),
-        Command::Pause(named) => (named.simulation, Order::Pause { names: named.names }),
-        Command::Resume(named) => (named.simulation, Order::Resume { names: named.names }),
+        Command::Kill(named) => (named.simulation, ControlRequest::Kill { names: named.names }),
+        Command::Start(named) => (named.simulation, ControlRequest::Start { names: named.names }),
+        Command::Restart(named) => (named.simulation, ControlRequest::Restart { names: named.names }),
+        Command::Pause(named) => (named.simulation, ControlRequest::Pause { names: named.names }),
+        Command::Resume(named) => (named.simulation, ControlRequest::Resume { names: named.names }),
         Command::Fault(MakeFault { simulation, name, verb, kind }) => {
             let known = verb.as_deref().is_none_or(|word| maestro::ldmsd::Verb::from_word(word).is_some());
             ensure!(known, "there is no verb {}", verb.unwrap_or_default());
-            (simulation, Order::Fault { names: vec![name], fault: Fault { verb, kind } })
+            (simulation, ControlRequest::Fault { names: vec![name], fault: Fault { verb, kind } })
         }
-        Command::Status { simulation, json } => (simulation, Order::Status { json }),
+        Command::Status { simulation, json } => (simulation, ControlRequest::Status { json }),
         Command::Gaps { simulation, since, margin, all, json } => {
-            (simulation, Order::Gaps { since_us: read_since(&since)?, margin_us: micros(*margin), all, json })
+            (simulation, ControlRequest::Gaps { since_us: read_since(&since)?, margin_us: micros(*margin), all, json })
         }
-        Command::Sampling(simulation) => (simulation, Order::Sampling),
-        Command::Running(simulation) => (simulation, Order::Running),
-        Command::Down(simulation) => (simulation, Order::Down),
+        Command::Sampling(simulation) => (simulation, ControlRequest::Sampling),
+        Command::Running(simulation) => (simulation, ControlRequest::Running),
+        Command::Down(simulation) => (simulation, ControlRequest::Down),
     };
-    print!("{}", control::send(&simulation.dir, &order)?);
-    if matches!(order, Order::Down) {
+    print!("{}", control::send(&simulation.dir, &request)?);
+    if matches!(request, ControlRequest::Down) {
         control::wait_for_end(&simulation.dir)?;
     }
     Ok(())
@@ -201,12 +201,13 @@ async fn simulate(configs: Vec<NodeConfig>, dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The file that says that all daemons listen; it holds the process id.
+/// Returns the path of the file that is created once all daemons are listening. The file contains the process ID.
 fn ready_path(dir: &Path) -> PathBuf {
     dir.join("ready")
 }
 
-/// Removes what a simulation keeps in its directory, the control socket last: its end is the simulation's.
+/// Removes the simulation's files. The control socket goes last, because its removal signals that the simulation has
+/// exited.
 fn clean(dir: &Path) -> anyhow::Result<()> {
     for path in [ready_path(dir), socket_path(dir)] {
         match std::fs::remove_file(&path) {
@@ -219,7 +220,7 @@ fn clean(dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A time, in microseconds since 1970, from `30s` (so long ago) or `1795327738.5`.
+/// Parses an age (`30s`) or a Unix time (`1795327738.5`) into microseconds since 1970.
 fn read_since(text: &str) -> anyhow::Result<u64> {
     if let Ok(seconds) = text.parse::<f64>() {
         let since_1970 = Duration::try_from_secs_f64(seconds).with_context(|| format!("`{text}` is no time"))?;

@@ -1,4 +1,4 @@
-//! Sends one command to one ldmsd and prints the answer.
+//! Sends one command to one ldmsd and prints the response.
 //!
 //! ```text
 //! ldmsd_request --port 10411 daemon_status
@@ -32,9 +32,9 @@ Examples:
 Exit status: 0 when the daemon did it, the error number of its answer when it did not (16 for EBUSY, for example),
 254 when it could not be asked, 255 when the command line is wrong.";
 
-/// The exit status where the daemon could not be asked.
-const NOT_ASKED: u8 = 254;
-/// The exit status where the command line is wrong.
+/// The exit status if the daemon could not be queried.
+const QUERY_FAILED: u8 = 254;
+/// The exit status for an invalid command line.
 const USAGE: u8 = 255;
 
 /// Sends one command to one ldmsd and prints the answer: JSON well laid out, anything else as it is.
@@ -76,7 +76,7 @@ struct Arguments {
     command: Vec<String>,
 }
 
-/// Why there is no answer.
+/// The reason why no response was received.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error(transparent)]
@@ -103,21 +103,21 @@ async fn main() -> ExitCode {
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {
-            // Where there is nobody to tell there is nothing to be done about it.
+            // A failure to print the error cannot be reported anywhere.
             let _ = error.print();
             return ExitCode::from(if error.use_stderr() { USAGE } else { 0 });
         }
     };
-    let failure = match ask(&arguments).await {
+    let failure = match run(&arguments).await {
         Ok(status) => return ExitCode::from(status),
         Err(failure) => failure,
     };
     eprintln!("ldmsd_request: {failure}");
-    ExitCode::from(if matches!(failure, Failure::Command(_)) { USAGE } else { NOT_ASKED })
+    ExitCode::from(if matches!(failure, Failure::Command(_)) { USAGE } else { QUERY_FAILED })
 }
 
-/// Asks and prints; gives the exit status.
-async fn ask(arguments: &Arguments) -> Result<u8, Failure> {
+/// Sends the command and prints the response. Returns the exit status.
+async fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let words = arguments.command.iter().map(String::as_str);
     let wants_directory = arguments.command == ["dir"];
     let command = if wants_directory { None } else { Some(Command::from_words(words)?) };
@@ -132,14 +132,14 @@ async fn ask(arguments: &Arguments) -> Result<u8, Failure> {
         client.survey().await?;
     }
     let verb = command.verb;
-    let answer = client.request(command).await?;
-    match answer.json::<serde_json::Value>() {
-        _ if !answer.is_ok() => eprintln!("ldmsd_request: {verb} was refused: {}", refusal(&answer)),
+    let response = client.request(command).await?;
+    match response.json::<serde_json::Value>() {
+        _ if !response.is_ok() => eprintln!("ldmsd_request: {verb} was refused: {}", refusal(&response)),
         Ok(value) if value.is_object() || value.is_array() => output::print(&value, arguments.table),
-        _ if answer.text().is_empty() => {}
-        _ => output::print_line(&answer.text()),
+        _ if response.text().is_empty() => {}
+        _ => output::print_line(&response.text()),
     }
-    Ok(exit_status(&answer))
+    Ok(exit_status(&response))
 }
 
 fn connect_options(arguments: &Arguments) -> Result<ConnectOptions, AuthConfigError> {
@@ -159,25 +159,25 @@ fn connect_options(arguments: &Arguments) -> Result<ConnectOptions, AuthConfigEr
     })
 }
 
-/// The error of an answer in the words of the system and of the daemon.
-fn refusal(answer: &Response) -> String {
-    let (code, text) = (answer.code, answer.text());
+/// Formats a refusal with its code, the system's description of that code, and the daemon's message.
+fn refusal(response: &Response) -> String {
+    let (code, text) = (response.code, response.text());
     // A malformed request is answered with the code 0.
-    let meaning = std::io::Error::from_raw_os_error(error_number(answer)).to_string();
+    let meaning = std::io::Error::from_raw_os_error(error_number(response)).to_string();
     let meaning = meaning.split(" (os error").next().unwrap_or_default();
     if text.is_empty() { format!("{code} ({meaning})") } else { format!("{code} ({meaning}): {text}") }
 }
 
-/// The errno of an answer that is none of success; some commands negate it.
-fn error_number(answer: &Response) -> i32 {
+/// Returns the errno of an error response. Some commands negate it.
+fn error_number(response: &Response) -> i32 {
     const EINVAL: i32 = 22;
-    if answer.code == 0 { EINVAL } else { answer.code.saturating_abs() }
+    if response.code == 0 { EINVAL } else { response.code.saturating_abs() }
 }
 
-fn exit_status(answer: &Response) -> u8 {
-    if answer.is_ok() {
+fn exit_status(response: &Response) -> u8 {
+    if response.is_ok() {
         0
     } else {
-        u8::try_from(error_number(answer)).map_or(NOT_ASKED - 1, |code| code.min(NOT_ASKED - 1))
+        u8::try_from(error_number(response)).map_or(QUERY_FAILED - 1, |code| code.min(QUERY_FAILED - 1))
     }
 }

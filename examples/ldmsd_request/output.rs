@@ -1,21 +1,22 @@
-//! Answers for people: JSON over several lines, or lists of objects as tables.
+//! Formats responses for the terminal, as pretty-printed JSON or as tables.
 
 use std::io::Write;
 
 use serde_json::{Map, Value};
 
-/// Prints an answer, its lists as tables where that is wanted and possible.
+/// Prints a response, as a table if `as_tables` is set and the value is an object or a list of objects.
 pub(super) fn print(value: &Value, as_tables: bool) {
     let text = if as_tables { table(value) } else { None };
     print_line(&text.unwrap_or_else(|| format!("{value:#}")));
 }
 
-/// Prints a line. That nobody reads it (`| head`) is no reason to complain.
+/// Prints a line. Write errors, such as a closed pipe after `| head`, are ignored.
 pub(super) fn print_line(text: &str) {
     let _ = writeln!(std::io::stdout().lock(), "{}", text.trim_end());
 }
 
-/// A list of objects with a line for each, or an object with a line for each field. `None` for other values.
+/// Formats a list of objects with one row per object, or an object with one row per field. Returns `None` for other
+/// values.
 fn table(value: &Value) -> Option<String> {
     let rows: Vec<Vec<String>> = match value {
         Value::Object(fields) => fields.iter().map(|(key, value)| vec![key.clone(), cell(value)]).collect(),
@@ -38,7 +39,7 @@ fn table(value: &Value) -> Option<String> {
     Some(aligned(&rows))
 }
 
-/// A value in a line: lists and objects within are counted, or spelt out where they are short.
+/// Formats a table cell. A nested list or object is shown in full if it is short, and otherwise as a count.
 fn cell(value: &Value) -> String {
     const SHORT: usize = 40;
     match value {
@@ -57,7 +58,7 @@ fn cell(value: &Value) -> String {
     }
 }
 
-/// What an element of a list is called.
+/// Returns the name of a list element.
 fn name_of(element: &Value) -> Option<&str> {
     let name = |key| element.get(key).and_then(Value::as_str);
     element.as_str().or_else(|| name("inst_name")).or_else(|| name("name")).or_else(|| name("regex"))
@@ -80,7 +81,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_list_of_objects_is_a_table_with_every_field() {
+    fn object_list_has_column_for_every_field() {
         let producers = json!([
             {"name": "n1", "port": 411, "sets": [{"inst_name": "n1/meminfo"}, {"inst_name": "n1/vmstat"}]},
             {"name": "node-2", "sets": [], "state": "STOPPED"},
@@ -95,7 +96,7 @@ node-2                              STOPPED";
     }
 
     #[test]
-    fn an_object_is_a_table_of_its_fields() {
+    fn object_has_row_for_every_field() {
         assert_eq!(table(&json!({"state": "ready", "n": 1})).as_deref(), Some("state  ready\nn      1"));
         assert_eq!(table(&json!(["no", "objects"])), None);
     }

@@ -1,6 +1,7 @@
-//! The agent of a simulated daemon: the product's own session, without a clock and without a socket.
+//! Runs maestro's real [`Session`] against a simulated daemon, without a clock or a socket.
 //!
-//! The time, the controller's messages and the daemon's replies go in; batches of commands and reports come out.
+//! The caller passes in the time, the controller's messages and the daemon's replies, and gets back command batches and
+//! reports.
 
 use std::array;
 use std::iter::Flatten;
@@ -17,18 +18,18 @@ use crate::ldmsd::status::SetInfo;
 use crate::notation::time::micros;
 use crate::notation::{MonoTime, Shared};
 
-/// What an agent tells its controller at one moment.
+/// The reports that one call produces for the controller.
 pub type Reports = Flatten<array::IntoIter<Option<Report>, 2>>;
 
 #[derive(Debug)]
 pub struct VirtualAgent {
     target: Shared<Target>,
     settings: Arc<AgentSettings>,
-    /// `None` between two connections.
+    /// `None` while disconnected.
     session: Option<Session>,
     is_up: bool,
     backoff: ReconnectBackoff,
-    /// The next wake that is arranged.
+    /// The time of the next scheduled call to [`VirtualAgent::wake`].
     wakes_us: Option<u64>,
 }
 
@@ -52,12 +53,12 @@ impl VirtualAgent {
         self.session.is_some()
     }
 
-    /// Whether the controller has been told that the daemon is up.
+    /// Returns whether the daemon has been reported to the controller as up.
     pub fn is_up(&self) -> bool {
         self.is_up
     }
 
-    /// A connection to the daemon begins.
+    /// Starts a session on a new connection.
     pub fn connect(&mut self, connected: ConnectionInfo, now_us: u64) {
         self.session = Some(Session::new(
             Arc::clone(&self.settings),
@@ -77,7 +78,7 @@ impl VirtualAgent {
         }
     }
 
-    /// The next commands to send, if any. Has to be asked again whenever something was passed in.
+    /// Returns the next commands to send, if any. Call this again after every input.
     pub fn next_batch(&mut self, now_us: u64) -> Option<Batch> {
         let session = self.session.as_mut()?;
         let now = MonoTime::from_micros(now_us);
@@ -89,12 +90,12 @@ impl VirtualAgent {
         batch
     }
 
-    /// When to ask for the next batch at the latest; `None` without a connection.
+    /// Returns the latest time at which to poll for the next batch, or `None` while disconnected.
     pub fn deadline_us(&self) -> Option<u64> {
         self.session.as_ref()?.next_deadline().map(MonoTime::as_micros)
     }
 
-    /// When to call [`VirtualAgent::wake`], unless an earlier call is arranged already.
+    /// Returns when to call [`VirtualAgent::wake`], unless a call is already scheduled by then.
     pub fn next_wake_us(&mut self) -> Option<u64> {
         let at_us = self.deadline_us()?;
         let is_earlier = self.wakes_us.is_none_or(|before_us| at_us < before_us);
@@ -103,15 +104,14 @@ impl VirtualAgent {
 
     pub fn wake(&mut self, now_us: u64) -> Reports {
         let is_due = self.wakes_us.take_if(|at_us| *at_us <= now_us).is_some();
-        let report = self
-            .session
-            .as_mut()
-            .filter(|_| is_due)
-            .and_then(|session| session.on_timeout(MonoTime::from_micros(now_us)));
+        let report = match &mut self.session {
+            Some(session) if is_due => session.on_timeout(MonoTime::from_micros(now_us)),
+            _ => None,
+        };
         self.reports(report)
     }
 
-    /// The daemon has answered a batch.
+    /// Handles the daemon's replies to a batch.
     pub fn hear(&mut self, replies: &[Reply], directory: Option<&str>, now_us: u64) -> Reports {
         let now = MonoTime::from_micros(now_us);
         let mut report = None;
@@ -119,7 +119,7 @@ impl VirtualAgent {
             for reply in replies {
                 report = session.on_response(response(reply), now);
             }
-            // Another text than a directory gives no answer.
+            // Text that is not a valid directory is ignored.
             if let Some(sets) = directory.and_then(|text| SetInfo::from_directory(&[text.into()]).ok()) {
                 report = session.on_directory(sets, now);
             }
@@ -127,7 +127,7 @@ impl VirtualAgent {
         self.reports(report)
     }
 
-    /// The host has closed the connection, or has refused it.
+    /// Handles a connection that the host closed or refused.
     pub fn lose_connection(&mut self) -> Reports {
         let report = self.session.as_ref().map(|session| {
             match session.on_connection_error("connection reset".to_owned(), FailureKind::Other) {
@@ -140,7 +140,7 @@ impl VirtualAgent {
         self.reports(report)
     }
 
-    /// How long to wait before the next attempt to connect. `jitter` is a random factor around 1.
+    /// Returns the backoff before the next connection attempt. `jitter` is a random factor around 1.
     pub fn pause_us(&mut self, jitter: f64) -> u64 {
         micros(self.backoff.next_delay(self.target.sections, jitter))
     }
@@ -156,7 +156,7 @@ impl VirtualAgent {
     }
 }
 
-/// An answer as it travels.
+/// Converts a reply to its wire representation.
 fn response(reply: &Reply) -> Response {
     let attribute = if reply.json { WireAttribute::json } else { WireAttribute::text };
     Response { msg_no: 0, code: reply.code, attributes: reply.text.clone().map(attribute).into_iter().collect() }

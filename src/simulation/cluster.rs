@@ -1,4 +1,4 @@
-//! The daemons of one simulation and what can be done to them from outside.
+//! A cluster of simulated daemons on real sockets, with operations to start, kill and pause them and to inject faults.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::ldmsd::auth::AuthMethod;
 use crate::notation::{Name, hostlist};
 use crate::spec::read_cluster;
 
-/// The process id that the first daemon claims to have; each start takes the next, as a restarted process has another.
+/// The simulated process ID of the first daemon. Each start uses the next ID, so a restart changes the ID.
 const FIRST_PID: u32 = 10_000;
 
 #[derive(Debug)]
@@ -23,13 +23,13 @@ pub struct SimulatedCluster {
     next_pid: u32,
 }
 
-/// The place of a daemon, whether it runs or not.
+/// A daemon's configuration and run state, whether or not it is running.
 #[derive(Debug)]
 pub(crate) struct Slot {
     pub(crate) config: NodeConfig,
     pub(crate) node: Option<Node>,
     pub(crate) paused_us: Option<u64>,
-    /// When it was last started, ended from outside, hung or let go on.
+    /// When the daemon was last started, killed, paused or resumed.
     pub(crate) since_us: u64,
 }
 
@@ -38,10 +38,10 @@ impl Slot {
         self.node.as_ref().is_some_and(Node::is_alive)
     }
 
-    /// The daemon as it is now; one that is down or hangs shows nothing.
-    pub(crate) async fn look(&self) -> Overview {
+    /// Queries the daemon's current state. The result is empty if the daemon is down or paused.
+    pub(crate) async fn query_overview(&self) -> Overview {
         match &self.node {
-            Some(node) => node.look().await.unwrap_or_default(),
+            Some(node) => node.query_overview().await.unwrap_or_default(),
             None => Overview::default(),
         }
     }
@@ -68,7 +68,7 @@ impl SimulatedCluster {
         Ok(cluster)
     }
 
-    /// The number of its daemons, whether they run or not.
+    /// Returns the number of daemons, including those that are down.
     pub fn size(&self) -> usize {
         self.slots.len()
     }
@@ -89,7 +89,7 @@ impl SimulatedCluster {
         self.slots.get_mut(name).with_context(|| format!("there is no daemon {name}"))
     }
 
-    /// The daemons that the hostlists name, all of which exist.
+    /// Expands hostlists into daemon names. Fails if a daemon does not exist.
     pub(crate) fn named(&self, hostlists: &[String]) -> anyhow::Result<Vec<Name>> {
         let mut names = Vec::new();
         for text in hostlists {
@@ -118,7 +118,7 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    /// Hangs daemons: they keep their connections and answer nothing.
+    /// Pauses daemons: they keep their connections but stop responding.
     pub(crate) fn pause(&mut self, names: &[Name]) -> anyhow::Result<()> {
         for name in names {
             let now_us = now_us();
@@ -167,7 +167,7 @@ impl SimulatedCluster {
     }
 }
 
-/// The daemons of an LDMS YAML, with all their endpoints of transport sock.
+/// Reads the daemons of an LDMS YAML file, with all their endpoints that use the `sock` transport.
 pub fn configs_of_file(path: &Path, imitation: Imitation) -> anyhow::Result<Vec<NodeConfig>> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let (cluster, diagnostics) = read_cluster(&path.display().to_string(), &text);
@@ -179,7 +179,7 @@ pub fn configs_of_file(path: &Path, imitation: Imitation) -> anyhow::Result<Vec<
     let mut configs = Vec::new();
     for daemon in cluster.daemons.values() {
         let mut endpoints: Vec<_> = daemon.endpoints.iter().filter(|endpoint| endpoint.xprt == "sock").collect();
-        // A daemon advertises its first endpoint, and authenticates as that endpoint says unless told otherwise.
+        // A daemon advertises its first endpoint, and uses that endpoint's authentication by default.
         endpoints.sort_by_key(|endpoint| !endpoint.maestro_comm);
         let mut addresses = Vec::new();
         for endpoint in endpoints {
@@ -198,7 +198,7 @@ pub fn configs_of_file(path: &Path, imitation: Imitation) -> anyhow::Result<Vec<
     Ok(configs)
 }
 
-/// A daemon without a YAML, from `NAME=HOST:PORT`.
+/// Parses `NAME=HOST:PORT` into the configuration of a daemon without authentication.
 pub fn config_of_word(word: &str, imitation: Imitation) -> anyhow::Result<NodeConfig> {
     let read = || {
         let (name, address) = word.split_once('=')?;

@@ -1,4 +1,5 @@
-//! How other processes act on a running simulation: one JSON line to a Unix-domain socket, one JSON line back.
+//! Lets other processes control a running simulation over a Unix domain socket. A request and its response are one line
+//! of JSON each.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream as StdUnixStream;
@@ -16,10 +17,10 @@ use super::cluster::SimulatedCluster;
 use super::net::{Fault, now_us};
 use super::report::{gaps_text, running, status, status_text};
 
-/// What can be asked of a running simulation. `names` are hostlists of its daemons.
+/// A request to a running simulation. `names` are hostlists of its daemons.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Order {
+pub enum ControlRequest {
     Kill {
         names: Vec<String>,
     },
@@ -29,7 +30,7 @@ pub enum Order {
     Restart {
         names: Vec<String>,
     },
-    /// Hang daemons.
+    /// Makes daemons hang.
     Pause {
         names: Vec<String>,
     },
@@ -40,29 +41,29 @@ pub enum Order {
         names: Vec<String>,
         fault: Fault,
     },
-    /// Tell who collects what.
+    /// Reports which daemon collects from which producers.
     Status {
         json: bool,
     },
-    /// Tell which sets are sampled.
+    /// Reports which sets are being sampled.
     Sampling,
-    /// Tell which producers run.
+    /// Reports which producers are running.
     Running,
-    /// Tell what became of samples.
+    /// Reports missed and duplicated samples.
     Gaps {
         since_us: u64,
-        /// Younger ones do not count.
+        /// Samples more recent than this are not counted.
         margin_us: u64,
-        /// Samplers without losses too.
+        /// Also lists samplers without losses.
         all: bool,
         json: bool,
     },
-    /// End the simulation.
+    /// Stops the simulation.
     Down,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Answer {
+struct ControlResponse {
     error: Option<String>,
     text: String,
 }
@@ -71,31 +72,31 @@ pub fn socket_path(dir: &Path) -> PathBuf {
     dir.join("control")
 }
 
-pub fn send(dir: &Path, order: &Order) -> anyhow::Result<String> {
+pub fn send(dir: &Path, request: &ControlRequest) -> anyhow::Result<String> {
     let path = socket_path(dir);
     let mut stream =
         StdUnixStream::connect(&path).with_context(|| format!("no simulation runs in {}", dir.display()))?;
     stream.set_read_timeout(Some(Duration::from_secs(60)))?;
-    writeln!(stream, "{}", serde_json::to_string(order)?)?;
+    writeln!(stream, "{}", serde_json::to_string(request)?)?;
     let mut line = String::new();
     BufReader::new(stream).read_line(&mut line).context("the simulation does not answer")?;
-    let answer: Answer = serde_json::from_str(&line).context("the simulation has ended")?;
-    match answer.error {
+    let response: ControlResponse = serde_json::from_str(&line).context("the simulation has ended")?;
+    match response.error {
         Some(error) => bail!(error),
-        None => Ok(answer.text),
+        None => Ok(response.text),
     }
 }
 
 pub fn wait_for_end(dir: &Path) -> anyhow::Result<()> {
-    let give_up = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + Duration::from_secs(10);
     while socket_path(dir).exists() {
-        ensure!(Instant::now() < give_up, "the simulation does not end");
+        ensure!(Instant::now() < deadline, "the simulation does not end");
         std::thread::sleep(Duration::from_millis(10));
     }
     Ok(())
 }
 
-/// Obeys orders until one of them is to end.
+/// Serves requests until one of them stops the simulation.
 pub async fn serve(listener: UnixListener, cluster: SimulatedCluster) {
     let cluster = Arc::new(Mutex::new(cluster));
     let end = Arc::new(Notify::new());
@@ -117,52 +118,52 @@ async fn serve_one(stream: UnixStream, cluster: Arc<Mutex<SimulatedCluster>>, en
     if !matches!(stream.read_line(&mut line).await, Ok(length) if length > 0) {
         return;
     }
-    let order = serde_json::from_str::<Order>(&line).context("not an order");
-    let ends = matches!(order, Ok(Order::Down));
-    let result = match order {
-        Ok(order) => obey(order, &mut *cluster.lock().await).await,
+    let request = serde_json::from_str::<ControlRequest>(&line).context("not an order");
+    let ends = matches!(request, Ok(ControlRequest::Down));
+    let result = match request {
+        Ok(request) => execute(request, &mut *cluster.lock().await).await,
         Err(error) => Err(error),
     };
-    let answer = match result {
-        Ok(text) => Answer { error: None, text },
-        Err(error) => Answer { error: Some(format!("{error:#}")), text: String::new() },
+    let response = match result {
+        Ok(text) => ControlResponse { error: None, text },
+        Err(error) => ControlResponse { error: Some(format!("{error:#}")), text: String::new() },
     };
-    // Texts without exotic map keys always serialise; should they not, the other side sees the end of the stream.
-    if let Ok(mut text) = serde_json::to_string(&answer) {
+    // Serializing two strings cannot fail. If it did, the client would see the end of the stream.
+    if let Ok(mut text) = serde_json::to_string(&response) {
         text.push('\n');
-        let _asker_is_gone = stream.get_mut().write_all(text.as_bytes()).await;
+        let _client_is_gone = stream.get_mut().write_all(text.as_bytes()).await;
     }
     if ends {
         end.notify_one();
     }
 }
 
-async fn obey(order: Order, cluster: &mut SimulatedCluster) -> anyhow::Result<String> {
-    match order {
-        Order::Kill { names } => cluster.kill(&cluster.named(&names)?).await?,
-        Order::Start { names } => cluster.start_again(&cluster.named(&names)?)?,
-        Order::Restart { names } => {
+async fn execute(request: ControlRequest, cluster: &mut SimulatedCluster) -> anyhow::Result<String> {
+    match request {
+        ControlRequest::Kill { names } => cluster.kill(&cluster.named(&names)?).await?,
+        ControlRequest::Start { names } => cluster.start_again(&cluster.named(&names)?)?,
+        ControlRequest::Restart { names } => {
             let names = cluster.named(&names)?;
             cluster.kill(&names).await?;
             cluster.start_again(&names)?;
         }
-        Order::Pause { names } => cluster.pause(&cluster.named(&names)?)?,
-        Order::Resume { names } => cluster.resume(&cluster.named(&names)?)?,
-        Order::Fault { names, fault } => cluster.fault(&cluster.named(&names)?, &fault)?,
-        Order::Status { json } => {
+        ControlRequest::Pause { names } => cluster.pause(&cluster.named(&names)?)?,
+        ControlRequest::Resume { names } => cluster.resume(&cluster.named(&names)?)?,
+        ControlRequest::Fault { names, fault } => cluster.fault(&cluster.named(&names)?, &fault)?,
+        ControlRequest::Status { json } => {
             let reports = status(cluster).await;
             return if json { Ok(serde_json::to_string_pretty(&reports)?) } else { Ok(status_text(&reports)) };
         }
-        Order::Running => return Ok(serde_json::to_string(&running(cluster).await)?),
-        Order::Sampling => return Ok(serde_json::to_string_pretty(&cluster.journal.sampled_sets())?),
-        Order::Gaps { since_us, margin_us, all, json } => {
+        ControlRequest::Running => return Ok(serde_json::to_string(&running(cluster).await)?),
+        ControlRequest::Sampling => return Ok(serde_json::to_string_pretty(&cluster.journal.sampled_sets())?),
+        ControlRequest::Gaps { since_us, margin_us, all, json } => {
             let until_us = now_us().saturating_sub(margin_us);
             let nodes = cluster.by_address();
             let node_at = |host: &str, port| nodes.get(&(host, port)).copied().cloned();
             let gaps = cluster.journal.gaps(since_us, until_us, &node_at);
             return if json { Ok(serde_json::to_string_pretty(&gaps)?) } else { Ok(gaps_text(&gaps, all)) };
         }
-        Order::Down => {
+        ControlRequest::Down => {
             let all: Vec<_> = cluster.slots.keys().cloned().collect();
             cluster.kill(&all).await?;
         }

@@ -1,4 +1,4 @@
-//! What was sampled and what was collected, over the whole simulation: the ground truth about gaps.
+//! Records every sample that is taken and collected in a simulation, as the ground truth for gaps.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,7 +7,7 @@ use super::daemon::last_multiple_us;
 use crate::cluster::levels;
 use crate::notation::Name;
 
-/// How many samples are remembered for each set and each daemon that collects it: some hours at one a second.
+/// The number of samples retained per set and collecting daemon: several hours at one sample per second.
 const SAMPLES_MAX: usize = 20_000;
 
 #[derive(Debug, Clone, Default)]
@@ -15,40 +15,40 @@ pub(crate) struct Journal(Arc<Mutex<Entries>>);
 
 #[derive(Debug, Default)]
 struct Entries {
-    /// By set instance: when it was sampled.
+    /// The sampling periods of each set instance.
     sampled: BTreeMap<String, Vec<Period>>,
     /// By daemon and set instance: the times of the samples that it collected.
     collected: BTreeMap<(Name, String), VecDeque<u64>>,
-    /// By daemon: who it collected from, as host and port.
+    /// The host and port of each producer that a daemon collected from, by daemon and producer.
     sources: BTreeMap<Name, BTreeMap<String, (String, u16)>>,
     /// By daemon: how many samples it collected since it was started.
     counts: BTreeMap<Name, u64>,
-    /// By daemon: when it collected last.
+    /// The timestamp of the last sample that each daemon collected.
     latest_us: BTreeMap<Name, u64>,
 }
 
-/// A time in which a sampler sampled a set.
+/// A period during which a sampler sampled a set.
 #[derive(Debug, Clone)]
 struct Period {
     node: Name,
     interval_us: u64,
     offset_us: i64,
     from_us: u64,
-    /// `None` while it goes on.
+    /// `None` while sampling continues.
     to_us: Option<u64>,
 }
 
-/// The fate of the samples of one set at one level of the cluster.
+/// The missed and duplicated samples of one set at one level of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub(crate) struct SetGaps {
     pub(crate) sampler: String,
     pub(crate) instance: String,
-    /// 1 for those who collect from samplers, 2 for those above.
+    /// 1 for aggregators that collect from samplers, 2 for their downstream aggregators, and so on.
     pub(crate) level: u32,
     pub(crate) samples: usize,
-    /// How many of them nobody collected.
+    /// The number of samples that no daemon of the level collected.
     pub(crate) missed: usize,
-    /// How many more than one daemon of the level collected.
+    /// The number of samples that more than one daemon of the level collected.
     pub(crate) doubled: usize,
     pub(crate) collectors: Vec<String>,
 }
@@ -59,7 +59,7 @@ pub(crate) struct SampledSet {
     instance: String,
     interval_us: u64,
     offset_us: i64,
-    /// When its sampler plugin was started so, in microseconds since 1970.
+    /// When the sampler plugin was started with this schedule, in microseconds since 1970.
     since_us: u64,
 }
 
@@ -104,7 +104,7 @@ impl Journal {
             .collect()
     }
 
-    /// A daemon has ended or hangs: it samples nothing more.
+    /// Records that a daemon stopped sampling because it exited or was paused.
     pub(crate) fn node_stopped(&self, node: &Name, now_us: u64) {
         for periods in self.entries().sampled.values_mut() {
             if periods.last().is_some_and(|period| period.node == *node) {
@@ -113,7 +113,7 @@ impl Journal {
         }
     }
 
-    /// A daemon that hung goes on with what it was doing when it was stopped at `stopped_us`.
+    /// Records that a daemon resumed the sampling that was paused at `stopped_us`.
     pub(crate) fn node_resumed(&self, node: &Name, stopped_us: u64, now_us: u64) {
         for periods in self.entries().sampled.values_mut() {
             let resumed = periods.last().filter(|last| last.node == *node && last.to_us == Some(stopped_us));
@@ -145,7 +145,7 @@ impl Journal {
         samples.push_back(sampled_us);
     }
 
-    /// The collections of each daemon, with its level; `node_at` tells who listens on an address.
+    /// Returns the collection statistics and level of each daemon. `node_at` maps an address to its daemon.
     pub(crate) fn collections(&self, node_at: &dyn Fn(&str, u16) -> Option<Name>) -> BTreeMap<Name, Collection> {
         let entries = self.entries();
         let levels = entries.levels(node_at);
@@ -157,8 +157,8 @@ impl Journal {
         entries.counts.keys().map(|node| (node.clone(), collection(node))).collect()
     }
 
-    /// For each set and each level, what became of the samples that were taken from `since_us` on. The youngest ones,
-    /// taken after `until_us`, do not count: they may be on their way.
+    /// Returns the gaps of each set and level since `since_us`. Samples taken after `until_us` are not counted, because
+    /// they may still be in transit.
     pub(crate) fn gaps(
         &self,
         since_us: u64,
@@ -226,7 +226,7 @@ impl Period {
 }
 
 impl Entries {
-    /// The level of each daemon that collects.
+    /// Returns the level of each daemon that collects.
     fn levels(&self, node_at: &dyn Fn(&str, u16) -> Option<Name>) -> BTreeMap<Name, u32> {
         let below = |sources: &BTreeMap<String, (String, u16)>| {
             sources.values().filter_map(|(host, port)| node_at(host, *port)).collect()
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sampler_that_is_dead_or_hangs_takes_no_samples() {
+    fn stopped_sampler_takes_no_samples() {
         let journal = Journal::default();
         journal.sampling_started(&"s1".into(), "s1/meminfo", SECOND_US, 0, 0);
         journal.collected(&"a".into(), "p", Some(("s1".into(), 1)), "s1/meminfo", SECOND_US);

@@ -1,11 +1,11 @@
-//! A cluster to try maestro with, on one machine and without LDMS.
+//! Simulates a cluster on one machine, for testing maestro without LDMS.
 //!
-//! - [`daemon`]: one simulated ldmsd as a state machine. What it does was compared with real ones.
-//! - [`VirtualCluster`]: many of them on a virtual clock, in one thread.
-//! - [`VirtualAgent`]: maestro's side of a connection to one of these.
-//! - [`SimulatedCluster`]: many of them behind real sockets. The example `ldmsd_sim` runs one, and [`control`] is how
-//!   other processes give it orders. A journal has what was sampled and what was collected, and tells of gaps.
-//! - [`site`]: what such a cluster has around it, etcd for example.
+//! - [`daemon`]: one simulated ldmsd as a state machine. Its behavior was compared with real daemons.
+//! - [`VirtualCluster`]: simulated daemons on a virtual clock, in one thread.
+//! - [`VirtualAgent`]: maestro's side of a connection to a daemon of a [`VirtualCluster`].
+//! - [`SimulatedCluster`]: simulated daemons on real sockets, with a journal of samples that reveals gaps. The example
+//!   `ldmsd_sim` runs such a cluster, and other processes send it requests through [`control`].
+//! - [`site`]: test fixtures for the services around a cluster, such as etcd.
 
 mod agent;
 mod cluster;

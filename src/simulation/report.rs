@@ -1,4 +1,4 @@
-//! What the simulation shows of itself: who collects what, and what was lost.
+//! Reports on a running simulation: which daemon collects from which producers, and which samples were lost.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -17,15 +17,15 @@ pub(crate) struct DaemonReport {
     name: String,
     /// `up`, `down` or `hangs`.
     state: &'static str,
-    /// 0 for samplers, 1 for who collects from them, and so on.
+    /// 0 for samplers, 1 for their aggregators, and so on.
     level: u32,
     producers: usize,
-    /// The producers that it is connected to and collects from.
+    /// The connected producers.
     collects: Vec<String>,
-    /// Copies of their metric sets.
+    /// The number of copies of the producers' metric sets.
     ready_sets: usize,
     own_sets: usize,
-    /// The samples that it has collected since the simulation began.
+    /// The number of samples collected since the simulation began.
     samples: u64,
     latest_age_ms: Option<u64>,
 }
@@ -35,7 +35,7 @@ pub(crate) struct RunningProducers {
     name: String,
     /// `up`, `down` or `hangs`.
     state: &'static str,
-    /// Since when it is so, in microseconds since 1970.
+    /// When the daemon was last started, killed, paused or resumed, in microseconds since 1970.
     since_us: u64,
     producers: Vec<ProducerView>,
 }
@@ -43,7 +43,7 @@ pub(crate) struct RunningProducers {
 pub(crate) async fn running(cluster: &SimulatedCluster) -> Vec<RunningProducers> {
     let mut running = Vec::new();
     for (name, slot) in &cluster.slots {
-        let producers = slot.look().await.running;
+        let producers = slot.query_overview().await.running;
         running.push(RunningProducers {
             name: name.to_string(),
             state: slot.state(),
@@ -59,7 +59,7 @@ pub(crate) async fn status(cluster: &SimulatedCluster) -> Vec<DaemonReport> {
     let collections = cluster.journal.collections(&|host, port| nodes.get(&(host, port)).copied().cloned());
     let mut reports = Vec::new();
     for (name, slot) in &cluster.slots {
-        let overview = slot.look().await;
+        let overview = slot.query_overview().await;
         let mut collects: Vec<Name> = overview
             .running
             .iter()
@@ -84,7 +84,7 @@ pub(crate) async fn status(cluster: &SimulatedCluster) -> Vec<DaemonReport> {
     reports
 }
 
-/// The status as a table, aggregators by level, samplers in a line.
+/// Formats the status as a table of aggregators by level, followed by the samplers grouped by state.
 pub(crate) fn status_text(reports: &[DaemonReport]) -> String {
     let mut rows = vec![
         ["DAEMON", "STATE", "PRODUCERS", "SETS", "SAMPLES", "LATEST", "COLLECTS FROM"].map(str::to_owned).to_vec(),
@@ -134,8 +134,8 @@ pub(crate) fn status_text(reports: &[DaemonReport]) -> String {
     out
 }
 
-/// The gaps by sampler and level, summarised for those that stayed with one collector and those that moved. Samplers
-/// that lost and doubled nothing have a line of their own only with `all`.
+/// Formats the gaps by sampler and level, with totals for the samplers that kept their aggregator and for those that
+/// moved. Samplers without missed or duplicated samples are listed only with `all`.
 pub(crate) fn gaps_text(gaps: &[SetGaps], all: bool) -> String {
     #[derive(Default)]
     struct Sum {
@@ -187,7 +187,7 @@ pub(crate) fn gaps_text(gaps: &[SetGaps], all: bool) -> String {
     out
 }
 
-/// Rows with their columns aligned, those of `right` to the right.
+/// Formats rows as a table. The columns in `right` are right-aligned.
 fn table(rows: &[Vec<String>], right: &[usize]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max();
@@ -198,10 +198,11 @@ fn table(rows: &[Vec<String>], right: &[usize]) -> String {
             .iter()
             .zip(&widths)
             .enumerate()
-            .map(|(column, (cell, &width))| match right.contains(&column) {
-                true => format!("{cell:>width$}"),
-                false => format!("{cell:<width$}"),
-            })
+            .map(
+                |(column, (cell, &width))| {
+                    if right.contains(&column) { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
+                },
+            )
             .collect();
         let _infallible = writeln!(out, "{}", cells.join("  ").trim_end());
     }

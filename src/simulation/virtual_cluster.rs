@@ -1,8 +1,8 @@
-//! Many simulated daemons on a virtual clock: hours of a cluster in a moment, the same each time.
+//! Runs simulated daemons deterministically on a virtual clock, so that hours of cluster time pass quickly.
 //!
-//! - `links`: the connections between the daemons, and what is subscribed to over them.
-//! - `mail`: what is under way between them.
-//! - `silence`: hosts that lose their network or their power, and what becomes of their connections.
+//! - `links`: the connections between the daemons, and their subscriptions.
+//! - `mail`: the messages in transit between the daemons.
+//! - `silence`: hosts that lose network or power, and the effect on their connections.
 
 mod links;
 mod mail;
@@ -17,75 +17,78 @@ use links::Link;
 use mail::Mail;
 use silence::Silence;
 
-/// What a daemon answers that cannot listen on an address.
+/// The result code of a `listen` that cannot open its address.
 const LISTEN_FAILED: i32 = 8;
 
-/// How long a fetch may be outstanding where a connection carries several sets ([`crate::ldmsd::operations::deadly`]).
+/// How long a fetch can be outstanding on a connection that carries several sets
+/// ([`crate::ldmsd::operations::deadly`]).
 const FETCH_US: u64 = 45_000;
-/// A storing daemon of the development line that has hung bears no haste for so long after it goes on.
+/// For this long after it resumes, a storing daemon of the development branch crashes if a command stops a producer or
+/// deletes a set.
 const WAKING_US: u64 = 50_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Sample {
     pub collector: String,
-    /// Under which name of a producer.
+    /// The collector's name for the producer.
     pub producer: String,
     pub instance: String,
     pub sampled_us: u64,
     pub collected_us: u64,
 }
 
-/// A cluster. A daemon of name `a` is reached at host `a`, any port.
+/// A cluster on a virtual clock. A daemon named `a` is reachable at host `a` on any port.
 #[derive(Debug)]
 pub struct VirtualCluster {
-    /// The time on the clock, in microseconds since 1970.
+    /// The virtual time, in microseconds since 1970.
     pub now_us: u64,
     imitation: Imitation,
     daemons: BTreeMap<String, Daemon>,
-    /// The daemons that have something to do by themselves, by when that is. Samplers have not: how often a set was sampled
-    /// is known when somebody asks.
+    /// The daemons with a pending timer, ordered by its time. Samplers need none, because their samples are computed on
+    /// demand.
     busy: BTreeSet<(u64, String)>,
     busy_at_us: BTreeMap<String, u64>,
-    /// Under which conditions a daemon runs, if they are not the usual ones.
+    /// The conditions of the daemons that do not use the default.
     conditions: BTreeMap<String, Conditions>,
     links: BTreeMap<u64, Link>,
-    /// The connections of each daemon, by the producer or advertiser that it has them for.
+    /// The connections, by daemon and by the name of its producer or advertiser.
     links_at: BTreeMap<(String, String), BTreeSet<u64>>,
     /// The connections over which each daemon is collected from.
     links_up: BTreeMap<String, BTreeSet<u64>>,
     next_link: u64,
-    /// What is under way, by the time of its arrival.
+    /// The messages in transit, by arrival time.
     mail: BTreeMap<(u64, u64), Mail>,
     next_mail: u64,
-    /// Daemons that neither answer nor end, with what waits for them.
+    /// The hung daemons, with the messages queued for them.
     hung: BTreeMap<String, Vec<Mail>>,
-    /// When each daemon that hung went on.
+    /// When each hung daemon last resumed.
     woken_us: BTreeMap<String, u64>,
     silence: Silence,
-    /// How often the name of a host has got another address.
-    moves: BTreeMap<String, u32>,
-    /// The same when a producer was added, by its collector and its name: there its host is looked up, once.
-    looked_up: BTreeMap<(String, String), u32>,
+    /// How often the address of each host has changed.
+    address_changes: BTreeMap<String, u32>,
+    /// The host's value in `address_changes` when a producer was added, by collector and producer. ldmsd resolves the
+    /// host name only at that time.
+    resolved_hosts: BTreeMap<(String, String), u32>,
     /// Hosts whose previous address the daemons' resolvers still have in their caches.
     pub cached_hosts: BTreeSet<String>,
     /// The name servers do not respond: a daemon that looks up a host hangs.
     pub name_servers_down: bool,
-    /// Hosts of which the first address is one where nobody listens.
+    /// Hosts whose first address has no listener.
     pub deaf: BTreeSet<String>,
-    /// The message tags that a collector has subscribed to for a producer, and not forgotten.
+    /// The message tags that remain subscribed, by collector and producer.
     tags: BTreeMap<(String, String), BTreeSet<String>>,
-    /// Ports on which somebody else listens already.
+    /// Ports that another process already uses.
     pub taken_ports: BTreeSet<u16>,
     /// All samples that were collected, in the order of their arrival.
     pub samples: Vec<Sample>,
     /// When each collector last fetched a set, by producer and instance.
     fetched_us: BTreeMap<(String, String, String), u64>,
-    /// Daemons that have ended by themselves, with the reason.
+    /// Daemons that exited without being killed by the test, with the reason.
     pub ended: Vec<(String, &'static str)>,
 }
 
 impl VirtualCluster {
-    /// Daemons of these names, all up and without configuration.
+    /// Creates a cluster of the named daemons, all running and unconfigured.
     pub fn new(imitation: Imitation, names: &[&str], now_us: u64) -> VirtualCluster {
         VirtualCluster {
             now_us,
@@ -103,11 +106,11 @@ impl VirtualCluster {
             hung: BTreeMap::new(),
             woken_us: BTreeMap::new(),
             silence: Silence::default(),
-            moves: BTreeMap::new(),
+            address_changes: BTreeMap::new(),
             cached_hosts: BTreeSet::new(),
             name_servers_down: false,
             deaf: BTreeSet::new(),
-            looked_up: BTreeMap::new(),
+            resolved_hosts: BTreeMap::new(),
             tags: BTreeMap::new(),
             taken_ports: BTreeSet::new(),
             samples: Vec::new(),
@@ -116,17 +119,17 @@ impl VirtualCluster {
         }
     }
 
-    /// A daemon that is up.
+    /// Returns a daemon, or `None` if it is down.
     pub fn daemon(&self, name: &str) -> Option<&Daemon> {
         self.daemons.get(name)
     }
 
-    /// Sends a command of maestro's to a daemon; `None` from one that is down.
+    /// Sends a command from maestro to a daemon. Returns `None` if the daemon is down.
     pub fn request(&mut self, name: &str, command: &Command) -> Option<Reply> {
         self.request_by(name, command, true)
     }
 
-    /// Sends a command of somebody who takes no care of what it may kill.
+    /// Sends a command from another client. The checks for crashes that maestro must avoid do not apply.
     pub fn request_by_another(&mut self, name: &str, command: &Command) -> Option<Reply> {
         self.request_by(name, command, false)
     }
@@ -142,56 +145,59 @@ impl VirtualCluster {
             reply = Reply::error(LISTEN_FAILED, "Failed to listen");
         }
         if reply.code == 0 {
-            self.note_tags(name, command);
-            self.note_look_up(name, command);
+            self.record_tags(name, command);
+            self.record_host_lookup(name, command);
         }
-        self.act_because(name, by_command);
+        self.run_actions_with_cause(name, by_command);
         Some(reply)
     }
 
-    /// The address that a host has now.
+    /// Returns the current address of a host.
     pub fn address(&self, name: &str) -> IpAddr {
-        Ipv4Addr::from_bits(self.moves.get(name).copied().unwrap_or_default()).into()
+        Ipv4Addr::from_bits(self.address_changes.get(name).copied().unwrap_or_default()).into()
     }
 
-    /// The name of a host has another address from now on.
+    /// Gives a host a new address.
     pub fn readdress(&mut self, name: &str) {
-        *self.moves.entry(name.to_owned()).or_default() += 1;
+        *self.address_changes.entry(name.to_owned()).or_default() += 1;
     }
 
-    fn note_look_up(&mut self, name: &str, command: &Command) {
+    fn record_host_lookup(&mut self, name: &str, command: &Command) {
         let (Verb::PrdcrAdd, Some(producer)) = (command.verb, command.get(Attribute::Name)) else { return };
         let key = (name.to_owned(), producer.to_owned());
-        match command.get(Attribute::Host).filter(|_| command.get(Attribute::CacheIp) != Some("false")) {
-            Some(host) => {
-                let moves = self.moves.get(host).copied().unwrap_or_default();
-                self.looked_up.insert(key, moves.saturating_sub(self.cached_hosts.contains(host).into()));
+        match command.get(Attribute::Host) {
+            Some(host) if command.get(Attribute::CacheIp) != Some("false") => {
+                let address_changes = self.address_changes.get(host).copied().unwrap_or_default();
+                self.resolved_hosts
+                    .insert(key, address_changes.saturating_sub(self.cached_hosts.contains(host).into()));
             }
-            None => drop(self.looked_up.remove(&key)),
+            _ => drop(self.resolved_hosts.remove(&key)),
         }
         if self.name_servers_down {
             self.hang(name);
         }
     }
 
-    /// Returns whether a producer cannot connect: its address is outdated, nobody listens there, or munged is missing.
+    /// Returns whether a producer cannot connect: its address is outdated or has no listener, or munged is missing.
     pub fn calls_in_vain(&self, name: &str, producer: &str, host: &str) -> bool {
-        let looked_up = self.looked_up.get(&(name.to_owned(), producer.to_owned()));
+        let resolved_hosts = self.resolved_hosts.get(&(name.to_owned(), producer.to_owned()));
         self.deaf.contains(host)
             || self.conditions.get(name).is_some_and(|conditions| conditions.lacks_munged)
-            || looked_up.is_some_and(|moves| *moves != self.moves.get(host).copied().unwrap_or_default())
+            || resolved_hosts.is_some_and(|address_changes| {
+                *address_changes != self.address_changes.get(host).copied().unwrap_or_default()
+            })
     }
 
-    /// Ends all that a daemon did for its producers.
+    /// Discards a daemon's resolved addresses, subscriptions and connection attempts.
     fn forget(&mut self, name: &str) {
-        self.looked_up.retain(|(collector, _), _| collector != name);
+        self.resolved_hosts.retain(|(collector, _), _| collector != name);
         self.tags.retain(|(collector, _), _| collector != name);
-        self.drop_calls(|caller, _| caller == name);
+        self.cancel_connects(|caller, _| caller == name);
     }
 
     pub fn kill(&mut self, name: &str) {
         self.daemons.remove(name);
-        self.review(name);
+        self.reschedule(name);
         self.forget(name);
         for mail in self.hung.remove(name).unwrap_or_default() {
             if let Mail::Connect { caller, producer, .. } = mail {
@@ -206,15 +212,15 @@ impl VirtualCluster {
     /// Starts a daemon that is down, without configuration.
     pub fn start(&mut self, name: &str) {
         self.daemons.insert(name.to_owned(), Daemon::under(self.imitation, self.conditions(name)));
-        self.review(name);
+        self.reschedule(name);
     }
 
-    /// The conditions under which a daemon runs, or will.
+    /// Returns the conditions under which a daemon runs or will be started.
     pub fn conditions(&self, name: &str) -> Conditions {
         self.conditions.get(name).cloned().unwrap_or_default()
     }
 
-    /// Puts a daemon under other conditions, in which it stays when it is started again.
+    /// Sets a daemon's conditions, which persist across restarts.
     pub fn set_conditions(&mut self, name: &str, conditions: Conditions) {
         if let Some(daemon) = self.daemons.get_mut(name) {
             daemon.set_conditions(conditions.clone(), self.now_us);
@@ -222,14 +228,14 @@ impl VirtualCluster {
         self.conditions.insert(name.to_owned(), conditions);
     }
 
-    /// Has a daemon refuse a metric set, if it has to look it up again, until it restarts.
+    /// Leaks the name of a metric set in a daemon, so that new lookups of the set fail until the daemon restarts.
     pub fn keep_name(&mut self, name: &str, instance: &str) {
         if let Some(daemon) = self.daemons.get_mut(name) {
             daemon.keep_name(instance);
         }
     }
 
-    /// Holds a daemon as SIGSTOP does: its connections stay, and nothing happens on them.
+    /// Hangs a daemon like SIGSTOP: its connections stay open but idle.
     pub fn hang(&mut self, name: &str) {
         if self.daemons.contains_key(name) {
             self.hung.entry(name.to_owned()).or_default();
@@ -240,7 +246,7 @@ impl VirtualCluster {
         self.hung.contains_key(name)
     }
 
-    /// Lets a held daemon go on, first with what has arrived meanwhile.
+    /// Resumes a hung daemon, and delivers the messages that were queued for it.
     pub fn resume(&mut self, name: &str) {
         let Some(waiting) = self.hung.remove(name) else { return };
         for mail in waiting {
@@ -258,8 +264,8 @@ impl VirtualCluster {
         self.busy.iter().find(|(_, name)| !self.hung.contains_key(name)).map(|(at_us, _)| *at_us)
     }
 
-    /// A daemon may have something to do now, or nothing any more.
-    fn review(&mut self, name: &str) {
+    /// Updates a daemon's entry in the timer queue.
+    fn reschedule(&mut self, name: &str) {
         let next_us = self.daemons.get(name).and_then(Daemon::next_event_us);
         if self.busy_at_us.get(name).copied() == next_us {
             return;
@@ -301,18 +307,19 @@ impl VirtualCluster {
             if let Some(daemon) = self.daemons.get_mut(&name) {
                 daemon.tick(self.now_us);
             }
-            self.act(&name);
+            self.run_actions(&name);
         }
     }
 
-    fn tell(&mut self, name: &str, what: impl FnOnce(&mut Daemon, u64)) {
+    fn with_daemon(&mut self, name: &str, what: impl FnOnce(&mut Daemon, u64)) {
         if let Some(daemon) = self.daemons.get_mut(name) {
             what(daemon, self.now_us);
-            self.act(name);
+            self.run_actions(name);
         }
     }
 
-    /// The development line dies of a set that goes then: what is queued to be stored points to it.
+    /// Returns whether deleting the set now would crash the collector. On the development branch, queued store
+    /// operations still point to the set.
     fn is_storing_what_it_fetches(&self, collector: &str, producer: &str, instance: &str) -> bool {
         let key = (collector.to_owned(), producer.to_owned(), instance.to_owned());
         let is_fetched = self.fetched_us.get(&key).is_some_and(|fetched_us| self.now_us < fetched_us + FETCH_US);
@@ -325,12 +332,12 @@ impl VirtualCluster {
         self.woken_us.get(name).is_some_and(|woken_us| self.now_us < woken_us + WAKING_US)
     }
 
-    fn act(&mut self, name: &str) {
-        self.act_because(name, false);
+    fn run_actions(&mut self, name: &str) {
+        self.run_actions_with_cause(name, false);
     }
 
-    fn act_because(&mut self, name: &str, by_command: bool) {
-        self.review(name);
+    fn run_actions_with_cause(&mut self, name: &str, by_command: bool) {
+        self.reschedule(name);
         let Some(actions) = self.daemons.get_mut(name).map(Daemon::take_actions) else { return };
         for action in actions {
             match action {
@@ -338,11 +345,12 @@ impl VirtualCluster {
                     self.post(Mail::Refused { caller: name.to_owned(), producer });
                 }
                 Action::Connect { producer, host, advertise, .. } => {
-                    let has_address = advertise || self.looked_up.contains_key(&(name.to_owned(), producer.clone()));
+                    let has_address =
+                        advertise || self.resolved_hosts.contains_key(&(name.to_owned(), producer.clone()));
                     if self.name_servers_down && !has_address {
                         self.hang(name);
                     }
-                    self.post(Mail::Connect { caller: name.to_owned(), producer, host, advertise, calls: 0 });
+                    self.post(Mail::Connect { caller: name.to_owned(), producer, host, advertise, retries: 0 });
                 }
                 Action::Disconnect { producer } => {
                     if by_command && self.imitation == Imitation::Main && self.has_just_woken(name) {
@@ -352,7 +360,7 @@ impl VirtualCluster {
                             return self.kill(name);
                         }
                     }
-                    self.drop_calls(|caller, of| caller == name && of == producer);
+                    self.cancel_connects(|caller, of| caller == name && of == producer);
                     if let Some(id) = self.link(name, &producer) {
                         self.break_link(id, name);
                     }
@@ -364,11 +372,11 @@ impl VirtualCluster {
                 }
                 Action::Announce { set, .. } => {
                     for link in self.links_from(name) {
-                        self.post(Mail::Listing { link, listing: Listing::News(read(std::slice::from_ref(&set))) });
+                        self.post(Mail::Listing { link, listing: Listing::Update(read(std::slice::from_ref(&set))) });
                     }
                 }
                 Action::Withdraw { instance } => {
-                    if self.miscounts(name, &instance) && by_command {
+                    if self.over_release(name, &instance) && by_command {
                         self.ended.push((name.to_owned(), "it hangs, since it has deleted too many sets"));
                         return self.kill(name);
                     }
@@ -377,7 +385,8 @@ impl VirtualCluster {
                     }
                 }
                 Action::Collected { producer, instance, sampled_us } => {
-                    let (collector, collected_us) = (name.to_owned(), self.now_us);
+                    let collector = name.to_owned();
+                    let collected_us = self.now_us;
                     self.fetched_us.insert((collector.clone(), producer.clone(), instance.clone()), collected_us);
                     self.samples.push(Sample { collector, producer, instance, sampled_us, collected_us });
                 }
@@ -391,7 +400,7 @@ impl VirtualCluster {
         }
     }
 
-    /// The distinct sample times of a set that some of the daemons collected, with how many of them did.
+    /// Returns the sample times of a set, each with the number of `collectors` that collected it.
     pub fn times(&self, collectors: &[&str], instance: &str) -> BTreeMap<u64, usize> {
         let samples = self.samples.iter().filter(|sample| sample.instance == instance);
         let distinct: BTreeSet<(&str, u64)> = samples

@@ -1,4 +1,4 @@
-//! What comes in over the connections to producers, and the daemon's copies of their metric sets.
+//! Handles events on the connections to producers, and maintains the daemon's copies of their metric sets.
 
 use std::collections::BTreeSet;
 
@@ -8,17 +8,17 @@ use super::sets::MetricSet;
 use super::updaters::Updater;
 use super::{Action, Daemon, Imitation};
 
-/// A directory, or news of one, from a producer.
+/// A set directory or a directory update from a producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Listing {
-    /// The whole directory, as the answer to the [`Action::ReadDirectory`] with this ticket.
+    /// The whole directory, in response to the [`Action::ReadDirectory`] with this ticket.
     Whole { ticket: u64, sets: Vec<MetricSet> },
     /// Sets that are new or have changed.
-    News(Vec<MetricSet>),
+    Update(Vec<MetricSet>),
 }
 
 impl Daemon {
-    /// The connection to a producer is made and authenticated.
+    /// Handles a connection to a producer that has been established and authenticated.
     pub fn connected(&mut self, name: &str) {
         let Some(producer) = self.producers.get_mut(name) else { return };
         match producer.state {
@@ -37,7 +37,7 @@ impl Daemon {
         }
     }
 
-    /// The connection to a producer could not be made, or has broken.
+    /// Handles a connection to a producer that failed or was lost.
     pub fn disconnected(&mut self, name: &str) {
         self.drop_sets(name);
         let Some(producer) = self.producers.get_mut(name) else { return };
@@ -55,7 +55,7 @@ impl Daemon {
         }
     }
 
-    /// A producer in STANDBY is started: its connection exists, so that it is read at once.
+    /// Starts a producer in STANDBY. Its connection already exists, so its directory is read immediately.
     pub(super) fn leave_standby(&mut self, name: &str) -> Reply {
         if let Some(producer) = self.producers.get_mut(name) {
             producer.state = ProducerState::Connected;
@@ -64,7 +64,7 @@ impl Daemon {
         Reply::ok()
     }
 
-    /// Asks a producer for its directory; gives the ticket of the answer.
+    /// Requests a producer's directory. Returns the ticket that identifies the response.
     pub(super) fn read_directory(&mut self, producer: &str) -> u64 {
         let ticket = self.next_ticket;
         self.next_ticket += 1;
@@ -72,10 +72,10 @@ impl Daemon {
         ticket
     }
 
-    /// A producer has told its directory or news of it.
+    /// Handles a directory or a directory update from a producer.
     ///
-    /// A whole directory completes the lookups and updates that waited for it: this stands for the transfer of the
-    /// sets' contents, which a simulation has no use for.
+    /// A whole directory completes the pending lookups and updates. It replaces the transfer of set contents, which are
+    /// not simulated.
     pub fn listing(&mut self, producer_name: &str, listing: Listing, now_us: u64) {
         let Some(producer) = self.producers.get(producer_name) else { return };
         if producer.state != ProducerState::Connected {
@@ -83,13 +83,13 @@ impl Daemon {
         }
         let (answered, mut sets) = match listing {
             Listing::Whole { ticket, sets } => (ticket, sets),
-            Listing::News(sets) => (0, sets),
+            Listing::Update(sets) => (0, sets),
         };
         sets.retain(|set| !self.conditions.is_other_user || set.perm & 0o004 != 0);
         let is_known =
             |set: &MetricSet| producer.sets.get(&set.instance).is_some_and(|kept| kept.source_hint == set.hint);
-        if !sets.iter().all(is_known) && self.updaters.values().any(Updater::goes_by_hints) {
-            // A new hint may be a new schedule.
+        if !sets.iter().all(is_known) && self.updaters.values().any(Updater::follows_hints) {
+            // A new hint may add a schedule.
             self.next_tick_us = self.next_tick_us.min(now_us);
         }
         if answered > 0 {
@@ -109,7 +109,7 @@ impl Daemon {
         let Some(producer) = self.producers.get_mut(producer_name) else { return };
         let Some(set) = producer.sets.get_mut(&listed.instance) else {
             let hint = listed.hint.clone();
-            let set = ProducerSet { state: SetState::Start, source_hint: hint, copy: listed, is_second: false };
+            let set = ProducerSet { state: SetState::Start, source_hint: hint, copy: listed, lost_lookup_race: false };
             self.offered.insert((set.copy.instance.clone(), producer_name.to_owned()));
             producer.sets.insert(set.copy.instance.clone(), set);
             return;
@@ -118,16 +118,16 @@ impl Daemon {
         match &set.state {
             SetState::Start => set.copy = listed,
             SetState::Lookup { ticket, .. } if *ticket <= answered => {
-                // A lookup fetches what the set is like, not its values.
+                // A lookup fetches the set's metadata, not its values.
                 set.copy = MetricSet { sampled_us: 0, in_transaction: false, ..listed };
                 set.state = SetState::Ready { since_us: now_us };
                 self.actions.push(Action::Announce { kind: 2, set: set.copy.to_json('R') });
             }
             SetState::Updating { ticket, since_us, hint, .. } if *ticket <= answered => {
-                // A sample that ends has the time at which it began, or a later one.
+                // The timestamp of a finished sample is equal to or later than the time at which it began.
                 let is_newer = listed.sampled_us > set.copy.sampled_us || set.copy.in_transaction;
                 let is_new = is_newer && !listed.in_transaction;
-                // The copy passes on when it is updated here, which is what the level above goes by (measured).
+                // The copy's hint is this daemon's update schedule, which the downstream aggregator follows (measured).
                 let hint_changed = set.copy.hint.as_deref() != Some(hint.as_str());
                 set.copy = MetricSet { hint: Some(hint.clone()), ..listed };
                 set.state = SetState::Ready { since_us: *since_us };
@@ -153,7 +153,7 @@ impl Daemon {
             self.looked_up.remove(instance);
         } else if self.imitation == Imitation::V44 {
             self.hang_copy(instance);
-        } else if set.is_second {
+        } else if set.lost_lookup_race {
             self.hang_copy(instance);
             self.keep_name(instance);
         }
@@ -162,9 +162,10 @@ impl Daemon {
         }
     }
 
-    /// The good copy of a set stands still, for good, when another producer drops a set of the same name: on the 4.4 line
-    /// always (seen, also where nothing had failed), and a stop and a start of its own producer help; on the others if both
-    /// were looked up at the same time, and nothing helps.
+    /// Permanently stops the updates of a valid copy, which happens when another producer drops a set of the same name.
+    ///
+    /// On 4.4 this always happens (observed even without a prior failure), and restarting the copy's own producer fixes
+    /// it. On later versions it happens if both sets were looked up at the same time, and there is no fix.
     fn hang_copy(&mut self, instance: &str) {
         let owner = self.looked_up.get(instance).and_then(|owner| self.producers.get_mut(owner));
         let Some(set) = owner.and_then(|owner| owner.sets.get_mut(instance)) else { return };
@@ -188,31 +189,32 @@ impl Daemon {
         }
     }
 
-    /// Whether a copy of a producer's set fits in the memory. One that does not stays in START until there is room.
+    /// Returns whether a copy of a producer's set fits in set memory. If not, the set stays in START until it does.
     pub(super) fn has_room_for_copy(&self, producer: &str, instance: &str) -> bool {
         let listed = self.producers.get(producer).and_then(|producer| producer.sets.get(instance));
         listed.is_none_or(|set| self.has_room_for(&set.copy))
     }
 
-    /// Whether a set of that name is in the daemon, its own or a copy. A name exists once: who looked it up first keeps it.
+    /// Returns whether the daemon has a set of this name, either its own or a copy. Names are unique, and the first
+    /// lookup wins.
     pub(super) fn holds_set(&self, instance: &str) -> bool {
         let own = self.plugins.values().filter_map(|plugin| plugin.set.as_ref()).any(|set| set.instance == instance);
-        own || self.looked_up.contains_key(instance) || self.kept_names.contains(instance)
+        own || self.looked_up.contains_key(instance) || self.leaked_names.contains(instance)
     }
 
-    /// Has the daemon keep the name of a metric set that it loses, as one of the development line may do when a producer is
-    /// handed over on two levels at once.
+    /// Leaks the name of a metric set, so that it stays in use after the set is gone. The development branch can do
+    /// this when a producer is handed over on two levels at once.
     pub(in crate::simulation) fn keep_name(&mut self, instance: &str) {
-        self.kept_names.insert(instance.to_owned());
+        self.leaked_names.insert(instance.to_owned());
     }
 
-    /// The elements of the daemon's directory: its own sets and its copies of others'.
+    /// Returns the daemon's directory entries as JSON: its own sets and its copies.
     pub fn directory(&self, now_us: u64) -> Vec<String> {
         let own = self.own_current_sets(now_us).map(|set| set.to_json('L'));
         own.chain(self.copied_sets().map(|set| set.to_json('R'))).collect()
     }
 
-    /// The same as values, for a reader in the same process.
+    /// Returns the entries of [`Daemon::directory`] as values, for a reader in the same process.
     pub fn directory_sets(&self, now_us: u64) -> Vec<MetricSet> {
         self.own_current_sets(now_us).chain(self.copied_sets().cloned()).collect()
     }

@@ -1,18 +1,18 @@
-//! The conditions that a daemon is started under: its options, its memory and what its host lacks.
+//! The conditions under which a simulated daemon runs: its options, its memory and injected faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::sets::MetricSet;
 use super::{Daemon, Imitation};
 
-/// The usual conditions are the defaults.
+/// The options and injected faults of a daemon. The default is a healthy daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Conditions {
     /// The receive quota, in bytes, of a producer that is added without one (`default_quota`); `None` is unlimited.
     pub default_quota_bytes: Option<i64>,
-    /// The memory for metric sets, in bytes. `None` is enough for everything.
+    /// The memory for metric sets, in bytes. `None` is unlimited.
     pub set_memory_bytes: Option<u64>,
-    /// Plugins that refuse each configuration, for example because their host lacks what they read.
+    /// Plugins that reject every configuration, for example because their host lacks the data source.
     pub refusing_plugins: BTreeSet<String>,
     /// Plugins that fail at each sample.
     pub failing_plugins: BTreeSet<String>,
@@ -25,15 +25,15 @@ pub struct Conditions {
     pub plugins_failing_until_reload: BTreeSet<String>,
     /// How long a sample takes, by library. Other plugins take no time.
     pub sample_durations_us: BTreeMap<String, u64>,
-    /// The daemon runs as another user than its producers, which show it only their world-readable metric sets.
+    /// The daemon runs as a different user than its producers, so it sees only their world-readable metric sets.
     pub is_other_user: bool,
     /// Files that a store plugin cannot open.
     pub missing_files: BTreeSet<String>,
     /// No Kafka broker is reachable.
     pub lacks_broker: bool,
-    /// It says that it starts producers, and starts none.
+    /// The daemon accepts `prdcr_start_regex` but starts no producer.
     pub forgets_starts: bool,
-    /// Its host has lost its munged: existing connections work, but no producer can make a new one.
+    /// munged is down on the daemon's host: existing connections work, but no producer can make a new one.
     pub lacks_munged: bool,
 }
 
@@ -57,7 +57,7 @@ impl Daemon {
         self.block_hanging_plugins(now_us);
     }
 
-    /// How many metric sets the daemon has looked up of a producer.
+    /// Returns how many of a producer's metric sets the daemon has looked up.
     pub(in crate::simulation) fn copies_of(&self, producer: &str) -> usize {
         self.looked_up.values().filter(|of| *of == producer).count()
     }
@@ -66,7 +66,7 @@ impl Daemon {
         self.looked_up.get(instance).is_some_and(|of| of == producer)
     }
 
-    /// The memory that the daemon's own sets and its copies take, in bytes.
+    /// Returns the memory that the daemon's own sets and its copies use, in bytes.
     pub(super) fn set_memory_used_bytes(&self) -> u64 {
         let own = self.plugins.values().filter_map(|plugin| plugin.set.as_ref());
         let copies = self.looked_up.iter().filter_map(|(set, of)| Some(&self.producers.get(of)?.sets.get(set)?.copy));

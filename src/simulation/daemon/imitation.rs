@@ -1,6 +1,8 @@
+//! The LDMS versions that the simulator supports.
+
 use crate::ldmsd::Numbering;
 
-/// The line of development that a daemon imitates: numbering, shapes of replies and peculiarities follow from it
+/// The LDMS version that a daemon simulates. It determines command numbers, reply formats and defects
 /// ([`crate::ldmsd::protocol::versions`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Imitation {
@@ -15,7 +17,7 @@ pub enum Imitation {
 }
 
 impl Imitation {
-    /// The family of command and attribute numbers.
+    /// Returns the family of command and attribute numbers.
     pub fn numbering(self) -> Numbering {
         match self {
             Imitation::Main | Imitation::V45 => Numbering::V45,
@@ -23,8 +25,8 @@ impl Imitation {
         }
     }
 
-    /// The answer to `version`. It says plainly that this is no ldmsd. On the development line it has the number of the
-    /// build, by which maestro knows a defect.
+    /// Returns the reply to `version`, which from 4.5 on is marked as simulated. On the development branch it includes
+    /// the build number, which maestro uses to detect a defect.
     pub(crate) fn version_text(self) -> &'static str {
         match self {
             Imitation::Main => {

@@ -12,20 +12,20 @@ use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::{Daemon, Imitation};
 use crate::ldmsd::Attribute;
 
-/// A readiness to accept daemons that advertise themselves.
+/// A producer listener, which accepts daemons that advertise themselves.
 #[derive(Debug)]
 pub(super) struct Listener {
     running: bool,
-    /// Of the advertisers' host names, with its text.
+    /// The pattern for the advertisers' host names, as given and compiled.
     regex: Option<(String, Arc<Regex>)>,
-    /// A CIDR block of the advertisers' addresses, as given.
+    /// The CIDR block for the advertisers' addresses, as given and parsed.
     ip: Option<(String, Network)>,
     disable_start: bool,
     quota_bytes: i64,
     rx_rate_bytes: i64,
     /// The part of the status that only a listener of type active has.
     active: Option<String>,
-    /// The producers that it has made.
+    /// The producers that this listener has created.
     producers: Vec<String>,
 }
 
@@ -64,7 +64,7 @@ impl Daemon {
         self.prdcr_add(attributes)
     }
 
-    /// Starts an advertiser; one that does not exist is created from the same request.
+    /// Starts an advertiser. If it does not exist, it is first created from the same request.
     pub(super) fn advertiser_start(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required.")?;
         if !self.producers.contains_key(name) {
@@ -113,8 +113,8 @@ impl Daemon {
             }
         };
         let v44 = self.imitation == Imitation::V44;
-        let active = match attributes.get(Attribute::Type).filter(|_| !v44) {
-            Some("active") => {
+        let active = match attributes.get(Attribute::Type) {
+            Some("active") if !v44 => {
                 let text = "The attribute 'advertiser_port' is required for the 'active' mode.";
                 let port = attributes.require(Attribute::AdvertiserPort, text)?;
                 let xprt = attributes.get(Attribute::AdvertiserXprt).unwrap_or("sock");
@@ -155,7 +155,7 @@ impl Daemon {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required,")?;
         let missing = || Reply::error(errno::ENOENT, format!("The producer listen '{name}' does not exist.\n"));
         let listener = self.listeners.get(name).ok_or_else(missing)?;
-        // Main and 4.5 refuse even for one that was never started (measured).
+        // The development branch and 4.5 refuse even if the listener was never started (measured).
         if listener.running || self.imitation != Imitation::V44 {
             return Err(Reply::error(errno::EBUSY, format!("The producer listen '{name}' is in use.\n")));
         }
@@ -163,7 +163,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Starts or stops a listener; repeating is fine, and the producers that it made stay as they are.
+    /// Starts or stops a listener. This is idempotent, and does not affect the producers that the listener created.
     pub(super) fn prdcr_listen_run(&mut self, attributes: &Attributes, running: bool) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required,")?;
         let missing = || Reply::error(errno::ENOENT, format!("The listen_producer '{name}' does not exist."));
@@ -175,8 +175,11 @@ impl Daemon {
         let main = self.imitation == Imitation::Main;
         let summary = main && attributes.get(Attribute::Summary).is_some_and(|text| text.eq_ignore_ascii_case("true"));
         Reply::list(self.listeners.iter().map(|(name, listener)| {
-            let producers: Vec<String> =
-                listener.producers.iter().filter(|_| !summary).map(|producer| format!("\"{producer}\"")).collect();
+            let producers: Vec<String> = if summary {
+                Vec::new()
+            } else {
+                listener.producers.iter().map(|producer| format!("\"{producer}\"")).collect()
+            };
             let rail = match (self.imitation, &listener.active) {
                 (Imitation::V44, _) => String::new(),
                 (_, active) => format!(
@@ -197,12 +200,11 @@ impl Daemon {
         }))
     }
 
-    /// A daemon advertises itself over a connection that it has made. Gives the name of the producer that now stands
-    /// for it.
+    /// Handles an advertisement from a daemon that has connected. Returns the name of the producer that represents it.
     ///
     /// # Errors
-    /// The code of the refusal. After EBUSY, the daemon keeps its connection and never advertises itself on it again; after
-    /// any other code, it connects anew.
+    /// Returns the code of the refusal. After EBUSY, the advertiser keeps its connection and never advertises on it
+    /// again. After any other code, it reconnects.
     pub fn advertised(&mut self, host: &str, port: u16, address: Ipv4Addr) -> Result<String, i32> {
         let mut listeners = self.listeners.values_mut();
         let listener = listeners.find(|listener| listener.accepts(host, address)).ok_or(errno::ENOENT)?;
@@ -220,7 +222,7 @@ impl Daemon {
             ProducerState::Stopped if is_new && !disable_start => producer.state = ProducerState::Connected,
             ProducerState::Disconnected => producer.state = ProducerState::Connected,
             ProducerState::Stopped => producer.state = ProducerState::Standby,
-            // It still has the former connection, dead or not.
+            // The producer still has its previous connection, which may be dead.
             ProducerState::Connected | ProducerState::Standby => return Err(errno::EBUSY),
             _ => return Err(errno::EAGAIN),
         }

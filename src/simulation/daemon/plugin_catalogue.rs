@@ -23,7 +23,7 @@ const fn sampler(name: &'static str, multiple: bool, metrics: u32, data: u32, me
     Library { name, kind, multiple, metrics, data_size_bytes: data, meta_size_bytes: meta }
 }
 
-/// A plugin that works on streams or messages, and makes no sets.
+/// Describes a plugin that consumes streams or messages and creates no sets.
 const fn receiver(name: &'static str) -> Library {
     sampler(name, true, 0, 0, 0)
 }
@@ -33,8 +33,8 @@ const fn store(name: &'static str) -> Library {
     Library { name, kind, multiple: true, metrics: 0, data_size_bytes: 0, meta_size_bytes: 0 }
 }
 
-/// meminfo and vmstat have their sizes from a recorded daemon; the others are of a plausible magnitude, different from
-/// each other so that placement by weight has something to weigh.
+/// The sizes of meminfo and vmstat were recorded from a real daemon. The other sizes are plausible values that vary, so
+/// that they exercise weighted placement.
 const LIBRARIES: &[Library] = &[
     sampler("meminfo", true, 57, 544, 2968),
     sampler("vmstat", false, 195, 1648, 10680),
@@ -71,7 +71,7 @@ const LIBRARIES: &[Library] = &[
     store("store_influx"),
 ];
 
-/// The library of that name, `None` where a daemon would find no such file.
+/// Returns the library of this name, or `None` if a real daemon would not find the file.
 pub(crate) fn library(name: &str) -> Option<&'static Library> {
     LIBRARIES.iter().find(|library| library.name == name)
 }

@@ -9,13 +9,13 @@ use super::sets::MetricSet;
 use super::{Action, Daemon, Hang, Imitation, SECOND_US};
 use crate::ldmsd::{Attribute, Verb};
 
-/// Permission bits of a set whose configuration names none (measured).
+/// The permission bits of a set whose configuration specifies none (measured).
 const DEFAULT_SET_PERM: u32 = 0o440;
 
 #[derive(Debug)]
 pub(super) struct Plugin {
     library: &'static Library,
-    /// How many plugins were loaded before: the 4.4 line lists the latest first.
+    /// The position in the load order. LDMS 4.4 lists the most recently loaded plugin first.
     order: u64,
     configured: bool,
     running: Option<Sampling>,
@@ -23,7 +23,7 @@ pub(super) struct Plugin {
     needs_stop: bool,
     /// Each sample fails, until the plugin is unloaded.
     is_broken: bool,
-    /// Its metric set, with the time of the last sample before it was stopped.
+    /// The plugin's metric set. Its timestamp is that of the last sample before the plugin was last stopped.
     pub(super) set: Option<MetricSet>,
 }
 
@@ -33,14 +33,14 @@ struct Sampling {
     offset_us: i64,
     since_us: u64,
     exclusive_thread: bool,
-    /// When the sample begins that does not return, and where it hangs.
+    /// The start time of the sample that never returns, and where it hangs.
     hang: Option<(u64, Hang)>,
     /// When another plugin begins to hang in the thread that runs this one.
     blocked_us: Option<u64>,
 }
 
 impl Sampling {
-    /// The time of the latest sample, if one was taken since the start.
+    /// Returns the time of the latest sample, if one was taken since the start.
     fn latest_us(self, now_us: u64) -> Option<u64> {
         let hang_us = self.hang.map(|(hang_us, hang)| if hang == Hang::InTransaction { hang_us } else { hang_us - 1 });
         let until_us = [hang_us, self.blocked_us].into_iter().flatten().fold(now_us, u64::min);
@@ -58,7 +58,7 @@ impl Sampling {
 }
 
 impl Plugin {
-    /// The set as it is now, its latest sample included.
+    /// Returns the current state of the set, including its latest sample.
     pub(super) fn current_set(&self, now_us: u64) -> Option<MetricSet> {
         let mut set = self.set.clone()?;
         if let Some(sampling) = self.running
@@ -88,7 +88,7 @@ impl Daemon {
     pub(super) fn load(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by load.")?;
         let v44 = self.imitation == Imitation::V44;
-        // The 4.4 line has one instance a library and takes the name for the library's.
+        // LDMS 4.4 has one instance per library, and uses `name` as the library name.
         let plugin = if v44 { name } else { attributes.get(Attribute::Plugin).unwrap_or(name) };
         let existing = self.plugins.contains_key(name);
         let Some(library) = library(plugin) else {
@@ -179,11 +179,11 @@ impl Daemon {
         plugin.configured = true;
         plugin.set = set;
         if let Some(set) = &mut plugin.set {
-            // On the 4.4 line a set carries the default interval as its hint before the sampler is started (measured).
+            // On 4.4, a set has the default interval as its hint before the sampler is started (measured).
             set.hint = v44.then_some(default_hint);
             self.actions.push(Action::Announce { kind: 2, set: set.to_json('L') });
         }
-        // On 4.5 a sampler can have been started already, and begins with its set.
+        // On 4.5, a sampler can be started before it is configured. It begins to sample once it has a set.
         if plugin.running.is_some() {
             self.begin_sampling(name.to_owned(), now_us);
         }
@@ -205,7 +205,7 @@ impl Daemon {
                 Reply::error(errno::ENOENT, format!("{word} '{name}' not found."))
             });
         }
-        // The development line says "running" of an instance that was never configured, before it reads the interval.
+        // The development branch reports an unconfigured instance as "running", before it parses the interval.
         let never_configured = !plugin.configured && self.imitation == Imitation::Main;
         if plugin.running.is_some() || plugin.needs_stop || never_configured {
             return Err(Reply::error(errno::EBUSY, format!("{word} '{name}' is already running.")));
@@ -231,7 +231,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Writes the hint of a running sampler's set and tells the world.
+    /// Sets the update hint of a running sampler's set, and announces the change.
     fn begin_sampling(&mut self, name: String, now_us: u64) {
         let Some(plugin) = self.plugins.get_mut(&name) else { return };
         let (Some(sampling), Some(set)) = (&mut plugin.running, &mut plugin.set) else { return };
@@ -269,7 +269,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// A daemon stops plugins that fail to sample, for good, and tells nobody.
+    /// Stops the plugins that fail to sample. Like ldmsd, the daemon neither restarts them nor notifies clients.
     pub(super) fn stop_failing_plugins(&mut self, now_us: u64) {
         for plugin in self.plugins.values_mut().filter(|plugin| plugin.running.is_some()) {
             let in_transaction = self.conditions.plugins_failing_in_transaction.contains(plugin.library.name);
@@ -304,7 +304,7 @@ impl Daemon {
         }
     }
 
-    /// Whether a command needs the lock that a hung plugin holds ([`crate::ldmsd::operations::blocking`]).
+    /// Returns whether a command needs the lock that a hung plugin holds ([`crate::ldmsd::operations::blocking`]).
     pub(super) fn waits_for_hung_plugin(&self, verb: Verb, attributes: &Attributes, now_us: u64) -> bool {
         let takes_lock = match verb {
             Verb::Stop | Verb::Term => true,
@@ -343,7 +343,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Gives metric sets another permission, which stands in octal digits here.
+    /// Changes the permissions of the matching metric sets. This command always parses them as octal.
     pub(super) fn set_sec_mod(&mut self, attributes: &Attributes) -> Outcome {
         let regex = attributes.require(Attribute::Regex, "'regex' is required.")?;
         let regex = Regex::new(regex).map_err(|_| Reply::error(errno::EINVAL, "The regex string is invalid. "))?;
@@ -406,7 +406,7 @@ impl Daemon {
     }
 }
 
-/// The set that a configuration asks for; `None` without producer and instance, which every sampler requires.
+/// Returns the set that the options specify, or `None` if the required `producer` or `instance` is missing.
 fn sampler_set(library: &Library, options: &str) -> Option<MetricSet> {
     let option = |key: &str| {
         options

@@ -19,19 +19,19 @@ pub(super) struct Policy {
     decomposition: Option<String>,
     flush_us: i64,
     running: bool,
-    /// Whether its time statistics were asked for: this takes a reference that is never given back, so that the policy can
-    /// no longer be deleted (measured on all lines).
-    kept_for_ever: bool,
-    /// Regular expressions of producer names, as given; the latest last.
+    /// Whether `store_time_stats` was queried for this policy by name. That leaks a reference, so the policy can no
+    /// longer be deleted (measured on all versions).
+    has_leaked_reference: bool,
+    /// The regular expressions for producer names, in the order in which they were added.
     producers: Vec<String>,
     metrics: Vec<String>,
-    /// How many metrics the first set had that came.
+    /// The number of metrics in the first set that was stored.
     first_metrics: Option<u32>,
     /// How many samples have been stored of each metric set.
     rows: BTreeMap<String, u64>,
-    /// How many rows have left for a broker.
+    /// The number of rows sent to a broker.
     sent_rows: u64,
-    /// The second at which a row last renewed the sender's statistics, and the sent rows at that time.
+    /// When a row last refreshed the sender's statistics, in seconds, and the number of sent rows at that time.
     sender_stats: Option<(u64, u64)>,
 }
 
@@ -60,7 +60,7 @@ const SENDER_STATS_INTERVAL_S: u64 = 10;
 const MISSING: &str = "The storage policy specified does not exist.";
 
 impl Daemon {
-    /// Whether some storage policy runs.
+    /// Returns whether any storage policy is running.
     pub(crate) fn stores(&self) -> bool {
         self.policies.values().any(|policy| policy.running)
     }
@@ -73,7 +73,8 @@ impl Daemon {
     pub(super) fn strgp_add(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by strgp_add.")?;
         let plugin = attributes.require(Attribute::Plugin, "The attribute 'plugin' is required by strgp_add.")?;
-        let (schema, regex) = (attributes.get(Attribute::Schema), attributes.get(Attribute::Regex));
+        let schema = attributes.get(Attribute::Schema);
+        let regex = attributes.get(Attribute::Regex);
         let decomposition = attributes.get(Attribute::Decomposition);
         match (schema, regex) {
             (Some(_), Some(_)) => return Err(invalid("The attributes 'schema' and 'regex' are mutually exclusive.")),
@@ -92,7 +93,7 @@ impl Daemon {
             Reply::error(errno::ENOENT, text)
         })?;
         if let Some(existing) = self.policies.get(name) {
-            // A stopped policy does not survive the attempt to add it again (measured on all lines).
+            // Adding a stopped policy again deletes it (measured on all versions).
             if !existing.running {
                 self.policies.remove(name);
             }
@@ -107,7 +108,7 @@ impl Daemon {
             decomposition: own(decomposition),
             flush_us,
             running: false,
-            kept_for_ever: false,
+            has_leaked_reference: false,
             producers: Vec::new(),
             metrics: Vec::new(),
             first_metrics: None,
@@ -122,7 +123,7 @@ impl Daemon {
 
     pub(super) fn strgp_del(&mut self, attributes: &Attributes) -> Outcome {
         let policy = self.policy_mut(attributes, "strgp_del", MISSING)?;
-        if policy.running || policy.kept_for_ever {
+        if policy.running || policy.has_leaked_reference {
             return Err(Reply::error(errno::EBUSY, "The storage policy is in use."));
         }
         if let Some(name) = attributes.get(Attribute::Name) {
@@ -140,7 +141,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Stopping a stopped policy is refused, unlike producers and updaters.
+    /// Stops a policy. Unlike for producers and updaters, this is refused if the policy is already stopped.
     pub(super) fn strgp_stop(&mut self, attributes: &Attributes) -> Outcome {
         let policy = self.policy_mut(attributes, "strgp_stop", "The storage policy does not exist.")?;
         if !policy.running {
@@ -150,13 +151,13 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// How many samples the store of each running policy has taken: on 4.4 in all, else of each metric set.
+    /// Reports how many samples each running policy has stored: as a total on 4.4, and otherwise per metric set.
     pub(super) fn store_time_stats(&mut self, attributes: &Attributes) -> Reply {
         if let Some(policy) = attributes.get(Attribute::Name).and_then(|name| self.policies.get_mut(name)) {
-            policy.kept_for_ever = true;
+            policy.has_leaked_reference = true;
         }
-        let told = self.policies.iter().filter(|(_, policy)| policy.running && !policy.rows.is_empty());
-        let told = told.map(|(name, policy)| {
+        let entries = self.policies.iter().filter(|(_, policy)| policy.running && !policy.rows.is_empty());
+        let entries = entries.map(|(name, policy)| {
             if self.imitation == Imitation::V44 {
                 return format!(
                     r#""{name}":{{"min":1.0,"max":9.5,"avg":3.5,"cnt":{}}}"#,
@@ -169,10 +170,10 @@ impl Daemon {
             });
             format!(r#""{name}":{{"sets":{{{}}}}}"#, sets.collect::<Vec<_>>().join(","))
         });
-        Reply::text(format!("{{{}}}", told.collect::<Vec<_>>().join(",")))
+        Reply::text(format!("{{{}}}", entries.collect::<Vec<_>>().join(",")))
     }
 
-    /// The statistics of librdkafka, which only `store_avro_kafka` reports.
+    /// Reports librdkafka's statistics, which only `store_avro_kafka` provides.
     pub(super) fn strgp_pi_stats(&self, attributes: &Attributes) -> Outcome {
         let name = attributes.get(Attribute::Name).unwrap_or_default();
         let Some(policy) = self.policies.get(name) else {
@@ -258,10 +259,11 @@ impl Daemon {
         )
     }
 
-    /// A sample of a set has arrived. The first one fills the metric list of a policy that has none, and without a
-    /// decomposition, only sets with the same metrics are stored from then on.
+    /// Stores a sample. The first sample fills the metric list of a policy that has none. Without a decomposition, only
+    /// sets with the same metrics are stored from then on.
     pub(super) fn store_sample(&mut self, producer: &str, set: &MetricSet, now_us: u64) {
-        let (plugins, policies) = (&self.plugins, self.policies.values_mut());
+        let plugins = &self.plugins;
+        let policies = self.policies.values_mut();
         for policy in policies.filter(|policy| policy.stores(producer, &set.schema)) {
             let Some(plugin) = plugins.get(&policy.plugin_instance) else { continue };
             let flushes = policy.flush_us != 0 && policy.decomposition.is_none();

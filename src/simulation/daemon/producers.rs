@@ -21,7 +21,7 @@ use crate::ldmsd::{Attribute, Verb};
 /// How long a connected producer takes from `prdcr_stop` to STOPPED (measured: 0.6 to 1.4 ms).
 const STOPPING_US: u64 = 1_000;
 
-/// Who connects to whom, and why.
+/// The type of a producer, which determines the direction and purpose of its connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ProducerKind {
     Active,
@@ -77,14 +77,15 @@ pub(super) struct Producer {
     rx_rate_bytes: i64,
     pub(super) reconnect_us: u64,
     pub(super) state: ProducerState,
-    /// Whether `prdcr_start` was ever tried: each try takes a reference that no stop gives back (measured).
+    /// Whether `prdcr_start` was ever attempted. Each attempt leaks a reference (measured).
     pub(super) started_by_name: bool,
-    /// Whether `prdcr_set_status` was asked for it by name: this takes a reference that is never given back (measured).
-    asked_by_name: bool,
+    /// Whether `prdcr_set_status` was queried for this producer by name, which leaks a reference (measured).
+    queried_by_name: bool,
     started_us: u64,
-    /// The next attempt to connect. Attempts go on at the reconnect interval from the first one, whatever happens between.
+    /// The next connection attempt. Attempts recur at the reconnect interval from the first, regardless of what happens
+    /// in between.
     pub(super) next_attempt_us: Option<u64>,
-    /// When a stop will have ended.
+    /// When the pending stop completes.
     stopped_at_us: Option<u64>,
     pub(super) sets: BTreeMap<String, ProducerSet>,
 }
@@ -93,17 +94,17 @@ pub(super) struct Producer {
 #[derive(Debug)]
 pub(super) struct ProducerSet {
     pub(super) state: SetState,
-    /// The update hint that the producer itself gives, which an updater with auto_interval follows.
+    /// The producer's own update hint, which an updater with `auto_interval` follows.
     pub(super) source_hint: Option<String>,
-    /// The set; from the lookup on, the aggregator's own copy with the sample that was collected last.
+    /// The set as listed or, after the lookup, the aggregator's copy with the most recently collected sample.
     pub(super) copy: MetricSet,
-    /// It was looked up while another producer's set of the same name was, too, and that one won.
-    pub(super) is_second: bool,
+    /// The lookup failed because a lookup of another producer's set of the same name was in progress.
+    pub(super) lost_lookup_race: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum SetState {
-    /// Known from the directory, waits for an updater.
+    /// Listed in the directory, and waiting for an updater.
     Start,
     Lookup {
         ticket: u64,
@@ -131,7 +132,7 @@ impl SetState {
         }
     }
 
-    /// Since when the aggregator has a copy.
+    /// Returns when the aggregator created its copy.
     fn ready_us(&self) -> Option<u64> {
         match self {
             SetState::Ready { since_us } | SetState::Updating { since_us, .. } => Some(*since_us),
@@ -139,12 +140,12 @@ impl SetState {
         }
     }
 
-    /// Whether the aggregator has a copy that others can see.
+    /// Returns whether the aggregator has a copy that other daemons can see.
     pub(super) fn is_exported(&self) -> bool {
         self.ready_us().is_some()
     }
 
-    /// Whether a request of the updater for this set is outstanding.
+    /// Returns whether the named updater has an outstanding request for this set.
     pub(super) fn awaits(&self, name: &str) -> bool {
         matches!(self, SetState::Lookup { updater, .. } | SetState::Updating { updater, .. } if updater == name)
     }
@@ -164,7 +165,7 @@ impl Producer {
             reconnect_us,
             state: ProducerState::Stopped,
             started_by_name: false,
-            asked_by_name: false,
+            queried_by_name: false,
             started_us: 0,
             next_attempt_us: None,
             stopped_at_us: None,
@@ -180,9 +181,10 @@ impl Producer {
         }
     }
 
-    /// Starts to connect within a second, whatever the reconnect interval: the real daemon draws the moment at random
-    /// for each producer (seen: eight producers started by one command connected 0.24 to 0.93 s later). Here it follows
-    /// from name and time, so that the same story always ends the same way.
+    /// Starts the producer, which connects within a second regardless of the reconnect interval.
+    ///
+    /// A real daemon picks a random delay for each producer (observed: eight producers started by one command connected
+    /// 0.24 to 0.93 s later). Here the delay is a hash of name and time, so that simulations are reproducible.
     pub(super) fn start(&mut self, name: &str, now_us: u64) {
         self.state = ProducerState::Disconnected;
         self.started_us = now_us;
@@ -190,7 +192,7 @@ impl Producer {
         self.next_attempt_us = connects.then_some(now_us + scatter(name, now_us) % SECOND_US);
     }
 
-    /// Whether it was stopped before the host that it called had answered.
+    /// Returns whether the producer was stopped while connecting and is still waiting for the host to respond.
     pub(super) fn awaits_host(&self) -> bool {
         self.state == ProducerState::Stopping && self.stopped_at_us.is_none()
     }
@@ -207,11 +209,11 @@ impl Producer {
     }
 }
 
-/// A producer that runs, as seen from outside the simulation.
+/// A snapshot of a running producer, for the simulation's reports.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub(crate) struct ProducerView {
     pub(crate) name: String,
-    /// As `prdcr_status` says it.
+    /// The state as `prdcr_status` reports it.
     pub(crate) state: &'static str,
     /// When it was started, in microseconds since 1970.
     pub(crate) started_us: u64,
@@ -224,12 +226,12 @@ pub(crate) struct ProducerView {
 const MISSING: &str = "The producer specified does not exist.";
 
 impl Daemon {
-    /// The producers that are not STOPPED.
+    /// Returns the producers that are not STOPPED.
     pub(super) fn running_producers(&self) -> impl Iterator<Item = (&String, &Producer)> {
         self.running.names().filter_map(|name| self.producers.get_key_value(name))
     }
 
-    /// The producers that run, as seen from outside the simulation, without those that are never collected from.
+    /// Returns snapshots of the running producers, except advertisers and bridges.
     pub(crate) fn producer_views(&self) -> Vec<ProducerView> {
         let view = |(name, producer): (&String, &Producer)| {
             let ready_us = producer.sets.values().filter_map(|set| set.state.ready_us());
@@ -244,7 +246,7 @@ impl Daemon {
         self.running_producers().filter(|(_, producer)| producer.is_collected()).map(view).collect()
     }
 
-    /// The number of producers that sets can be collected from, whether they run or not.
+    /// Returns the number of producers that sets can be collected from, including stopped ones.
     pub(crate) fn collected_producers(&self) -> usize {
         self.producers.values().filter(|producer| producer.is_collected()).count()
     }
@@ -311,9 +313,9 @@ impl Daemon {
     /// Deletes a producer that nothing refers to.
     pub(super) fn delete_producer(&mut self, name: &str, missing: &str, in_use: &str) -> Outcome {
         let producer = self.producers.get(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))?;
-        let kept_for_ever = producer.started_by_name && self.imitation != Imitation::V44;
+        let has_leaked_reference = producer.started_by_name && self.imitation != Imitation::V44;
         let listed = self.updaters.values().any(|updater| updater.producers.contains(name));
-        if producer.state != ProducerState::Stopped || kept_for_ever || producer.asked_by_name || listed {
+        if producer.state != ProducerState::Stopped || has_leaked_reference || producer.queried_by_name || listed {
             return Err(Reply::error(errno::EBUSY, in_use));
         }
         self.producers.remove(name);
@@ -343,7 +345,7 @@ impl Daemon {
         self.stop_producer(name, now_us, MISSING)
     }
 
-    /// Stops one producer; stopping a stopped one is fine.
+    /// Stops one producer. Succeeds if the producer is already stopped.
     pub(super) fn stop_producer(&mut self, name: &str, now_us: u64, missing: &str) -> Outcome {
         let imitation = self.imitation;
         let producer = self.producers.get_mut(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))?;
@@ -362,7 +364,7 @@ impl Daemon {
                 self.running.stop(name);
                 self.actions.push(Action::Disconnect { producer: name.to_owned() });
             }
-            // It stops when the host answers, or is given up (measured).
+            // The stop completes when the host responds or the attempt times out (measured).
             ProducerState::Connecting => {
                 producer.state = ProducerState::Stopping;
                 producer.stopped_at_us = None;
@@ -378,7 +380,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Its producers by name, those included that advertise.
+    /// Returns the names of all producers, including advertisers.
     pub(crate) fn producer_names(&self) -> impl Iterator<Item = &str> {
         self.producers.keys().map(String::as_str)
     }
@@ -404,15 +406,16 @@ impl Daemon {
                 _ => {}
             }
         }
-        // The 4.4 line answers 1 unless the expression matches the last of all its producers, whatever it started.
+        // LDMS 4.4 returns 1 unless the expression matches its last producer, regardless of what it started.
         let matches_last = self.producers.keys().next_back().is_none_or(|last| names.contains(last));
         let code = i32::from(self.imitation == Imitation::V44 && !matches_last);
         Ok(Reply { code, text: None, json: false })
     }
 
-    /// The producers whose names match an expression.
+    /// Returns the producers whose names match an expression.
     ///
-    /// An expression that lists names, as `^(a|b)$`, is by far the most frequent, and needs no look at all producers.
+    /// A list of names, such as `^(a|b)$`, is by far the most common expression, and is resolved without scanning all
+    /// producers.
     fn producers_matching(&self, text: &str) -> Result<BTreeSet<String>, Reply> {
         if let Some(names) = listed_names(text) {
             return Ok(names.filter(|name| self.producers.contains_key(*name)).map(str::to_owned).collect());
@@ -430,9 +433,10 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Checks a subscription. What is subscribed to does not flow here, and a real aggregator cannot be asked for it either.
+    /// Validates and records a subscription. No stream or message data is simulated, and a real aggregator cannot be
+    /// queried for its subscriptions either.
     pub(super) fn prdcr_subscribe(&mut self, verb: Verb, attributes: &Attributes) -> Outcome {
-        // The text names another verb on a real daemon too.
+        // A real daemon also names the wrong verb in this message.
         let text = attributes.require(Attribute::Regex, "The attribute 'regex' is required by prdcr_stop_regex.")?;
         producer_regex(text)?;
         match (attributes.get(Attribute::Stream), attributes.get(Attribute::MessageTag)) {
@@ -456,7 +460,8 @@ impl Daemon {
         }
     }
 
-    /// Real daemons that have messages die where a message subscription follows the stream subscription that is taken back.
+    /// Removes subscriptions. From 4.5 on, ldmsd crashes if a message subscription follows the stream subscription that
+    /// is removed.
     fn unsubscribe(&mut self, kind: SubscriptionKind) {
         let mut later = self.services.subscriptions.iter().skip_while(|subscribed| **subscribed != kind);
         let mixed = kind == SubscriptionKind::Stream && later.any(|subscribed| *subscribed != kind);
@@ -467,7 +472,7 @@ impl Daemon {
         self.services.subscriptions.retain(|subscribed| *subscribed != kind);
     }
 
-    /// Connection attempts and stops that are due.
+    /// Runs the connection attempts and stop completions that are due.
     pub(super) fn tick_producers(&mut self, now_us: u64) {
         while let Some(name) = self.running.take_due(now_us) {
             let Some(producer) = self.producers.get_mut(&name) else { continue };
@@ -499,7 +504,7 @@ impl Daemon {
     }
 }
 
-/// The new reconnect interval of a start command. A negative one is refused with a negative code, as on a real daemon.
+/// Parses the reconnect interval of a start command. Like ldmsd, refuses a negative one with a negative code.
 fn read_reconnect_us(attributes: &Attributes) -> Result<Option<u64>, Reply> {
     let Some(text) = attributes.get(Attribute::Reconnect) else { return Ok(None) };
     let us = interval_us(text)
@@ -510,12 +515,12 @@ fn read_reconnect_us(attributes: &Attributes) -> Result<Option<u64>, Reply> {
     }
 }
 
-/// A regular expression of producer names; an invalid one is answered with 2 and a text that begins with 22 (measured).
+/// Compiles a pattern for producer names. An invalid one gets code 2 and a message that begins with 22 (measured).
 fn producer_regex(text: &str) -> Result<Arc<Regex>, Reply> {
     regular_expression(text).ok_or_else(|| Reply::error(errno::ENOENT, "22Invalid regular expression\n"))
 }
 
-/// The names of an expression that matches these names and nothing else.
+/// Returns the names in an expression that is only an anchored list of literal names.
 fn listed_names(text: &str) -> Option<impl Iterator<Item = &str>> {
     let anchored = text.strip_prefix('^')?.strip_suffix('$')?;
     let list = match anchored.strip_prefix('(') {
@@ -527,7 +532,7 @@ fn listed_names(text: &str) -> Option<impl Iterator<Item = &str>> {
     list.chars().all(is_plain).then(|| list.split('|'))
 }
 
-/// A number that looks random but follows from name and time (FNV-1a).
+/// Returns a deterministic pseudo-random number for a name and a time (FNV-1a).
 fn scatter(name: &str, now_us: u64) -> u64 {
     let bytes = name.bytes().chain(now_us.to_be_bytes());
     let hash =

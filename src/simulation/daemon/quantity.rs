@@ -1,4 +1,4 @@
-//! Numbers in requests: intervals, sizes.
+//! Parses and formats the intervals and sizes in requests and replies.
 
 /// Reads an interval or offset in microseconds: a number with an optional unit ([`crate::ldmsd::protocol::requests`]).
 pub(crate) fn interval_us(text: &str) -> Option<i64> {
@@ -20,7 +20,7 @@ pub(crate) fn interval_us(text: &str) -> Option<i64> {
     (value.abs() < 1e15).then_some(value.round() as i64)
 }
 
-/// Reads a number of bytes with an optional suffix as `prdcr_add` does: what is no number is 0 (measured), −1 is unlimited.
+/// Parses a byte count with an optional suffix, like `prdcr_add`. Invalid text is 0 (measured), and −1 is unlimited.
 pub(crate) fn size_bytes(text: &str) -> i64 {
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '-').unwrap_or(text.len());
     let (number, suffix) = text.split_at(digits);
@@ -45,7 +45,7 @@ pub(crate) fn size_text(bytes: i64) -> String {
     bytes.to_string()
 }
 
-/// The last multiple of `interval_us` plus `offset_us` that is not after `now_us`; 0 before the first.
+/// Returns the last multiple of `interval_us` plus `offset_us` that is not after `now_us`, or 0 before the first.
 pub(crate) fn last_multiple_us(interval_us: u64, offset_us: i64, now_us: u64) -> u64 {
     let (now, offset, interval) = (i128::from(now_us), i128::from(offset_us), i128::from(interval_us.max(1)));
     let multiple = (now - offset).div_euclid(interval) * interval + offset;

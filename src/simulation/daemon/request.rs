@@ -19,7 +19,7 @@ pub(crate) mod errno {
     pub(crate) const EOPNOTSUPP: i32 = 95;
 }
 
-/// The answer to one request: a result code, and perhaps a text or a JSON text.
+/// The reply to one request: a result code and an optional plain or JSON text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     /// 0, an errno, or a negative number ([`crate::ldmsd::protocol::requests`]).
@@ -27,7 +27,7 @@ pub struct Reply {
     /// The text, as the daemon formats it: JSON strings are *not* escaped
     /// ([`crate::ldmsd::protocol::status_replies`]).
     pub text: Option<String>,
-    /// Whether the text travels as a JSON attribute rather than as a string.
+    /// Whether the text is sent as a JSON attribute rather than as a string.
     pub json: bool,
 }
 
@@ -48,7 +48,7 @@ impl Reply {
         Reply { code, text: Some(text.into()), json: false }
     }
 
-    /// A status reply: a list whose elements are separated by a comma and a newline.
+    /// Builds a status reply: a list whose elements are separated by a comma and a newline.
     pub(crate) fn list(elements: impl IntoIterator<Item = String>) -> Reply {
         let elements: Vec<String> = elements.into_iter().collect();
         Reply::json(format!("[{}]", elements.join(",\n")))
@@ -59,13 +59,13 @@ impl Reply {
     }
 }
 
-/// A handler's result: either way a reply, so that `?` returns the refusal.
+/// A handler's result. Both variants are replies, so that `?` returns the refusal.
 pub(crate) type Outcome = Result<Reply, Reply>;
 
-/// The attributes of a request, variables expanded.
+/// The attributes of a request, with variables expanded.
 ///
-/// Words that share a number are the same attribute here as they are on the wire; of a repeated attribute the first counts
-/// and an empty one counts as absent ([`crate::ldmsd::protocol::requests`]).
+/// As on the wire, attribute names that share a number are the same attribute. If an attribute is repeated, the first
+/// value is used. An empty value counts as absent ([`crate::ldmsd::protocol::requests`]).
 #[derive(Debug, Default)]
 pub(crate) struct Attributes(Vec<(u32, String)>);
 
@@ -82,7 +82,7 @@ impl Attributes {
         (!value.is_empty()).then_some(value.as_str())
     }
 
-    /// Whether an attribute was sent, be it as a keyword without a value.
+    /// Returns whether an attribute was sent, even as a keyword without a value.
     pub(crate) fn has(&self, attribute: Attribute) -> bool {
         self.0.iter().any(|(key, _)| attribute.id(Numbering::V45) == Some(*key))
     }
@@ -106,18 +106,18 @@ fn expand(text: &str, environment: &BTreeMap<String, String>) -> String {
     out
 }
 
-/// A regular expression of a request: POSIX extended and not anchored on the daemon; the engine here agrees on what
-/// clusters use. `None` where it is invalid.
+/// Compiles a regular expression from a request, or returns `None` if it is invalid. ldmsd uses unanchored POSIX
+/// extended expressions. The `regex` crate behaves the same for the patterns that clusters use.
 pub(crate) fn regular_expression(text: &str) -> Option<Arc<Regex>> {
     thread_local! {
-        /// The simulated daemons of a thread are asked for the same few again and again.
+        /// A cache, because the simulated daemons of a thread repeatedly receive the same few expressions.
         static COMPILED: RefCell<BTreeMap<String, Option<Arc<Regex>>>> = const { RefCell::new(BTreeMap::new()) };
     }
     COMPILED.with_borrow_mut(|compiled| {
         if let Some(known) = compiled.get(text) {
             return known.clone();
         }
-        if compiled.len() >= MOST_COMPILED {
+        if compiled.len() >= REGEX_CACHE_CAPACITY {
             compiled.clear();
         }
         let new = RegexBuilder::new(text).size_limit(64 << 20).build().ok().map(Arc::new);
@@ -126,4 +126,4 @@ pub(crate) fn regular_expression(text: &str) -> Option<Arc<Regex>> {
     })
 }
 
-const MOST_COMPILED: usize = 1_000;
+const REGEX_CACHE_CAPACITY: usize = 1_000;

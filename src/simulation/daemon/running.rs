@@ -1,5 +1,5 @@
-//! Which producers run, and when which of them has something to do: a daemon with many thousand producers, few of which
-//! run, need not look at all of them.
+//! Tracks the running producers and their timers, so that a daemon with thousands of mostly stopped producers does not
+//! have to scan them all.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -8,13 +8,13 @@ use std::collections::{BTreeSet, BinaryHeap};
 #[derive(Debug, Default)]
 pub(super) struct Running {
     names: BTreeSet<String>,
-    /// Times and names, the earliest first. An alarm is never taken back: whoever is woken looks whether there still is
-    /// something to do.
-    alarms: BinaryHeap<Reverse<(u64, String)>>,
+    /// The timers with their producers, earliest first. Timers are never canceled, so the caller must check whether an
+    /// expired timer still applies.
+    timers: BinaryHeap<Reverse<(u64, String)>>,
 }
 
 impl Running {
-    /// A producer was started. `due_us` is when it has something to do.
+    /// Records that a producer was started, with its first timer at `due_us`.
     pub(super) fn start(&mut self, producer: &str, due_us: Option<u64>) {
         self.names.insert(producer.to_owned());
         self.wake(producer, due_us);
@@ -24,20 +24,20 @@ impl Running {
         self.names.remove(producer);
     }
 
-    /// A running producer has something else to do.
+    /// Adds a timer for a running producer.
     pub(super) fn wake(&mut self, producer: &str, due_us: Option<u64>) {
-        self.alarms.extend(due_us.map(|due_us| Reverse((due_us, producer.to_owned()))));
+        self.timers.extend(due_us.map(|due_us| Reverse((due_us, producer.to_owned()))));
     }
 
-    /// When a producer has something to do.
+    /// Returns the time of the earliest timer.
     pub(super) fn next_us(&self) -> Option<u64> {
-        self.alarms.peek().map(|Reverse((due_us, _))| *due_us)
+        self.timers.peek().map(|Reverse((due_us, _))| *due_us)
     }
 
-    /// Takes the earliest alarm that is due. Its producer may have nothing left to do.
+    /// Removes the earliest expired timer and returns its producer, which may have nothing left to do.
     pub(super) fn take_due(&mut self, now_us: u64) -> Option<String> {
         self.next_us().filter(|due_us| *due_us <= now_us)?;
-        self.alarms.pop().map(|Reverse((_, name))| name)
+        self.timers.pop().map(|Reverse((_, name))| name)
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &String> {

@@ -16,7 +16,7 @@ pub(super) struct Services {
     endpoints: BTreeSet<String>,
     streams: bool,
     messages: bool,
-    /// Whether it has ever failed to listen on an endpoint.
+    /// Whether the daemon has ever failed to listen on an endpoint.
     listen_failed: bool,
     /// The kinds of subscription that producers were given, in order.
     pub(super) subscriptions: Vec<SubscriptionKind>,
@@ -103,7 +103,7 @@ impl Daemon {
             | Verb::Banner
             | Verb::PidFile => Ok(Reply::ok()),
             Verb::StorageThreads => Err(Reply { code: errno::EBUSY, text: None, json: false }),
-            // The simulation refuses a command that it does not know, rather than pretending.
+            // Unknown commands are refused, so that they do not appear to succeed.
             _ => Err(Reply::unknown_command()),
         }
     }
@@ -126,7 +126,7 @@ impl Daemon {
         if self.services.auth_domains.remove(name).is_none() {
             return Err(Reply::error(errno::ENOENT, format!("'{name}' authentication domain not found")));
         }
-        // It did delete; the text is what real daemons say (measured).
+        // The deletion succeeded, but real daemons send this message anyway (measured).
         Ok(Reply::text(format!("Failed to delete authentication domain '{name}', error: 0")))
     }
 
@@ -144,7 +144,7 @@ impl Daemon {
                 Reply::error(errno::ENOENT, text)
             })?),
         };
-        // An entry stays even where listening fails, so that a second try is refused too (measured).
+        // The entry remains even if listening fails, so a retry is refused too (measured).
         let host = attributes.get(Attribute::Host).unwrap_or_default();
         if !self.services.endpoints.insert(format!("{xprt}:{port}:{host}")) {
             return Err(Reply::error(errno::EEXIST, format!("The listening endpoint {xprt}:{port} is already exists")));
@@ -162,33 +162,33 @@ impl Daemon {
         Reply::ok()
     }
 
-    /// Whether streams can be subscribed to on a connection that is made now.
+    /// Returns whether a new connection can subscribe to streams.
     pub(crate) fn serves_streams(&self) -> bool {
         self.services.streams
     }
 
-    /// Whether messages can be subscribed to on a connection that is made now.
+    /// Returns whether a new connection can subscribe to messages.
     pub(crate) fn serves_messages(&self) -> bool {
         self.services.messages
     }
 
-    /// How many commands it sends to each daemon that it connects to and whose streams it subscribes to.
-    pub(crate) fn subscribes_to_streams(&self) -> u64 {
+    /// Returns the number of subscribed streams. The daemon sends one command per stream to each daemon it connects to.
+    pub(crate) fn subscribed_stream_count(&self) -> u64 {
         self.services.subscribed_streams.len() as u64
     }
 
-    /// A daemon that connected has subscribed to so many of its streams, each by a command that counts (seen on 4.5 and
-    /// the development line).
-    pub(crate) fn subscribed_to(&mut self, streams: u64) {
+    /// Records that a peer subscribed to `streams` streams. Each subscription increments `cfg_cntr` (observed on 4.5
+    /// and the development branch).
+    pub(crate) fn record_subscriptions(&mut self, streams: u64) {
         self.configuration_counter += streams;
     }
 
-    /// The endpoint of the latest `listen` could not be opened.
+    /// Records that the endpoint of the latest `listen` could not be opened.
     pub fn listen_failed(&mut self) {
         self.services.listen_failed = true;
     }
 
-    /// The statistics themselves are always empty.
+    /// Handles `xprt_stats`. The simulated statistics are always empty.
     fn xprt_stats(&mut self) -> Reply {
         if self.services.listen_failed && self.imitation != Imitation::V44 {
             self.actions.push(Action::Exit { reason: "4.5 and later die of xprt_stats after a listen that failed" });
@@ -202,7 +202,7 @@ impl Daemon {
             self.actions.push(Action::Exit { reason: "the 4.4 line dies of set_stats without summary" });
         }
         let total_kb = self.conditions.set_memory_bytes.map_or(16_384, |bytes| bytes / 1024);
-        // Without a limit the sets are not weighed.
+        // Without a memory limit, usage is reported as 0.
         let used_kb = self.conditions.set_memory_bytes.map_or(0, |_| self.set_memory_used_bytes().div_ceil(1024));
         let free_kb = total_kb.saturating_sub(used_kb);
         Reply::json(format!(
@@ -219,7 +219,7 @@ fn greeting(attributes: &Attributes) -> Reply {
         return Reply::text("Hi");
     }
     match attributes.get(Attribute::Offset).and_then(|text| text.parse::<usize>().ok()) {
-        // The number itself, zero-padded to as many characters (measured); bounded by what a record carries.
+        // The reply is the number, zero-padded to that length (measured). The cap keeps it within one record.
         Some(length) => Reply::text(format!("{length:0>width$}", width = length.min(100_000))),
         None => Reply::ok(),
     }

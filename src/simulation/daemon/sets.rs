@@ -10,22 +10,22 @@ pub struct MetricSet {
     pub schema: String,
     /// The size of the values, which each update transfers.
     pub data_size_bytes: u32,
-    /// The size of the description, which a lookup transfers.
+    /// The size of the metadata, which a lookup transfers.
     pub meta_size_bytes: u32,
     pub metrics: u32,
     pub perm: u32,
     /// The update hint, `interval:offset` in microseconds; without an offset the second part is empty.
     pub hint: Option<String>,
-    /// When the values were sampled, in microseconds since 1970; 0 where they never were.
+    /// When the values were sampled, in microseconds since 1970, or 0 if never.
     pub sampled_us: u64,
     /// A sample began at `sampled_us` and has not ended.
     pub in_transaction: bool,
-    /// How long its last finished sample took.
+    /// The duration of the last finished sample.
     pub duration_us: u64,
 }
 
 impl MetricSet {
-    /// The set as an element of a directory. `from` is `L` for a set of the daemon itself, `R` for a copy.
+    /// Formats the set as a directory entry. `from` is `L` for a local set and `R` for a copy.
     pub(crate) fn to_json(&self, from: char) -> String {
         let consistent = if self.sampled_us > 0 && !self.in_transaction { 'C' } else { ' ' };
         let info = self
@@ -53,7 +53,7 @@ fn permission_text(perm: u32) -> String {
     (0..9).map(|bit| if perm & (0o400 >> bit) == 0 { '-' } else { char::from(b"rwx"[bit % 3]) }).collect()
 }
 
-/// Interval and offset of an update hint, in microseconds.
+/// Parses an update hint into interval and offset, in microseconds.
 pub(super) fn hint_us(hint: &str) -> Option<(u64, i64)> {
     let (interval, offset) = hint.split_once(':')?;
     let interval = interval.parse().ok().filter(|interval| *interval > 0)?;
@@ -64,7 +64,7 @@ pub fn directory_text(elements: &[String]) -> String {
     format!(r#"{{ "directory" : [{}{}]}}"#, if elements.is_empty() { "" } else { " " }, elements.join(","))
 }
 
-/// Reads the directory text of another daemon; `None` where it is no directory.
+/// Parses the directory of another daemon. Returns `None` if the text is not a valid directory.
 pub fn read_directory(text: &[u8]) -> Option<Vec<MetricSet>> {
     #[derive(Deserialize)]
     struct Listing {
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_survives_being_written_and_read() {
+    fn directory_round_trips() {
         let set = |instance: &str, hint: Option<&str>, sampled_us| MetricSet {
             instance: instance.into(),
             schema: "meminfo".into(),

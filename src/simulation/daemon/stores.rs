@@ -1,6 +1,6 @@
 //! The ways in which store plugins differ, and in which they crash ldmsd ([`crate::ldmsd::operations::stores`]).
 //!
-//! The simulator does not read maestro's own table of stores, so that a mistake in that table fails a test.
+//! The simulator does not read maestro's own table of stores, so that an error in that table fails a test.
 
 use std::collections::BTreeSet;
 

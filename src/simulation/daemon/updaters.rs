@@ -15,7 +15,7 @@ use super::{Daemon, Imitation};
 use crate::ldmsd::Attribute;
 use crate::notation::UpdaterMode;
 
-/// An updater with auto_interval ticks so long after the offset of the hint (measured).
+/// How long after the hint's offset an updater with `auto_interval` ticks (measured).
 const AUTO_DELAY_US: i64 = 100_000;
 
 #[derive(Debug, Clone)]
@@ -36,12 +36,12 @@ pub(super) struct Updater {
     schedule: Schedule,
     mode: UpdaterMode,
     running: bool,
-    /// Up to when its ticks have been served.
+    /// The time up to which ticks have been processed.
     ticked_us: u64,
     pub(super) producers: BTreeSet<String>,
     /// The expressions of `updtr_prdcr_add`, for producers that will advertise themselves.
     pub(super) producer_regexes: Vec<Arc<Regex>>,
-    /// The latest first.
+    /// The match conditions, most recently added first.
     matches: Vec<SetMatch>,
 }
 
@@ -56,7 +56,7 @@ struct Schedule {
 }
 
 impl Schedule {
-    /// The latest tick that is not after `now_us`.
+    /// Returns the latest tick that is not after `now_us`.
     fn last_us(&self, now_us: u64) -> u64 {
         if self.synchronous {
             last_multiple_us(self.interval_us, self.offset_us, now_us)
@@ -69,8 +69,8 @@ impl Schedule {
         (self.last_us(now_us) + self.interval_us).max(self.first_us())
     }
 
-    /// The first tick comes after the first full multiple that follows the start: one that is started between a
-    /// multiple and the offset misses that tick (measured).
+    /// Returns the first tick, which follows the first multiple of the interval after the start. An updater that is
+    /// started between a multiple and the offset misses that tick (measured).
     fn first_us(&self) -> u64 {
         if !self.synchronous || self.started_us == 0 {
             return 0;
@@ -80,7 +80,7 @@ impl Schedule {
         if first_us <= self.started_us { first_us + self.interval_us } else { first_us }
     }
 
-    /// The update hint of a set that is updated on this schedule.
+    /// Returns the update hint of a set that is updated on this schedule.
     fn hint(&self) -> String {
         if self.synchronous {
             format!("{}:{}", self.interval_us, self.offset_us)
@@ -91,18 +91,18 @@ impl Schedule {
 }
 
 impl Updater {
-    /// Whether the updater takes the set, by its own match list.
-    fn takes(&self, instance: &str, schema: &str) -> bool {
+    /// Returns whether the updater's match list selects the set.
+    fn selects(&self, instance: &str, schema: &str) -> bool {
         self.matches.is_empty()
             || self.matches.iter().any(|entry| entry.regex.is_match(if entry.by_schema { schema } else { instance }))
     }
 
-    /// Whether the hints of sets make schedules of their own.
-    pub(super) fn goes_by_hints(&self) -> bool {
+    /// Returns whether the updater is running and derives additional schedules from update hints.
+    pub(super) fn follows_hints(&self) -> bool {
         self.running && self.mode != UpdaterMode::Pull
     }
 
-    /// The schedule on which a set is updated: that of its hint where the updater follows hints or is pushed to.
+    /// Returns the schedule on which a set is updated. In auto and push modes, the set's hint determines it.
     fn schedule_of(&self, set: &ProducerSet) -> Schedule {
         let hint = set.source_hint.as_deref().and_then(hint_us);
         let of_hint = |delay_us: i64| {
@@ -164,7 +164,7 @@ fn read_auto_interval(text: &str) -> Result<bool, Reply> {
     }
 }
 
-/// The verbs.
+/// Updater commands.
 impl Daemon {
     fn updater_mut(&mut self, name: &str) -> Result<&mut Updater, Reply> {
         self.updaters.get_mut(name).ok_or_else(|| Reply::error(errno::ENOENT, MISSING))
@@ -192,7 +192,7 @@ impl Daemon {
         if self.updaters.contains_key(name) {
             return Err(Reply::error(errno::EEXIST, format!("The updtr {name} already exists.")));
         }
-        // Without an offset an updater is synchronous all the same, as long as its start names no interval (measured).
+        // An updater without an offset is still synchronous, unless its start specifies an interval (measured).
         let schedule = Schedule { interval_us, offset_us, synchronous: true, started_us: 0 };
         let updater = Updater {
             schedule,
@@ -210,7 +210,7 @@ impl Daemon {
     pub(super) fn updtr_del(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The updater name must be specified.")?;
         let running = self.updater_mut(name)?.running;
-        // An update that is under way keeps the updater, which is why a deletion right after the stop can be refused.
+        // An outstanding update holds a reference, so a deletion immediately after the stop can be refused.
         let mut sets = self.looked_up.iter().filter_map(|(set, producer)| self.producers.get(producer)?.sets.get(set));
         if running || sets.any(|set| set.state.awaits(name)) {
             return Err(Reply::error(errno::EBUSY, "The updater is in use."));
@@ -294,7 +294,7 @@ impl Daemon {
         let updater = self.updater_mut(name)?;
         updater.check_stopped()?;
         let regex = regular_expression(text).ok_or_else(|| invalid(format!("The regex value '{text}' is invalid.")))?;
-        // An equal entry is kept twice (measured).
+        // Duplicate entries are kept (measured).
         updater.matches.insert(0, SetMatch { text: text.to_owned(), regex, by_schema });
         Ok(Reply::ok())
     }
@@ -312,7 +312,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    fn wanted_updaters(
+    fn requested_updaters(
         &self,
         attributes: &Attributes,
         missing: fn(&str) -> String,
@@ -326,7 +326,7 @@ impl Daemon {
     }
 
     pub(super) fn updtr_match_list(&self, attributes: &Attributes) -> Outcome {
-        let updaters = self.wanted_updaters(attributes, |name| format!("updtr '{name}' does not exist."))?;
+        let updaters = self.requested_updaters(attributes, |name| format!("updtr '{name}' does not exist."))?;
         Ok(Reply::list(updaters.into_iter().map(|(name, updater)| {
             let matches: Vec<String> = updater
                 .matches
@@ -338,7 +338,7 @@ impl Daemon {
     }
 
     pub(super) fn updtr_status(&self, attributes: &Attributes) -> Outcome {
-        let updaters = self.wanted_updaters(attributes, |name| format!("updtr '{name}' doesn't exist."))?;
+        let updaters = self.requested_updaters(attributes, |name| format!("updtr '{name}' doesn't exist."))?;
         let counts = match self.imitation {
             Imitation::V44 => r#","outstanding count":0,"oversampled count":0"#,
             Imitation::Main | Imitation::V45 => "",
@@ -372,7 +372,7 @@ impl Daemon {
     }
 
     pub(super) fn updtr_task(&self, attributes: &Attributes) -> Outcome {
-        let updaters = self.wanted_updaters(attributes, |name| format!("updtr '{name}' not found"))?;
+        let updaters = self.requested_updaters(attributes, |name| format!("updtr '{name}' not found"))?;
         Ok(Reply::list(updaters.into_iter().map(|(name, updater)| {
             let tasks: Vec<String> = self
                 .schedules(updater)
@@ -400,7 +400,7 @@ fn read_match(attributes: &Attributes) -> Result<bool, Reply> {
 }
 
 impl Producer {
-    /// Whether sets are collected from it at all.
+    /// Returns whether this type of producer provides metric sets.
     pub(super) fn is_collected(&self) -> bool {
         use super::producers::ProducerKind::{Advertiser, Bridge};
         !matches!(self.kind, Advertiser | Bridge)

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::net::TcpStream;
 
-use super::wire::{Wire, broken};
+use super::wire::{Wire, io_error};
 use crate::ldmsd::auth::{AuthMethod, Handshake, Role};
 use crate::ldmsd::codec::transport::Rail;
 use crate::ldmsd::codec::{ConnectMessage, FrameBody, LdmsMessage};
@@ -20,27 +20,27 @@ pub(super) struct Rails(Arc<Mutex<BTreeSet<RailKey>>>);
 
 type RailKey = (IpAddr, u32, u64, u32);
 
-/// Keeps a rail's place until the connection ends.
+/// Keeps a rail registered until the connection is closed.
 #[derive(Debug)]
-pub(super) struct RailPlace {
+pub(super) struct RailGuard {
     rails: Rails,
     key: RailKey,
 }
 
 impl Rails {
-    fn take(&self, key: RailKey) -> Option<RailPlace> {
+    fn take(&self, key: RailKey) -> Option<RailGuard> {
         let is_free = self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
-        is_free.then(|| RailPlace { rails: self.clone(), key })
+        is_free.then(|| RailGuard { rails: self.clone(), key })
     }
 }
 
-impl Drop for RailPlace {
+impl Drop for RailGuard {
     fn drop(&mut self) {
         self.rails.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.key);
     }
 }
 
-/// The properties that the server tells of itself.
+/// The properties that the server presents to clients.
 #[derive(Debug, Clone)]
 pub(super) struct Host {
     pub(super) imitation: Imitation,
@@ -53,24 +53,24 @@ pub(super) struct Host {
 pub(super) struct Accepted {
     pub(super) wire: Wire,
     pub(super) handshake: Handshake,
-    pub(super) _rail: Option<RailPlace>,
+    pub(super) _rail: Option<RailGuard>,
 }
 
-/// Takes a client through connect and authentication. Failures close the connection, after a REJECTED where ldmsd sends
-/// one.
+/// Performs the server's side of the connect and authentication handshakes. A failure closes the connection, after a
+/// REJECTED message if ldmsd would send one.
 pub(super) async fn accept(stream: TcpStream, host: &Host) -> io::Result<Accepted> {
     let address = stream.peer_addr()?.ip();
     let mut wire = Wire::new(stream)?;
     let Some(FrameBody::Connect(data)) = wire.frame().await? else {
-        return Err(broken("the first message is no CONNECT"));
+        return Err(io_error("the first message is no CONNECT"));
     };
     let client = match ConnectMessage::decode(&data, host.auth.plugin()) {
         Ok(client) => client,
         Err(error) => return reject(wire, &error.to_string()).await,
     };
     // A 4.4 daemon ignores what follows the first 20 bytes.
-    let client_rail = client.rail.filter(|_| host.imitation != Imitation::V44);
-    let mut place = None;
+    let client_rail = if host.imitation == Imitation::V44 { None } else { client.rail };
+    let mut rail_guard = None;
     let mut rail = None;
     if let Some(client) = client_rail {
         let index = client.index;
@@ -78,31 +78,31 @@ pub(super) async fn accept(stream: TcpStream, host: &Host) -> io::Result<Accepte
             let last = client.connections.saturating_sub(1);
             return reject(wire, &format!("bad ep_idx {index} (should be in 0..{last} range)")).await;
         }
-        place = host.rails.take((address, client.pid, client.rail_gn, index));
-        if place.is_none() {
+        rail_guard = host.rails.take((address, client.pid, client.rail_gn, index));
+        if rail_guard.is_none() {
             return reject(wire, &format!("bad ep_idx {index}, the endpoint already existed")).await;
         }
         rail = Some(Rail { connections: client.connections, index, ..Rail::single(host.pid, client.rail_gn) });
     }
     let answer = ConnectMessage { auth_plugin: host.auth.plugin().to_owned(), rail };
     wire.send_frame(FrameBody::Accepted(answer.encode())).await?;
-    let Some(FrameBody::AckAccepted) = wire.frame().await? else { return Err(broken("no ACK_ACCEPTED")) };
+    let Some(FrameBody::AckAccepted) = wire.frame().await? else { return Err(io_error("no ACK_ACCEPTED")) };
     let handshake = authenticate(&mut wire, &host.auth, Role::Server).await?;
-    Ok(Accepted { wire, handshake, _rail: place })
+    Ok(Accepted { wire, handshake, _rail: rail_guard })
 }
 
 async fn reject(mut wire: Wire, reason: &str) -> io::Result<Accepted> {
     let mut text = reason.as_bytes().to_vec();
     text.push(0);
     wire.send_frame(FrameBody::Rejected(text)).await?;
-    Err(broken(reason))
+    Err(io_error(reason))
 }
 
-/// One side's half of the authentication, begun without waiting for the other. Requests that come before its end get no
-/// answer.
+/// Performs one side of the authentication, without waiting for the peer to begin. Requests that arrive before it
+/// completes are dropped.
 pub(super) async fn authenticate(wire: &mut Wire, method: &AuthMethod, role: Role) -> io::Result<Handshake> {
     let mut handshake = method.handshake(role, rand::random::<u64>() >> 1);
-    if let Some(credential) = method.credential(wire.local_addr()?).map_err(broken)? {
+    if let Some(credential) = method.credential(wire.local_addr()?).map_err(io_error)? {
         handshake.introduce_with(credential);
     }
     if let Some(message) = handshake.start() {
@@ -111,16 +111,16 @@ pub(super) async fn authenticate(wire: &mut Wire, method: &AuthMethod, role: Rol
     while !handshake.is_content() {
         match wire.message().await? {
             Some(LdmsMessage::Auth(message)) => {
-                if let Some(answer) = handshake.receive(&message).map_err(broken)? {
+                if let Some(answer) = handshake.receive(&message).map_err(io_error)? {
                     wire.send(&LdmsMessage::Auth(answer)).await?;
                 }
                 if let Some(credential) = handshake.unchecked_credential() {
-                    let peer = method.check(credential).map_err(broken)?;
+                    let peer = method.check(credential).map_err(io_error)?;
                     handshake.checked(peer);
                 }
             }
             Some(_) => {}
-            None => return Err(broken("the peer left during the authentication")),
+            None => return Err(io_error("the peer left during the authentication")),
         }
     }
     Ok(handshake)

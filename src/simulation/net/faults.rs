@@ -1,4 +1,4 @@
-//! Faults that a simulated daemon can be told to have, to try what clients have to bear
+//! Faults that can be injected into a simulated daemon, to test the robustness of clients
 //! ([`crate::ldmsd::protocol::traps`]).
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -56,7 +56,7 @@ pub enum FaultKind {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// The verb in whose answer it shows; all without one.
+    /// The verb whose replies are affected, or `None` for all verbs.
     pub verb: Option<String>,
     pub kind: FaultKind,
 }
@@ -65,7 +65,7 @@ pub struct Fault {
 pub(crate) struct Faults(Arc<Mutex<Vec<Fault>>>);
 
 impl Faults {
-    /// Adds a fault; [`FaultKind::Off`] removes all of the verb, or all.
+    /// Adds a fault. [`FaultKind::Off`] removes the faults of its verb, or all faults if it has no verb.
     pub(crate) fn add(&self, fault: Fault) {
         let mut faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if fault.kind == FaultKind::Off {
@@ -75,14 +75,14 @@ impl Faults {
         }
     }
 
-    /// The faults that show in the answer to a verb, in the order in which they were added.
+    /// Returns the faults that affect the reply to a verb, in the order in which they were added.
     pub(super) fn of(&self, verb: Option<Verb>) -> Vec<FaultKind> {
         let faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let concerns = |fault: &&Fault| fault.verb.as_deref().is_none_or(|word| verb.is_some_and(|v| v.word() == word));
         faults.iter().filter(concerns).map(|fault| fault.kind.clone()).collect()
     }
 
-    /// How many sets a directory message holds.
+    /// Returns the maximum number of sets in a directory message.
     pub(super) fn directory_sets(&self) -> usize {
         let split = self.of(None).into_iter().find_map(|kind| match kind {
             FaultKind::SplitDirectory { sets } => Some(sets.max(1)),
@@ -92,7 +92,7 @@ impl Faults {
     }
 }
 
-/// The longest record of an answer with these faults.
+/// Returns the maximum record size of a reply with these faults.
 pub(super) fn record_bytes(faults: &[FaultKind]) -> usize {
     let shortened = faults.iter().find_map(|kind| match kind {
         FaultKind::Records { bytes } => Some(*bytes),

@@ -9,7 +9,7 @@ use crate::simulation::daemon::{MetricSet, ProducerView, Reply};
 
 #[derive(Debug)]
 pub(crate) enum NodeEvent {
-    /// A connection was set up, for a producer where this daemon made it.
+    /// A connection was established. `producer` is set if this daemon initiated it.
     Opened {
         connection: u64,
         commands: mpsc::UnboundedSender<PeerCommand>,
@@ -25,13 +25,13 @@ pub(crate) enum NodeEvent {
     Request {
         connection: u64,
         address: Ipv4Addr,
-        /// Whether the peer is root, as far as its authentication tells.
+        /// Whether the peer authenticated as root.
         privileged: bool,
         verb: Verb,
         attributes: Vec<(Attribute, String)>,
         answer: oneshot::Sender<Reply>,
     },
-    /// Someone asks for the directory, and perhaps to be told of changes from then on.
+    /// A peer requests the directory and, with `follows`, subscribes to its updates.
     ListSets {
         connection: u64,
         follows: bool,
@@ -43,7 +43,7 @@ pub(crate) enum NodeEvent {
         sets: Vec<MetricSet>,
     },
     /// New or changed sets of a producer.
-    News {
+    Update {
         connection: u64,
         sets: Vec<MetricSet>,
     },
@@ -51,13 +51,13 @@ pub(crate) enum NodeEvent {
         connection: u64,
         instance: String,
     },
-    /// Someone looks at the simulation from outside.
-    Look {
+    /// The simulation queries the daemon's state for a report.
+    QueryOverview {
         answer: oneshot::Sender<Overview>,
     },
 }
 
-/// A daemon as seen from outside.
+/// A snapshot of a daemon, for the simulation's reports.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Overview {
     pub(crate) producers: usize,
@@ -65,13 +65,13 @@ pub(crate) struct Overview {
     pub(crate) own_sets: usize,
 }
 
-/// An order of the daemon to one of its connections.
+/// A command from the daemon to one of its connections.
 #[derive(Debug)]
 pub(super) enum PeerCommand {
-    /// Ask the peer for its directory, on behalf of this ticket, and follow it.
+    /// Request the peer's directory with this ticket, and subscribe to its updates.
     ReadDirectory { ticket: u64 },
-    /// Tell the peer of a new (2) or changed (3) set, if it follows the directory.
+    /// Notify the peer of a new (2) or changed (3) set, if it subscribes to the directory.
     Announce { kind: u32, set: String },
-    /// Tell the peer that a set is gone, if it has looked it up.
+    /// Notify the peer of a deleted set, if it has looked the set up.
     Withdraw { instance: String },
 }

@@ -1,4 +1,4 @@
-//! Simulated daemons behind real sockets: one task a daemon, one a connection.
+//! Runs simulated daemons on real sockets, with one task per daemon and one per connection.
 
 mod accept;
 mod connect;

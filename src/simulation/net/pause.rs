@@ -1,4 +1,4 @@
-//! Whether a daemon hangs.
+//! The switch that pauses the tasks of a daemon.
 
 use tokio::sync::watch;
 
@@ -6,20 +6,20 @@ use tokio::sync::watch;
 pub(super) struct Pause(watch::Receiver<bool>);
 
 impl Pause {
-    /// A switch, off, and what its tasks look at.
+    /// Returns the switch, initially off, and the receiver that the tasks watch.
     pub(super) fn new() -> (watch::Sender<bool>, Pause) {
         let (switch, state) = watch::channel(false);
         (switch, Pause(state))
     }
 
-    /// Waits until the daemon hangs; for ever when it has ended.
+    /// Waits until the daemon is paused. Never returns if the daemon has exited.
     pub(super) async fn begins(&mut self) {
         if self.0.wait_for(|paused| *paused).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 
-    /// Waits until the daemon does not hang; whether it still is there.
+    /// Waits until the daemon is not paused. Returns `false` if the daemon was dropped while paused.
     pub(super) async fn ends(&mut self) -> bool {
         self.0.wait_for(|paused| !paused).await.is_ok()
     }

@@ -1,7 +1,7 @@
-//! One connection between two daemons, or a daemon and a client, once it is set up.
+//! An established connection between two daemons, or between a daemon and a client.
 //!
-//! Both ends are alike: whoever made the connection, either side may ask for the directory, which is how an aggregator
-//! collects from a sampler that advertised itself.
+//! The connection is symmetric: either side may request the directory. That is how an aggregator collects from a
+//! sampler that advertised itself.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::faults::{FaultKind, Faults, record_bytes};
 use super::messages::{NodeEvent, PeerCommand};
 use super::pause::Pause;
-use super::wire::{Wire, broken, now_us};
+use super::wire::{Wire, io_error, now_us};
 use crate::ldmsd::auth::Handshake;
 use crate::ldmsd::codec::record::{MAX_RECORD_BYTES, MessageKind};
 use crate::ldmsd::codec::transport::Directory;
@@ -20,16 +20,16 @@ use crate::ldmsd::codec::{LdmsMessage, RecordAssembler, Request, Response, WireA
 use crate::ldmsd::{Attribute, Verb};
 use crate::simulation::daemon::{Imitation, MetricSet, Reply, directory_text, read_directory};
 
-/// DIR flags: tell of changes from now on.
+/// The DIR flag that subscribes to directory updates.
 const FOLLOW: u32 = 1;
-/// DIR flags among simulated daemons: the asking daemon looks sets up, as an aggregator does by messages that the
-/// simulation does without. It decides who is told of deleted sets ([`crate::ldmsd::protocol::messages`]).
+/// A DIR flag that only simulated daemons use: the requester looks up sets. It replaces the lookup messages of a real
+/// aggregator, and determines which peers are notified of deleted sets ([`crate::ldmsd::protocol::messages`]).
 const LOOKS_UP: u32 = 1 << 31;
 
-/// The most sets in one directory message; a real daemon splits by size, which this stays below.
+/// The maximum number of sets in a directory message. This stays below the size at which a real daemon splits.
 const DIRECTORY_SETS_MAX: usize = 1500;
 
-/// How much of unfinished messages a connection holds.
+/// The buffer limit for incomplete messages on a connection.
 const UNFINISHED_BYTES: usize = 8 << 20;
 
 #[derive(Debug)]
@@ -46,33 +46,33 @@ pub(super) struct Peer {
 }
 
 #[derive(Debug)]
-struct Conversation {
+struct PeerState {
     records: RecordAssembler,
-    /// The xid of the peer's DIR that wants to be told of changes, and whether the peer looks sets up.
+    /// The xid of the peer's directory subscription, and whether the peer looks up sets.
     follower: Option<(u64, bool)>,
-    /// The sets of a directory that has not ended, by its ticket.
+    /// The sets received so far of an incomplete directory.
     partial: Vec<MetricSet>,
-    /// An answer that waits for the next one to overtake it.
+    /// A response that is held back until after the next one.
     held_back: Option<Response>,
     next_delete_xid: u64,
 }
 
 impl Peer {
-    /// Runs until either side closes the connection; then the daemon knows.
+    /// Serves the connection until either side closes it, and then notifies the daemon.
     pub(super) async fn run(mut self) {
-        let mut conversation = Conversation {
+        let mut state = PeerState {
             records: RecordAssembler::new(MAX_RECORD_BYTES, UNFINISHED_BYTES),
             follower: None,
             partial: Vec::new(),
             held_back: None,
             next_delete_xid: 1,
         };
-        // Whatever the reason: the connection is over.
-        let _reason = self.converse(&mut conversation).await;
+        // The connection is closed regardless of the reason.
+        let _reason = self.event_loop(&mut state).await;
         let _daemon_is_gone = self.node.send(NodeEvent::Closed { connection: self.id }).await;
     }
 
-    async fn converse(&mut self, conversation: &mut Conversation) -> io::Result<()> {
+    async fn event_loop(&mut self, state: &mut PeerState) -> io::Result<()> {
         let mut paused = self.paused.clone();
         loop {
             if !paused.ends().await {
@@ -81,79 +81,79 @@ impl Peer {
             tokio::select! {
                 () = paused.begins() => {}
                 message = self.wire.message() => match message? {
-                    Some(message) => self.receive(conversation, message).await?,
+                    Some(message) => self.receive(state, message).await?,
                     None => return Ok(()),
                 },
                 command = self.commands.recv() => match command {
-                    Some(command) => self.obey(conversation, command).await?,
+                    Some(command) => self.execute(state, command).await?,
                     None => return Ok(()),
                 },
             }
         }
     }
 
-    async fn obey(&mut self, conversation: &mut Conversation, command: PeerCommand) -> io::Result<()> {
-        match (command, conversation.follower) {
+    async fn execute(&mut self, state: &mut PeerState, command: PeerCommand) -> io::Result<()> {
+        match (command, state.follower) {
             (PeerCommand::ReadDirectory { ticket }, _) => {
                 self.wire.send(&LdmsMessage::Dir { xid: ticket, flags: FOLLOW | LOOKS_UP }).await
             }
             (PeerCommand::Announce { kind, set }, Some((xid, _))) => {
                 let mut json = directory_text(&[set]).into_bytes();
-                // This text alone is NUL-terminated.
+                // Only this directory text is NUL-terminated.
                 json.push(0);
                 self.wire.send(&LdmsMessage::DirUpdate(Directory { xid, code: 0, kind, more: false, json })).await
             }
             (PeerCommand::Withdraw { instance }, Some((_, looks_up)))
                 if looks_up || self.imitation != Imitation::Main =>
             {
-                let xid = conversation.next_delete_xid;
-                conversation.next_delete_xid += 1;
+                let xid = state.next_delete_xid;
+                state.next_delete_xid += 1;
                 self.wire.send(&LdmsMessage::SetDelete { xid, instance }).await
             }
             _ => Ok(()),
         }
     }
 
-    async fn receive(&mut self, conversation: &mut Conversation, message: LdmsMessage) -> io::Result<()> {
+    async fn receive(&mut self, state: &mut PeerState, message: LdmsMessage) -> io::Result<()> {
         match message {
-            LdmsMessage::Send(record) => match conversation.records.push(&record) {
+            LdmsMessage::Send(record) => match state.records.push(&record) {
                 Ok(Some(message)) if message.kind == MessageKind::Request => match Request::decode(&message) {
-                    Ok(request) => self.serve(conversation, &request).await,
-                    Err(error) => self.complain(&error).await,
+                    Ok(request) => self.serve(state, &request).await,
+                    Err(error) => self.report_error(&error).await,
                 },
                 Ok(_) => Ok(()),
-                Err(error) => self.complain(&error).await,
+                Err(error) => self.report_error(&error).await,
             },
-            LdmsMessage::Auth(message) => match self.handshake.receive(&message).map_err(broken)? {
+            LdmsMessage::Auth(message) => match self.handshake.receive(&message).map_err(io_error)? {
                 Some(answer) => self.wire.send(&LdmsMessage::Auth(answer)).await,
                 None => Ok(()),
             },
             LdmsMessage::Dir { xid, flags } => {
-                conversation.follower = (flags != 0).then_some((xid, flags & LOOKS_UP != 0));
+                state.follower = (flags != 0).then_some((xid, flags & LOOKS_UP != 0));
                 self.serve_directory(xid, flags != 0).await
             }
             LdmsMessage::DirCancel { xid } => {
-                conversation.follower = None;
+                state.follower = None;
                 self.wire.send(&LdmsMessage::DirCancelReply { xid, code: 0 }).await
             }
             LdmsMessage::DirReply(directory) => {
-                let sets = read_directory(&directory.json).ok_or_else(|| broken("the directory is not readable"))?;
-                conversation.partial.extend(sets);
+                let sets = read_directory(&directory.json).ok_or_else(|| io_error("the directory is not readable"))?;
+                state.partial.extend(sets);
                 if directory.more {
                     return Ok(());
                 }
-                let sets = std::mem::take(&mut conversation.partial);
-                self.tell(NodeEvent::Directory { connection: self.id, ticket: directory.xid, sets }).await
+                let sets = std::mem::take(&mut state.partial);
+                self.notify(NodeEvent::Directory { connection: self.id, ticket: directory.xid, sets }).await
             }
             LdmsMessage::DirUpdate(directory) => {
-                let sets = read_directory(&directory.json).ok_or_else(|| broken("the directory is not readable"))?;
-                self.tell(NodeEvent::News { connection: self.id, sets }).await
+                let sets = read_directory(&directory.json).ok_or_else(|| io_error("the directory is not readable"))?;
+                self.notify(NodeEvent::Update { connection: self.id, sets }).await
             }
             LdmsMessage::SetDelete { xid, instance } => {
                 let now_us = now_us();
                 let received = Some((now_us / 1_000_000, now_us % 1_000_000 * 1000));
                 self.wire.send(&LdmsMessage::SetDeleteReply { xid, code: 0, received }).await?;
-                self.tell(NodeEvent::SetDeleted { connection: self.id, instance }).await
+                self.notify(NodeEvent::SetDeleted { connection: self.id, instance }).await
             }
             LdmsMessage::SetDeleteReply { .. } | LdmsMessage::DirCancelReply { .. } | LdmsMessage::Other { .. } => {
                 Ok(())
@@ -161,21 +161,21 @@ impl Peer {
         }
     }
 
-    async fn tell(&self, event: NodeEvent) -> io::Result<()> {
-        self.node.send(event).await.map_err(broken)
+    async fn notify(&self, event: NodeEvent) -> io::Result<()> {
+        self.node.send(event).await.map_err(io_error)
     }
 
-    async fn complain(&mut self, error: &crate::ldmsd::codec::RecordError) -> io::Result<()> {
+    async fn report_error(&mut self, error: &crate::ldmsd::codec::RecordError) -> io::Result<()> {
         match error.answer() {
             Some(answer) => self.answer(&answer, MAX_RECORD_BYTES).await,
-            None => Err(broken(error)),
+            None => Err(io_error(error)),
         }
     }
 
     async fn serve_directory(&mut self, xid: u64, follows: bool) -> io::Result<()> {
         let (answer, elements) = oneshot::channel();
-        self.tell(NodeEvent::ListSets { connection: self.id, follows, answer }).await?;
-        let elements = elements.await.map_err(broken)?;
+        self.notify(NodeEvent::ListSets { connection: self.id, follows, answer }).await?;
+        let elements = elements.await.map_err(io_error)?;
         let sets_per_message = self.faults.directory_sets().min(DIRECTORY_SETS_MAX);
         let mut parts: Vec<&[String]> = elements.chunks(sets_per_message).collect();
         if parts.is_empty() {
@@ -190,19 +190,18 @@ impl Peer {
         Ok(())
     }
 
-    async fn serve(&mut self, conversation: &mut Conversation, request: &Request) -> io::Result<()> {
+    async fn serve(&mut self, state: &mut PeerState, request: &Request) -> io::Result<()> {
         let command = request.to_command(self.imitation.numbering());
         let faults = self.faults.of(command.as_ref().map(|command| command.verb));
         let reply = match (refusal(&faults), command) {
             (Some(refusal), _) => refusal,
             (None, None) => Reply { code: 38, text: Some("The request is not implemented".into()), json: false },
-            (None, Some(command)) => self.ask_daemon(command.verb, command.attributes).await?,
+            (None, Some(command)) => self.forward_request(command.verb, command.attributes).await?,
         };
         let mut response = Response { msg_no: request.msg_no, code: reply.code, attributes: Vec::new() };
-        response.attributes.extend(reply.text.map(|text| match reply.json {
-            true => WireAttribute::json(text),
-            false => WireAttribute::text(text),
-        }));
+        response.attributes.extend(
+            reply.text.map(|text| if reply.json { WireAttribute::json(text) } else { WireAttribute::text(text) }),
+        );
         let record_bytes = record_bytes(&faults);
         let mut hold_back = false;
         for fault in faults {
@@ -214,10 +213,10 @@ impl Peer {
                     if let Some(record) = records.into_iter().next() {
                         self.wire.send_half(&LdmsMessage::Send(record)).await?;
                     }
-                    return Err(broken("cut"));
+                    return Err(io_error("cut"));
                 }
                 FaultKind::Garble => garble(&mut response),
-                FaultKind::Swap => hold_back = conversation.held_back.is_none(),
+                FaultKind::Swap => hold_back = state.held_back.is_none(),
                 FaultKind::Quota => {
                     let quota = LdmsMessage::Other { xid: 0, command: 10, body: vec![0; 8] };
                     self.wire.send(&quota).await?;
@@ -239,22 +238,22 @@ impl Peer {
             }
         }
         if hold_back {
-            conversation.held_back = Some(response);
+            state.held_back = Some(response);
             return Ok(());
         }
         self.answer(&response, record_bytes).await?;
-        match conversation.held_back.take() {
+        match state.held_back.take() {
             Some(held_back) => self.answer(&held_back, record_bytes).await,
             None => Ok(()),
         }
     }
 
-    async fn ask_daemon(&self, verb: Verb, attributes: Vec<(Attribute, String)>) -> io::Result<Reply> {
+    async fn forward_request(&self, verb: Verb, attributes: Vec<(Attribute, String)>) -> io::Result<Reply> {
         let (answer, reply) = oneshot::channel();
         let (connection, address) = (self.id, self.address);
         let privileged = self.handshake.peer().uid == 0;
-        self.tell(NodeEvent::Request { connection, address, privileged, verb, attributes, answer }).await?;
-        reply.await.map_err(broken)
+        self.notify(NodeEvent::Request { connection, address, privileged, verb, attributes, answer }).await?;
+        reply.await.map_err(io_error)
     }
 
     async fn answer(&mut self, response: &Response, record_bytes: usize) -> io::Result<()> {
@@ -265,7 +264,7 @@ impl Peer {
     }
 }
 
-/// The reply of a daemon that was told not to do what it is asked.
+/// Returns the reply of an injected fault that prevents the command from being executed.
 fn refusal(faults: &[FaultKind]) -> Option<Reply> {
     faults.iter().find_map(|fault| match fault {
         FaultKind::Refuse { code } => {
@@ -278,7 +277,7 @@ fn refusal(faults: &[FaultKind]) -> Option<Reply> {
     })
 }
 
-/// Makes a JSON text invalid in the way in which unescaped status texts are: by a backslash in a string.
+/// Makes a JSON text invalid with a backslash in a string, as in ldmsd's unescaped status replies.
 fn garble(response: &mut Response) {
     for attribute in response.attributes.iter_mut().filter(|attribute| attribute.id == WireAttribute::JSON) {
         let text = String::from_utf8_lossy(&attribute.value).replacen("\":\"", "\":\"\\d", 1);

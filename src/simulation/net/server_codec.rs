@@ -8,14 +8,14 @@ use crate::ldmsd::codec::{Message, RecordError, WireAttribute};
 use crate::ldmsd::{Attribute, Command, Numbering, Request, Response, Verb};
 
 impl WireAttribute {
-    /// A message for people, NUL-terminated, as most commands send it.
+    /// Creates a NUL-terminated text attribute, as most commands send it.
     pub fn text(text: impl Into<String>) -> WireAttribute {
         let mut value = text.into().into_bytes();
         value.push(0);
         WireAttribute { id: WireAttribute::STRING, value }
     }
 
-    /// A message for people without a NUL, as the record layer sends it.
+    /// Creates a text attribute without a NUL, as the record layer sends it.
     pub fn raw_text(text: impl Into<String>) -> WireAttribute {
         WireAttribute { id: WireAttribute::STRING, value: text.into().into_bytes() }
     }
@@ -26,15 +26,15 @@ impl WireAttribute {
 }
 
 impl Request {
-    /// The text of an attribute; the first one where it is repeated. An empty value counts as absent.
+    /// Returns the first value of an attribute. An empty value counts as absent.
     pub fn get(&self, attribute: Attribute, numbering: Numbering) -> Option<Cow<'_, str>> {
         let id = attribute.id(numbering)?;
         let found = self.attributes.iter().find(|attribute| attribute.id == id)?;
         Some(until_nul(&found.value)).filter(|text| !text.is_empty())
     }
 
-    /// The command that the request stands for; `None` where its number is unknown. Where several words share an
-    /// attribute number, the most general word is taken. Attributes with unknown numbers are left out.
+    /// Converts the request to a command, or returns `None` if its number is unknown. If several attributes share a
+    /// number, the most general one is used. Attributes with unknown numbers are omitted.
     pub fn to_command(&self, numbering: Numbering) -> Option<Command> {
         let mut command = Command::new(Verb::from_id(self.id, numbering)?);
         for WireAttribute { id, value } in &self.attributes {
@@ -60,7 +60,7 @@ impl Request {
 }
 
 impl Response {
-    /// The longest record that the daemon accepts. The daemon tells it in its answer to a longer record (code 7).
+    /// Returns the daemon's maximum record size, which it reports in response to an oversized record (code 7).
     pub fn max_record_bytes(&self) -> Option<usize> {
         let attribute = self.attributes.iter().find(|attribute| attribute.id == WireAttribute::RECORD_LENGTH)?;
         let bytes: [u8; 4] = attribute.value.as_slice().try_into().ok()?;
@@ -74,7 +74,7 @@ impl Response {
 }
 
 impl RecordError {
-    /// The answer of an ldmsd to the client that caused the error, `None` where it closes the connection.
+    /// Returns ldmsd's response to the client that caused the error, or `None` if ldmsd closes the connection.
     pub fn answer(&self) -> Option<Response> {
         // The texts of the record layer are not NUL-terminated, except that about a malformed request. The codes are
         // errnos.
@@ -87,7 +87,7 @@ impl RecordError {
             }
             RecordError::NotStarted { msg_no } => (msg_no, 2, WireAttribute::raw_text(self.to_string())),
             RecordError::Duplicate { msg_no } => (msg_no, 98, WireAttribute::raw_text(self.to_string())),
-            // The result code of a malformed request is 0: a client must look at the text.
+            // The result code of a malformed request is 0, so a client must check the text.
             RecordError::Attributes { msg_no } => (msg_no, 0, WireAttribute::text(self.to_string())),
             RecordError::Truncated(_) | RecordError::Length { .. } | RecordError::TooMuch { .. } => return None,
         };
@@ -102,7 +102,7 @@ impl Verb {
 }
 
 impl Attribute {
-    /// The most general word that has the number `id` in a numbering family.
+    /// Returns the most general attribute that has the number `id` in a numbering family.
     pub fn from_id(id: u32, numbering: Numbering) -> Option<Attribute> {
         Attribute::ALL.iter().copied().find(|attribute| attribute.id(numbering) == Some(id))
     }

@@ -9,16 +9,16 @@ use tokio::net::TcpStream;
 
 use crate::ldmsd::codec::{Frame, FrameBody, FrameDecoder, LdmsMessage};
 
-/// The wall clock, in microseconds since 1970.
+/// Returns the wall-clock time in microseconds since 1970.
 pub fn now_us() -> u64 {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since_epoch.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// How much is read at once: little, since a simulation has many thousand connections, most of them idle.
+/// The size of the read buffer. It is small because a simulation has thousands of mostly idle connections.
 const READ_BYTES: usize = 4 << 10;
 
-pub(super) fn broken(reason: impl std::fmt::Display) -> io::Error {
+pub(super) fn io_error(reason: impl std::fmt::Display) -> io::Error {
     io::Error::other(reason.to_string())
 }
 
@@ -40,10 +40,10 @@ impl Wire {
         self.stream.local_addr()
     }
 
-    /// The next frame, `None` at the end of the stream. Nothing is lost when the future is dropped.
+    /// Returns the next frame, or `None` at the end of the stream. This method is cancel safe.
     pub(super) async fn frame(&mut self) -> io::Result<Option<FrameBody>> {
         loop {
-            if let Some(frame) = self.frames.next_frame().map_err(broken)? {
+            if let Some(frame) = self.frames.next_frame().map_err(io_error)? {
                 return Ok(Some(frame.body));
             }
             if self.stream.read_buf(&mut self.received).await? == 0 {
@@ -54,12 +54,12 @@ impl Wire {
         }
     }
 
-    /// The next LDMS message, `None` at the end of the stream.
+    /// Returns the next LDMS message, or `None` at the end of the stream.
     pub(super) async fn message(&mut self) -> io::Result<Option<LdmsMessage>> {
         match self.frame().await? {
             None => Ok(None),
-            Some(FrameBody::SendRecv(payload)) => LdmsMessage::decode(&payload).map(Some).map_err(broken),
-            Some(_) => Err(broken("a connection is set up only once")),
+            Some(FrameBody::SendRecv(payload)) => LdmsMessage::decode(&payload).map(Some).map_err(io_error),
+            Some(_) => Err(io_error("a connection is set up only once")),
         }
     }
 
@@ -72,7 +72,7 @@ impl Wire {
         self.send_frame(FrameBody::SendRecv(message.encode())).await
     }
 
-    /// Sends the first half of a message, as a process that dies while it writes.
+    /// Sends the first half of a message, like a process that crashes during a write.
     pub(super) async fn send_half(&mut self, message: &LdmsMessage) -> io::Result<()> {
         let bytes = self.encode(FrameBody::SendRecv(message.encode()));
         self.stream.write_all(&bytes[..bytes.len() / 2]).await

@@ -1,14 +1,12 @@
-//! Ports and loopback networks that nobody else uses: reserved among all who ask here, in this process or another.
+//! Reserves ports and loopback networks for tests. File locks make the reservations exclusive across processes.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
 
-/// Ports for tests: below those that the system gives to outgoing connections, so that a server can be started again on
-/// its port.
+/// The ports for tests. They are below the ephemeral range, so that a server can be restarted on its port.
 const PORTS: std::ops::Range<u16> = 15_000..30_000;
 
-/// A TCP port of the loopback address on which nothing listens. No other test has it, in this process or another, as
-/// long as the guard lives.
+/// An unused TCP port on the loopback address, reserved across processes until this guard is dropped.
 pub struct FreePort {
     port: u16,
     _reservation: File,
@@ -30,13 +28,13 @@ impl FreePort {
         self.port
     }
 
-    /// The port as `127.0.0.1:15000`.
+    /// Returns the address and port, such as `127.0.0.1:15000`.
     pub fn endpoint(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 }
 
-/// 254 loopback addresses, all ports of which are free for one test, as long as the guard lives.
+/// A network of 254 loopback addresses, reserved for one test until this guard is dropped.
 pub struct LoopbackNetwork {
     second: u8,
     third: u8,
@@ -54,7 +52,7 @@ impl LoopbackNetwork {
         panic!("no free loopback network");
     }
 
-    /// The first three numbers of the addresses, as `127.100.0`.
+    /// Returns the first three octets of the addresses, such as `127.100.0`.
     pub fn prefix(&self) -> String {
         format!("127.{}.{}", self.second, self.third)
     }
@@ -64,7 +62,7 @@ impl LoopbackNetwork {
     }
 }
 
-/// Takes a name that no other test has, unless one has it.
+/// Locks a name. Returns `None` if another test holds the lock.
 fn reserve(name: &str) -> Option<File> {
     let reservations = std::env::temp_dir().join("maestro-test-ports");
     std::fs::create_dir_all(&reservations).expect("a directory for the reservations");

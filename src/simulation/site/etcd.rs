@@ -1,4 +1,4 @@
-//! etcd: single members and clusters, each a process with its own ports and directory.
+//! Runs etcd for tests. Each member is a process with its own ports and directory.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -28,14 +28,14 @@ pub struct Etcd {
 }
 
 impl Etcd {
-    /// A cluster of one member, ready.
+    /// Starts a single-member cluster and waits until it is ready.
     pub async fn start() -> Etcd {
         Etcd::start_with(&[]).await
     }
 
     async fn start_with(arguments: &[String]) -> Etcd {
         let mut member = Etcd::prepare("alone");
-        // A login costs much time on purpose, and here less.
+        // The low bcrypt cost speeds up logins.
         member.arguments.extend([format!("--initial-cluster={}", member.peer()), "--bcrypt-cost=4".to_owned()]);
         member.arguments.extend_from_slice(arguments);
         member.spawn();
@@ -43,7 +43,7 @@ impl Etcd {
         member
     }
 
-    /// A cluster of one member, ready, that talks TLS and wants its clients to do so with a certificate.
+    /// Starts a single-member cluster that requires TLS with client certificates, and waits until it is ready.
     pub async fn start_with_tls() -> Etcd {
         let mut member = Etcd::prepare("alone");
         member.scheme = "https";
@@ -59,15 +59,15 @@ impl Etcd {
         member
     }
 
-    /// A cluster of one member, ready, whose user `maestro` with the password `opensesame` may use what the LDMS cluster
-    /// `orion` needs and nothing else.
+    /// Starts a single-member cluster with authentication. The user `maestro`, with the password `opensesame`, can
+    /// access only the keys of the LDMS cluster `orion`.
     pub async fn start_with_authentication() -> Etcd {
         let etcd = Etcd::start().await;
         etcd.enable_authentication().await;
         etcd
     }
 
-    /// The same with JWT: each change of a user ends all logins.
+    /// Like [`Etcd::start_with_authentication`], but with JWT tokens. Any change to a user invalidates all tokens.
     pub async fn start_with_jwt() -> Etcd {
         let (public, private) = (tls_file("server.pem"), tls_file("server.key"));
         let keys = format!("pub-key={},priv-key={}", public.display(), private.display());
@@ -76,7 +76,7 @@ impl Etcd {
         etcd
     }
 
-    /// Makes the users that [`Etcd::start_with_authentication`] speaks of, and has etcd ask for them from now on.
+    /// Creates the users for [`Etcd::start_with_authentication`] and enables authentication.
     pub async fn enable_authentication(&self) {
         let mut client = self.client().await;
         client.user_add("root", "of all evil", None).await.unwrap();
@@ -92,7 +92,7 @@ impl Etcd {
         client.auth_enable().await.unwrap();
     }
 
-    /// A client that may change users, where authentication is enabled.
+    /// Returns a client that is logged in as root. Authentication must be enabled.
     pub async fn administrator(&self) -> Client {
         let options = ConnectOptions::new().with_user("root", "of all evil").with_auto_token_refresh(true);
         Client::connect([self.endpoint()], Some(options)).await.unwrap()
@@ -111,38 +111,38 @@ impl Etcd {
         members
     }
 
-    /// Where clients reach it, as `host:port`.
+    /// Returns the client endpoint as `host:port`.
     pub fn endpoint(&self) -> String {
         self.client_port.endpoint()
     }
 
-    /// A client of this member alone, to look behind the store's back.
+    /// Returns a client for this member only, for direct access that bypasses [`EtcdStore`].
     pub async fn client(&self) -> Client {
         self.connect().await.expect("a client for etcd")
     }
 
-    /// Ends it as a power cut does.
+    /// Kills the member without a clean shutdown.
     pub fn stop(&mut self) {
         self.process = None;
     }
 
-    /// Sends it a signal, such as `STOP`.
+    /// Sends a signal, such as `STOP`, to the member.
     pub fn signal(&self, name: &str) {
         self.process.as_ref().expect("it runs").signal(name);
     }
 
-    /// Has the cluster behave as when its space has run out, until that is taken back.
+    /// Raises or clears the NOSPACE alarm, which makes the cluster behave as if it were full.
     pub async fn run_out_of_space(&self, is_full: bool) {
         let action = if is_full { AlarmAction::Activate } else { AlarmAction::Deactivate };
         self.client().await.alarm(action, AlarmType::Nospace, None).await.unwrap();
     }
 
-    /// Starts it with its ports and data after it was stopped, and does not wait for it.
+    /// Starts a stopped member with its ports and data, without waiting until it is ready.
     pub fn start_again(&mut self) {
         self.spawn();
     }
 
-    /// Starts it again with its ports and data.
+    /// Restarts the member with its ports and data, and waits until it is ready.
     pub async fn restart(&mut self) {
         self.stop();
         self.spawn();
@@ -198,24 +198,24 @@ impl Etcd {
             let log = self.directory.path().join("log");
             assert!(process.is_running(), "etcd ended: {}", std::fs::read_to_string(log).unwrap_or_default());
             let mut client = self.connect().await.ok()?;
-            let look = client.get("/", Some(GetOptions::new().with_count_only()));
-            tokio::time::timeout(Duration::from_secs(2), look).await.ok()?.ok()
+            let probe = client.get("/", Some(GetOptions::new().with_count_only()));
+            tokio::time::timeout(Duration::from_secs(2), probe).await.ok()?.ok()
         })
         .await;
         self.process = Some(process);
     }
 }
 
-/// A file of the certificates for tests.
+/// Returns the path of a TLS test fixture.
 pub fn tls_file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/tls").join(name)
 }
 
 impl EtcdStore {
-    /// Saves a configuration on no terms, and to the end.
+    /// Saves a configuration unconditionally and without cancellation.
     ///
     /// # Errors
-    /// Those of [`EtcdStore::save_on_terms`].
+    /// See [`EtcdStore::save_on_terms`].
     pub async fn save(
         &self,
         prefix: &str,

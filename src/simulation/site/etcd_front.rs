@@ -1,4 +1,4 @@
-//! A front of etcd that refuses some calls, as other versions of etcd or busy ones do.
+//! A gRPC proxy for etcd that rejects selected methods, to simulate an overloaded etcd or another version.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -15,7 +15,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use super::FreePort;
 use super::proxy::NETWORK;
 
-/// The methods that are refused, such as `Maintenance/Status`, with the code of gRPC and the text.
+/// The rejected methods, such as `Maintenance/Status`, with their gRPC status code and message.
 type Refused = Arc<Mutex<BTreeMap<&'static str, (u16, &'static str)>>>;
 
 pub struct EtcdFront {
@@ -25,9 +25,10 @@ pub struct EtcdFront {
 }
 
 impl EtcdFront {
-    /// A front of the etcd at an address, `host:port`, that refuses nothing yet.
+    /// Starts a proxy for the etcd at `target` (`host:port`). Initially it forwards all calls.
     pub async fn of(target: String) -> EtcdFront {
-        let (port, refused) = (FreePort::reserve(), Refused::default());
+        let port = FreePort::reserve();
+        let refused = Refused::default();
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port.number()));
         let listener = NETWORK.spawn(TcpListener::bind(address)).await.unwrap().expect("the port is reserved");
         let known = Arc::clone(&refused);
@@ -40,17 +41,17 @@ impl EtcdFront {
         EtcdFront { port, refused, running }
     }
 
-    /// Where clients reach it, as `host:port`.
+    /// Returns the client endpoint as `host:port`.
     pub fn endpoint(&self) -> String {
         self.port.endpoint()
     }
 
-    /// Answers every call of a method, such as `Maintenance/Status`, with a code of gRPC and a text.
+    /// Rejects every call of a method, such as `Maintenance/Status`, with a gRPC status code and message.
     pub fn refuse(&self, method: &'static str, code: u16, text: &'static str) {
         self.refused.lock().unwrap().insert(method, (code, text));
     }
 
-    /// Passes on the calls of a method again.
+    /// Resumes forwarding the calls of a method.
     pub fn accept(&self, method: &'static str) {
         self.refused.lock().unwrap().remove(method);
     }

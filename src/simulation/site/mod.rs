@@ -1,8 +1,7 @@
-//! The surroundings of a simulated cluster: addresses of its own, etcd, a network that fails, munged, and a real ldmsd
-//! where there is one.
+//! Test fixtures for a simulated cluster: reserved addresses, etcd, a faulty network, munged and a real ldmsd.
 //!
-//! A guard ends what it has started, and nothing else, also when a test fails: [`Process`] kills its child, [`FreePort`]
-//! gives back its reservation, temporary directories go.
+//! Each guard cleans up only what it created, even if a test fails: [`Process`] kills its child, [`FreePort`] releases
+//! its reservation, and temporary directories are removed.
 
 #![allow(clippy::expect_used, clippy::unwrap_used, reason = "a test that cannot have its surroundings shall fail")]
 

@@ -29,7 +29,7 @@ impl Munged {
             .find(|path| fs::metadata(path).is_ok())
             .expect("this test needs munged (Debian: apt-get install munge)");
         let dir = tempfile::tempdir().expect("a directory for munged");
-        // munged insists that everybody can get at its socket.
+        // munged requires its socket to be accessible to all users.
         fs::set_permissions(dir.path(), Permissions::from_mode(0o755)).expect("permissions for munged");
         let file = |name: &str| dir.path().join(name);
         let key: Vec<u8> = std::iter::repeat_with(rand::random).take(128).collect();

@@ -1,4 +1,4 @@
-//! Processes that do not outlive whoever has started them.
+//! Child processes that are killed when their guard is dropped.
 
 use std::process::{Child, Command};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use super::eventually;
 pub struct Process(Child);
 
 impl Process {
-    /// Starts a program. `advice` says how to get it when it is not there.
+    /// Starts a program. If that fails, the panic message includes `advice` on how to install it.
     pub fn start(command: &mut Command, advice: &str) -> Process {
         let child = command.spawn();
         Process(child.unwrap_or_else(|error| panic!("cannot start {:?}: {error}; {advice}", command.get_program())))
@@ -22,13 +22,13 @@ impl Process {
         matches!(self.0.try_wait(), Ok(None))
     }
 
-    /// Sends it a signal, such as `TERM`.
+    /// Sends a signal, such as `TERM`, to the process.
     pub fn signal(&self, name: &str) {
         let kill = Command::new("sh").args(["-c", &format!("kill -{name} {}", self.0.id())]).status();
         assert!(kill.is_ok_and(|status| status.success()), "cannot send {name}");
     }
 
-    /// Its exit code, or `None` where a signal ended it.
+    /// Waits for the process to exit. Returns its exit code, or `None` if a signal terminated it.
     pub async fn exit_code_within(&mut self, deadline: Duration) -> Option<i32> {
         eventually("the program has ended", deadline, async || self.0.try_wait().ok().flatten()).await.code()
     }
@@ -36,7 +36,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }

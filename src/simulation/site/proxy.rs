@@ -1,4 +1,4 @@
-//! A network between a client and a server that fails when a test wants it to.
+//! A TCP proxy with which a test can cut, freeze or delay the connections between a client and a server.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, LazyLock};
@@ -14,8 +14,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::{FreePort, eventually};
 
-/// A thread of its own for all proxies. That of a test is busy whenever the test looks at processes, and would let
-/// nothing through meanwhile.
+/// A dedicated runtime for all proxies. A test's own thread blocks while it inspects processes, which would stall the
+/// traffic.
 pub(super) static NETWORK: LazyLock<Runtime> =
     LazyLock::new(|| Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a thread"));
 
@@ -28,15 +28,16 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// A proxy for the server at an address, `host:port`.
+    /// Starts a proxy for the server at `target` (`host:port`).
     pub async fn to(target: String) -> Proxy {
-        let (is_frozen, delay) = (Arc::new(watch::Sender::new(false)), Arc::new(watch::Sender::new(Duration::ZERO)));
+        let is_frozen = Arc::new(watch::Sender::new(false));
+        let delay = Arc::new(watch::Sender::new(Duration::ZERO));
         let mut proxy = Proxy { port: FreePort::reserve(), target, is_frozen, delay, running: None };
         proxy.restore().await;
         proxy
     }
 
-    /// Where clients reach it, as `host:port`.
+    /// Returns the client endpoint as `host:port`.
     pub fn endpoint(&self) -> String {
         self.port.endpoint()
     }
@@ -45,7 +46,7 @@ impl Proxy {
     pub async fn cut(&mut self) {
         if let Some(running) = self.running.take() {
             running.abort();
-            // It has closed its sockets when it has ended.
+            // The sockets are closed once the task has finished.
             let _ = running.await;
         }
     }
@@ -53,7 +54,7 @@ impl Proxy {
     pub async fn restore(&mut self) {
         self.cut().await;
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, self.port.number()));
-        // A process that another test is just starting may have the socket for a moment that tried whether the port is free.
+        // A child that another test is spawning may briefly hold the socket that checked whether the port is free.
         let bind = async || NETWORK.spawn(TcpListener::bind(address)).await.unwrap().ok();
         let listener = eventually("the reserved port is free", Duration::from_secs(10), bind).await;
         let (target, is_frozen, delay) = (self.target.clone(), self.is_frozen.clone(), self.delay.clone());
@@ -65,12 +66,12 @@ impl Proxy {
         }));
     }
 
-    /// Lets nothing through any more, without a word to either side: a network that has lost its route.
+    /// Stops forwarding without notifying either side, like a network that has lost its route.
     pub fn freeze(&self) {
         self.is_frozen.send_replace(true);
     }
 
-    /// From now on everything takes so much longer, in each direction.
+    /// Sets the latency that is added in each direction.
     pub fn delay_each_way(&self, delay: Duration) {
         self.delay.send_replace(delay);
     }
@@ -104,7 +105,7 @@ async fn forward(
     std::future::pending::<()>().await;
 }
 
-/// Passes on what comes from one side, each piece after the delay that is set when it comes.
+/// Forwards one direction. Each chunk is delayed by the latency that is set when it arrives.
 async fn pass(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, delay: &watch::Receiver<Duration>) -> std::io::Result<()> {
     let (sender, mut pieces) = mpsc::unbounded_channel();
     let take = async move {

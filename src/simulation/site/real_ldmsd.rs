@@ -1,4 +1,4 @@
-//! A real ldmsd on loopback, with nothing but what a test gives it.
+//! Runs a real ldmsd on the loopback address, with only the configuration that a test provides.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -25,9 +25,10 @@ pub fn real_ldmsd() -> PathBuf {
 }
 
 impl RealDaemon {
-    /// Starts a daemon with these arguments besides those that every daemon gets. It may not be ready yet.
+    /// Starts a daemon with `arguments` added to the standard ones. Does not wait until it is ready.
     pub fn start(program: &Path, arguments: &[&str]) -> RealDaemon {
-        let (port, dir) = (FreePort::reserve(), tempfile::tempdir().expect("a directory for the daemon"));
+        let port = FreePort::reserve();
+        let dir = tempfile::tempdir().expect("a directory for the daemon");
         let mut command = Command::new(program);
         command.args(["-F", "-m", "64m", "-x", &format!("sock:{}:127.0.0.1", port.number())]).args(arguments);
         command.arg("-l").arg(dir.path().join("log")).arg("-r").arg(dir.path().join("pid"));
@@ -40,7 +41,7 @@ impl RealDaemon {
         self.port.number()
     }
 
-    /// A directory that goes with the daemon.
+    /// Returns a temporary directory that is removed when the daemon is dropped.
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
@@ -54,7 +55,7 @@ impl RealDaemon {
     }
 }
 
-/// Where an installation that is not the system's finds its own libraries. What is set already stays.
+/// Returns the library path variables for an installation outside the system directories, except those already set.
 fn environment(program: &Path) -> Vec<(&'static str, PathBuf)> {
     let Some(prefix) = program.parent().and_then(Path::parent) else { return Vec::new() };
     let libraries = ["lib64", "lib"].map(|name| prefix.join(name));

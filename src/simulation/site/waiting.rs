@@ -1,10 +1,12 @@
+//! Waits for a condition in a test, with a timeout.
+
 use std::time::{Duration, Instant};
 
-/// Looks again and again until there is something, or fails the test after the deadline.
-pub async fn eventually<T>(what: &str, deadline: Duration, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+/// Polls until `poll` returns a value. Panics if that takes longer than `deadline`.
+pub async fn eventually<T>(what: &str, deadline: Duration, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
     let give_up = Instant::now() + deadline;
     loop {
-        if let Some(found) = look().await {
+        if let Some(found) = poll().await {
             return found;
         }
         assert!(Instant::now() < give_up, "not within {deadline:?}: {what}");

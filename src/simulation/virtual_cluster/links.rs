@@ -1,4 +1,4 @@
-//! The connections between the daemons, and what is subscribed to over them.
+//! Tracks the connections between the daemons, and their subscriptions.
 
 use std::collections::BTreeSet;
 
@@ -9,19 +9,19 @@ use crate::ldmsd::{Attribute, Command, Verb};
 #[derive(Debug, Clone)]
 pub(super) struct Link {
     pub(super) collector: String,
-    /// Under which name of a producer.
+    /// The collector's name for the producer.
     pub(super) producer: String,
     pub(super) source: String,
     /// The advertiser by which the source made the connection.
     pub(super) advertiser: Option<String>,
-    /// The source's streams were on when the connection was made: what was subscribed to is in force.
+    /// Streams were enabled on the source when the connection was made, so stream subscriptions are active.
     pub(super) with_streams: bool,
-    /// The messages of both ends were on then.
+    /// Messages were enabled at both ends when the connection was made.
     pub(super) with_messages: bool,
-    /// The end that knows nothing of the connection any more, while the other still does.
+    /// The end that has dropped the connection, if the connection is half-open.
     pub(super) forgotten_by: Option<End>,
-    /// How many references to the connection its source has given back too often.
-    pub(super) miscounts: usize,
+    /// The number of excess releases of the source's reference to the connection.
+    pub(super) excess_releases: usize,
 }
 
 impl Link {
@@ -29,13 +29,13 @@ impl Link {
         if self.collector == name { End::Collector } else { End::Source }
     }
 
-    /// Its ends: the daemon, and the producer or advertiser that it has the connection for, if any.
+    /// Returns both ends, each as the daemon and its producer or advertiser (empty if there is none).
     pub(super) fn ends(&self) -> [(String, String); 2] {
         let advertiser = self.advertiser.clone().unwrap_or_default();
         [(self.collector.clone(), self.producer.clone()), (self.source.clone(), advertiser)]
     }
 
-    /// Whether a daemon has this connection for a producer, or for an advertiser.
+    /// Returns whether a daemon holds this connection for the named producer or advertiser.
     pub(super) fn is_of(&self, daemon: &str, producer: &str) -> bool {
         let is_named = (self.collector == daemon && self.producer == producer)
             || (self.source == daemon && self.advertiser.as_deref() == Some(producer));
@@ -44,9 +44,9 @@ impl Link {
 }
 
 impl VirtualCluster {
-    /// A tag that is subscribed to on a connection that was made without messages is forgotten
-    /// ([`crate::ldmsd::operations::subscriptions`]); a producer that is added later has none.
-    pub(super) fn note_tags(&mut self, collector: &str, command: &Command) {
+    /// Records a command's effect on subscribed tags. A subscription is lost if the connection was made without
+    /// messages ([`crate::ldmsd::operations::subscriptions`]). A producer that is added later has no subscriptions.
+    pub(super) fn record_tags(&mut self, collector: &str, command: &Command) {
         let (name, tag) = (command.get(Attribute::Name), command.get(Attribute::MessageTag));
         match (command.verb, name, tag) {
             (Verb::PrdcrDel, Some(producer), _) => {
@@ -73,14 +73,14 @@ impl VirtualCluster {
         self.link(collector, producer).is_some_and(|id| self.links[&id].with_streams)
     }
 
-    /// The message tags that a collector gets of a producer.
+    /// Returns the message tags that a collector receives from a producer.
     pub fn tags_in_force(&self, collector: &str, producer: &str) -> BTreeSet<String> {
         let connected = self.link(collector, producer).is_some_and(|id| self.links[&id].with_messages);
         let tags = self.tags.get(&(collector.to_owned(), producer.to_owned()));
-        tags.filter(|_| connected).cloned().unwrap_or_default()
+        if connected { tags.cloned().unwrap_or_default() } else { BTreeSet::new() }
     }
 
-    /// The connection of a producer, or of an advertiser.
+    /// Returns the connection of a producer or advertiser.
     pub(super) fn link(&self, daemon: &str, producer: &str) -> Option<u64> {
         let candidates = self.links_at.get(&(daemon.to_owned(), producer.to_owned()))?;
         candidates.iter().copied().find(|id| self.links[id].is_of(daemon, producer))
@@ -91,7 +91,7 @@ impl VirtualCluster {
         links.filter(|id| self.links[id].forgotten_by != Some(End::Source)).collect()
     }
 
-    /// The connections that have an end at a daemon, known there or not.
+    /// Returns all connections of a daemon, including half-open ones that it has dropped.
     pub(super) fn links_of(&self, name: &str) -> Vec<u64> {
         let from = self.links_at.range((name.to_owned(), String::new())..);
         let mut links: Vec<u64> =

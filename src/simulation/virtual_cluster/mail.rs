@@ -1,4 +1,4 @@
-//! What is under way between the daemons, and what its arrival does: connections are made and end.
+//! Delivers the messages between daemons, and opens and closes their connections.
 
 use std::net::Ipv4Addr;
 
@@ -17,8 +17,8 @@ pub(super) enum Mail {
         producer: String,
         host: String,
         advertise: bool,
-        /// How often it has been repeated.
-        calls: u32,
+        /// The number of retries so far.
+        retries: u32,
     },
     Connected {
         link: u64,
@@ -38,10 +38,10 @@ pub(super) enum Mail {
     SetDeleted {
         link: u64,
         instance: String,
-        /// Maestro's command made it go, and not a fault.
+        /// The deletion was caused by a command from maestro, not by a fault.
         by_command: bool,
     },
-    /// The other end of a connection that is gone learns of it.
+    /// A daemon detects that the other end has closed the connection.
     Broken {
         daemon: String,
         producer: String,
@@ -67,7 +67,7 @@ impl VirtualCluster {
     }
 
     pub(super) fn deliver(&mut self, mail: Mail) {
-        let Some(mail) = self.unless_lost(mail) else { return };
+        let Some(mail) = self.transmit(mail) else { return };
         if let Some(waiting) = self.recipient(&mail).and_then(|name| self.hung.get_mut(&name)) {
             waiting.push(mail);
             return;
@@ -82,10 +82,10 @@ impl VirtualCluster {
                     Some(advertiser) => (link.source.clone(), advertiser.clone()),
                     None => (link.collector.clone(), link.producer.clone()),
                 };
-                self.tell(&daemon, |daemon, _| daemon.connected(&producer));
+                self.with_daemon(&daemon, |daemon, _| daemon.connected(&producer));
             }
             Mail::Refused { caller, producer } | Mail::Broken { daemon: caller, producer } => {
-                self.tell(&caller, |daemon, _| daemon.disconnected(&producer));
+                self.with_daemon(&caller, |daemon, _| daemon.disconnected(&producer));
             }
             Mail::ReadDirectory { link, ticket } => {
                 let Some(source) = self.links.get(&link).and_then(|link| self.daemons.get(&link.source)) else {
@@ -96,7 +96,7 @@ impl VirtualCluster {
             }
             Mail::Listing { link, listing } => {
                 let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
-                self.tell(&collector, |daemon, now_us| daemon.listing(&producer, listing, now_us));
+                self.with_daemon(&collector, |daemon, now_us| daemon.listing(&producer, listing, now_us));
             }
             Mail::SetDeleted { link, instance, by_command } => {
                 let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
@@ -104,7 +104,7 @@ impl VirtualCluster {
                     self.ended.push((collector.clone(), "a set was deleted while it was fetched to be stored"));
                     return self.kill(&collector);
                 }
-                self.tell(&collector, |daemon, _| daemon.set_deleted(&producer, &instance));
+                self.with_daemon(&collector, |daemon, _| daemon.set_deleted(&producer, &instance));
             }
         }
     }
@@ -114,7 +114,7 @@ impl VirtualCluster {
             let aggregator = self.daemons.get_mut(&host);
             let taken_for = match aggregator.map(|daemon| daemon.advertised(&caller, 1, Ipv4Addr::LOCALHOST)) {
                 Some(Ok(name)) => Some(name),
-                // The connection stays, and is for no producer.
+                // The connection stays open, but belongs to no producer.
                 Some(Err(errno::EBUSY)) => Some(String::new()),
                 _ => None,
             };
@@ -126,7 +126,7 @@ impl VirtualCluster {
                 with_streams: self.daemons.get(&caller).is_some_and(Daemon::serves_streams),
                 with_messages: false,
                 forgotten_by: None,
-                miscounts: 0,
+                excess_releases: 0,
             })
         } else {
             self.daemons.get(&host).map(|source| Link {
@@ -137,15 +137,15 @@ impl VirtualCluster {
                 with_streams: source.serves_streams(),
                 with_messages: false,
                 forgotten_by: None,
-                miscounts: 0,
+                excess_releases: 0,
             })
         };
         let Some(mut link) = link else { return self.post(Mail::Refused { caller, producer }) };
         let serves_messages = |end: &str| self.daemons.get(end).is_some_and(Daemon::serves_messages);
         link.with_messages = serves_messages(&link.collector) && serves_messages(&link.source);
-        let streams = self.daemons.get(&link.collector).map_or(0, Daemon::subscribes_to_streams);
+        let streams = self.daemons.get(&link.collector).map_or(0, Daemon::subscribed_stream_count);
         if let Some(source) = self.daemons.get_mut(&link.source) {
-            source.subscribed_to(streams);
+            source.record_subscriptions(streams);
         }
         let id = self.next_link;
         self.next_link += 1;
@@ -156,23 +156,23 @@ impl VirtualCluster {
         self.links.insert(id, link);
         self.post(Mail::Connected { link: id });
         if advertise {
-            self.act(&host);
+            self.run_actions(&host);
         }
     }
 
-    /// Ends a connection; the end that did not do it hears of it if it can be reached.
+    /// Closes a connection at the daemon `by`. The other end is notified if it is reachable.
     pub(super) fn break_link(&mut self, id: u64, by: &str) {
         let Some(link) = self.links.get(&id) else { return };
         let end = link.end_of(by);
         if link.forgotten_by.is_some() || !self.is_open(id) {
             return self.close_end(id, end);
         }
-        self.inform(id, end.other());
+        self.notify_closed(id, end.other());
         self.remove_link(id);
     }
 
-    /// An end of a connection hears that it is over. To a source it matters only where it advertised over it.
-    pub(super) fn inform(&mut self, id: u64, end: End) {
+    /// Notifies one end that the connection is closed. A source is affected only if it advertised over it.
+    pub(super) fn notify_closed(&mut self, id: u64, end: End) {
         let Some(link) = self.links.get(&id).cloned() else { return };
         match (end, link.advertiser) {
             (End::Collector, _) => self.post(Mail::Broken { daemon: link.collector, producer: link.producer }),
@@ -181,27 +181,28 @@ impl VirtualCluster {
         }
     }
 
-    /// A daemon of the development line deletes a set. If several others have looked the set up, it loses count of one of
-    /// their connections. Says whether that is used up.
-    pub(super) fn miscounts(&mut self, name: &str, instance: &str) -> bool {
+    /// Simulates a defect of the development branch: deleting a set that several daemons have looked up releases too
+    /// many references to one of their connections. Returns whether that connection has no references left.
+    pub(super) fn over_release(&mut self, name: &str, instance: &str) -> bool {
         let copies =
             |link: &Link| self.daemons.get(&link.collector).map_or(0, |daemon| daemon.copies_of(&link.producer));
         let has_copy = |link: &Link| {
             self.daemons.get(&link.collector).is_some_and(|daemon| daemon.has_copy(&link.producer, instance))
         };
         let looked_up: Vec<u64> = self.links_from(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
-        let Some(last) = looked_up.last().filter(|_| looked_up.len() > 1 && self.imitation == Imitation::Main) else {
+        if looked_up.len() <= 1 || self.imitation != Imitation::Main {
             return false;
-        };
+        }
+        let Some(last) = looked_up.last() else { return false };
         // Besides one reference for each set that is still looked up, a connection has four.
         let is_on_its_way = |mail: &&Mail| matches!(mail, Mail::SetDeleted { link, .. } if link == last);
         let rest = copies(&self.links[last]) - self.mail.values().filter(is_on_its_way).count() - 1;
         let Some(link) = self.links.get_mut(last) else { return false };
-        link.miscounts += looked_up.len() - 1;
-        link.miscounts > 3 + rest
+        link.excess_releases += looked_up.len() - 1;
+        link.excess_releases > 3 + rest
     }
 
-    /// Whom a message is for; nobody if its connection is gone.
+    /// Returns the daemon that a message is for, or `None` for a TCP timer or if the connection is gone.
     pub(super) fn recipient(&self, mail: &Mail) -> Option<String> {
         let link = |id: &u64| self.links.get(id);
         match mail {
@@ -219,13 +220,13 @@ impl VirtualCluster {
         }
     }
 
-    /// Drops the connection attempts under way of some callers and producers.
-    pub(super) fn drop_calls(&mut self, is_over: impl Fn(&str, &str) -> bool) {
-        let goes_on = |mail: &Mail| match mail {
+    /// Cancels the pending connection attempts for which `is_over(caller, producer)` is true.
+    pub(super) fn cancel_connects(&mut self, is_over: impl Fn(&str, &str) -> bool) {
+        let is_kept = |mail: &Mail| match mail {
             Mail::Connect { caller, producer, .. } => !is_over(caller, producer),
             _ => true,
         };
-        self.mail.retain(|_, mail| goes_on(mail));
-        self.hung.values_mut().for_each(|waiting| waiting.retain(goes_on));
+        self.mail.retain(|_, mail| is_kept(mail));
+        self.hung.values_mut().for_each(|waiting| waiting.retain(is_kept));
     }
 }

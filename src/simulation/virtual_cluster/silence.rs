@@ -1,21 +1,20 @@
-//! Hosts that fall silent: they lose their network or their power, and no connection is closed by that. What TCP makes of
-//! it was measured with real daemons.
+//! Simulates hosts that lose network or power without closing their connections. The TCP behavior was measured with
+//! real daemons.
 
 use std::collections::BTreeMap;
 
 use super::{Mail, VirtualCluster};
 
-/// TCP sends what is not acknowledged again after this, and waits twice as long each time.
+/// TCP's initial retransmission timeout, which doubles with each retry.
 const FIRST_RETRY_US: u64 = 200_000;
 const LONGEST_RETRY_US: u64 = 120_000_000;
-/// It gives up a connection that has not acknowledged anything for so long (measured: 933 to 959 s).
-const GIVES_UP_US: u64 = 940_000_000;
-/// An end that awaits nothing asks by itself, and gives up after this. While something is not acknowledged it does not ask.
+/// TCP drops a connection after this long without an acknowledgment (measured: 933 to 959 s).
+const RETRANSMISSION_LIMIT_US: u64 = 940_000_000;
+/// The keepalive timeout of an idle end. No keepalive probes are sent while data is unacknowledged.
 const KEEPALIVE_US: u64 = 14_000_000;
-/// A call that nobody answers is repeated after this, then after twice as long, and so on; the last of these waits ends it
-/// after 127 s.
-const FIRST_CALL_US: u64 = 1_000_000;
-const CALLS: u32 = 7;
+/// The initial timeout of a connection attempt, which doubles with each retry. The attempt fails after 127 s.
+const INITIAL_CONNECT_TIMEOUT_US: u64 = 1_000_000;
+const CONNECT_ATTEMPTS: u32 = 7;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum End {
@@ -33,7 +32,7 @@ impl End {
     }
 }
 
-/// Who is silent, and what waits for them.
+/// The unreachable hosts, and the messages that await retransmission.
 #[derive(Debug, Default)]
 pub(super) struct Silence {
     hosts: BTreeMap<String, Outage>,
@@ -55,38 +54,38 @@ struct Backlog {
 }
 
 impl VirtualCluster {
-    /// A host loses its network: nothing reaches it, nothing leaves it, and its daemon goes on.
+    /// Disconnects a host from the network. Its daemon keeps running.
     pub fn cut_off(&mut self, name: &str) {
         if !self.is_silent(name) {
             self.fall_silent(name, true);
         }
     }
 
-    /// A host loses its power: nothing reaches it, and all that it knew is gone.
+    /// Powers off a host, which becomes unreachable and loses all state.
     pub fn power_off(&mut self, name: &str) {
         self.fall_silent(name, false);
         self.daemons.remove(name);
-        self.review(name);
+        self.reschedule(name);
         self.forget(name);
         for id in self.links_of(name) {
             self.close_end(id, self.links[&id].end_of(name));
         }
         for mail in self.hung.remove(name).unwrap_or_default() {
-            // Its kernel had taken the call, so that the caller only waits.
+            // The kernel had already accepted the connection, so the caller waits for the keepalive timeout.
             if let Mail::Connect { caller, producer, .. } = mail {
                 self.post_at(self.now_us + KEEPALIVE_US, Mail::Refused { caller, producer });
             }
         }
     }
 
-    /// A host that was cut off has its network again. Each connection goes on when TCP tries it next.
+    /// Reconnects a host to the network. Each connection resumes at its next TCP retransmission.
     pub fn rejoin(&mut self, name: &str) {
         if !self.is_powerless(name) {
             self.silence.hosts.remove(name);
         }
     }
 
-    /// A host that had lost its power starts, with an empty daemon.
+    /// Powers on a host that was powered off, and starts an unconfigured daemon.
     pub fn power_on(&mut self, name: &str) {
         if self.is_powerless(name) {
             self.silence.hosts.remove(name);
@@ -94,7 +93,7 @@ impl VirtualCluster {
         }
     }
 
-    /// Whether a host has lost its network or its power.
+    /// Returns whether a host has lost network or power.
     pub fn is_silent(&self, name: &str) -> bool {
         self.silence.hosts.contains_key(name)
     }
@@ -112,16 +111,17 @@ impl VirtualCluster {
         }
     }
 
-    /// Whether something sent over a connection arrives.
+    /// Returns whether both ends of a connection are reachable.
     pub(super) fn is_open(&self, id: u64) -> bool {
         self.links.get(&id).is_some_and(|link| !self.is_silent(&link.collector) && !self.is_silent(&link.source))
     }
 
-    /// Gives the mail back unless it has to wait, or there is nobody who knows of its connection.
-    pub(super) fn unless_lost(&mut self, mail: Mail) -> Option<Mail> {
+    /// Returns the message to deliver now, or `None` if it awaits retransmission or its recipient has dropped the
+    /// connection.
+    pub(super) fn transmit(&mut self, mail: Mail) -> Option<Mail> {
         if let Mail::Connect { caller, host, .. } = &mail {
             let arrives = !self.is_silent(caller) && !self.is_silent(host);
-            return if arrives { Some(mail) } else { self.call_again(mail) };
+            return if arrives { Some(mail) } else { self.retry_connect(mail) };
         }
         let Some((id, end)) = self.addressed(&mail) else { return Some(mail) };
         if let Some(backlog) = self.silence.backlogs.get_mut(&(id, end)) {
@@ -141,7 +141,7 @@ impl VirtualCluster {
         Some(mail)
     }
 
-    /// The connection over which mail travels, and the end that it is for.
+    /// Returns the connection that carries a message, and the receiving end.
     fn addressed(&self, mail: &Mail) -> Option<(u64, End)> {
         let (id, end) = match mail {
             Mail::ReadDirectory { link, .. } => (*link, End::Source),
@@ -155,24 +155,25 @@ impl VirtualCluster {
         self.links.contains_key(&id).then_some((id, end))
     }
 
-    fn call_again(&mut self, mail: Mail) -> Option<Mail> {
-        let Mail::Connect { caller, producer, host, advertise, calls } = mail else { return Some(mail) };
-        if calls == CALLS {
+    fn retry_connect(&mut self, mail: Mail) -> Option<Mail> {
+        let Mail::Connect { caller, producer, host, advertise, retries } = mail else { return Some(mail) };
+        if retries == CONNECT_ATTEMPTS {
             return Some(Mail::Refused { caller, producer });
         }
-        let at_us = self.now_us + (FIRST_CALL_US << calls);
-        self.post_at(at_us, Mail::Connect { caller, producer, host, advertise, calls: calls + 1 });
+        let at_us = self.now_us + (INITIAL_CONNECT_TIMEOUT_US << retries);
+        self.post_at(at_us, Mail::Connect { caller, producer, host, advertise, retries: retries + 1 });
         None
     }
 
-    /// TCP tries again to send what an end has not acknowledged.
+    /// Retransmits the messages that an end has not acknowledged.
     pub(super) fn retry(&mut self, id: u64, end: End) {
-        let (is_open, now_us) = (self.is_open(id), self.now_us);
+        let is_open = self.is_open(id);
+        let now_us = self.now_us;
         let Some(mut backlog) = self.silence.backlogs.remove(&(id, end)) else { return };
         if is_open {
             backlog.mail.into_iter().for_each(|mail| self.deliver(mail));
-        } else if now_us >= backlog.since_us + GIVES_UP_US {
-            self.give_up(id, end.other());
+        } else if now_us >= backlog.since_us + RETRANSMISSION_LIMIT_US {
+            self.time_out(id, end.other());
         } else if self.links.contains_key(&id) {
             backlog.wait_us = (backlog.wait_us * 2).min(LONGEST_RETRY_US);
             self.post_at(now_us + backlog.wait_us, Mail::Retry { link: id, end });
@@ -180,7 +181,7 @@ impl VirtualCluster {
         }
     }
 
-    /// An end asks whether the other is still there, unless it awaits an acknowledgement.
+    /// Handles the keepalive timer of an end, unless that end is waiting for an acknowledgment.
     pub(super) fn keep_alive(&mut self, id: u64, end: End) {
         let Some(link) = self.links.get(&id) else { return };
         if link.forgotten_by == Some(end) || self.silence.backlogs.contains_key(&(id, end.other())) {
@@ -189,25 +190,25 @@ impl VirtualCluster {
         let outages = [&link.collector, &link.source].map(|host| self.silence.hosts.get(host));
         let is_long = outages.into_iter().flatten().any(|outage| outage.since_us + KEEPALIVE_US <= self.now_us);
         if is_long {
-            self.give_up(id, end);
+            self.time_out(id, end);
         } else if self.is_open(id) && link.forgotten_by.is_some() {
             self.reset(id, end);
         }
     }
 
-    /// An end gives a connection up, of which the other does not hear.
-    fn give_up(&mut self, id: u64, end: End) {
-        self.inform(id, end);
+    /// Times out a connection at one end, without notifying the other.
+    fn time_out(&mut self, id: u64, end: End) {
+        self.notify_closed(id, end);
         self.close_end(id, end);
     }
 
-    /// An end learns that the other knows nothing of the connection.
+    /// Resets a connection at `end`, because the other end has dropped it.
     fn reset(&mut self, id: u64, end: End) {
-        self.inform(id, end);
+        self.notify_closed(id, end);
         self.remove_link(id);
     }
 
-    /// One end of a connection is gone, and the other cannot hear of it.
+    /// Closes one end of a connection, without notifying the other.
     pub(super) fn close_end(&mut self, id: u64, end: End) {
         match self.links.get_mut(&id) {
             Some(link) if link.forgotten_by.is_none() => link.forgotten_by = Some(end),

@@ -1,4 +1,4 @@
-//! Answers with the state of producers and of their metric sets.
+//! Reports the state of producers and of their metric sets.
 
 use super::{Producer, ProducerSet, ProducerState, SetState};
 use crate::ldmsd::Attribute;
@@ -9,9 +9,10 @@ use crate::simulation::daemon::{Daemon, Imitation, SECOND_US};
 impl Daemon {
     pub(in crate::simulation::daemon) fn prdcr_status(&self, attributes: &Attributes) -> Outcome {
         let knows_filters = self.imitation == Imitation::Main;
-        // Only the lower-case word is taken for true.
+        // Only the lowercase word counts as true.
         let summary = knows_filters && attributes.get(Attribute::Summary) == Some("true");
-        let wanted_state = match attributes.get(Attribute::State).filter(|_| knows_filters) {
+        let state_filter = if knows_filters { attributes.get(Attribute::State) } else { None };
+        let wanted_state = match state_filter {
             None => None,
             Some(text) => {
                 let state = ProducerState::ALL.into_iter().find(|state| state.word().eq_ignore_ascii_case(text));
@@ -71,7 +72,7 @@ impl Daemon {
 
     pub(in crate::simulation::daemon) fn prdcr_set_status(&mut self, attributes: &Attributes) -> Reply {
         if let Some(producer) = attributes.get(Attribute::Producer).and_then(|name| self.producers.get_mut(name)) {
-            producer.asked_by_name = true;
+            producer.queried_by_name = true;
         }
         let (name, instance) = (attributes.get(Attribute::Producer), attributes.get(Attribute::Instance));
         let names: Vec<&str> = match (name, instance) {

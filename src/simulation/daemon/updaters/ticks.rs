@@ -1,4 +1,4 @@
-//! The ticks of updaters: sets are looked up and updated.
+//! Runs the ticks of updaters, which look up and update sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,12 +7,12 @@ use crate::notation::UpdaterMode;
 use crate::simulation::daemon::producers::{ProducerSet, ProducerState, SetState};
 use crate::simulation::daemon::{Action, Daemon, Imitation, SECOND_US};
 
-/// A set is not updated during its first second (measured: a constant on all lines).
+/// A set is not updated during its first second (measured: a constant on all versions).
 const SETTLING_US: u64 = SECOND_US;
 
 impl Daemon {
-    /// The connected producers of an updater with the sets that it takes.
-    fn taken_sets<'a>(&'a self, updater: &'a Updater) -> impl Iterator<Item = (&'a str, &'a str, &'a ProducerSet)> {
+    /// Returns the sets that an updater selects on its connected producers, as (producer, instance, set).
+    fn selected_sets<'a>(&'a self, updater: &'a Updater) -> impl Iterator<Item = (&'a str, &'a str, &'a ProducerSet)> {
         self.running_producers()
             .filter(|(name, producer)| {
                 producer.state == ProducerState::Connected && updater.producers.contains(name.as_str())
@@ -20,15 +20,15 @@ impl Daemon {
             .flat_map(|(name, producer)| {
                 producer.sets.iter().map(move |(instance, set)| (name.as_str(), instance.as_str(), set))
             })
-            .filter(|(_, instance, set)| updater.takes(instance, &set.copy.schema))
+            .filter(|(_, instance, set)| updater.selects(instance, &set.copy.schema))
     }
 
-    /// The schedules on which an updater ticks: its own first, and those of the hints that it follows.
+    /// Returns an updater's schedules: its own first, then those of the hints that it follows.
     pub(super) fn schedules(&self, updater: &Updater) -> Vec<Schedule> {
         let mut schedules = vec![updater.schedule];
-        if updater.goes_by_hints() {
+        if updater.follows_hints() {
             let of_hints: BTreeSet<Schedule> =
-                self.taken_sets(updater).map(|(_, _, set)| updater.schedule_of(set)).collect();
+                self.selected_sets(updater).map(|(_, _, set)| updater.schedule_of(set)).collect();
             schedules.extend(of_hints.into_iter().filter(|schedule| *schedule != updater.schedule));
         }
         schedules
@@ -39,7 +39,7 @@ impl Daemon {
         schedules.iter().map(|schedule| schedule.next_us(updater.ticked_us)).min()
     }
 
-    /// The ticks that are due: sets in START are looked up, READY ones updated, with one directory a producer.
+    /// Runs the due ticks: looks up sets in START and updates READY ones, with one directory request per producer.
     pub(in crate::simulation::daemon) fn tick_updaters(&mut self, now_us: u64) {
         let names: Vec<String> =
             self.updaters.iter().filter(|(_, updater)| updater.running).map(|(name, _)| name.clone()).collect();
@@ -55,7 +55,7 @@ impl Daemon {
                 continue;
             }
             let work: Vec<Work> = self
-                .taken_sets(updater)
+                .selected_sets(updater)
                 .filter_map(|(producer, instance, set)| {
                     let schedule = updater.schedule_of(set);
                     let update = match set.state {
@@ -81,8 +81,8 @@ impl Daemon {
     /// Begins a lookup or an update of one set.
     fn fetch(&mut self, updater: &str, work: Work, pushed: bool, tickets: &mut BTreeMap<String, u64>) {
         if work.update.is_none() && self.holds_set(&work.instance) {
-            // The name is taken by another producer's copy: the lookup fails and is tried again at the next tick.
-            self.note_second(&work);
+            // Another producer's copy has this name. The lookup fails and is retried at the next tick.
+            self.record_lookup_race(&work);
             return;
         }
         if work.update.is_none() && !self.has_room_for_copy(&work.producer, &work.instance) {
@@ -113,13 +113,13 @@ impl Daemon {
         };
     }
 
-    /// Takes note of a set that is looked up while the answer for another producer's set of the same name is still to come.
-    fn note_second(&mut self, work: &Work) {
+    /// Marks a set whose lookup collides with an outstanding lookup of another producer's set of the same name.
+    fn record_lookup_race(&mut self, work: &Work) {
         let first =
             self.looked_up.get(&work.instance).and_then(|first| self.producers.get(first)?.sets.get(&work.instance));
-        let is_second = first.is_some_and(|first| matches!(first.state, SetState::Lookup { .. }));
+        let lost_lookup_race = first.is_some_and(|first| matches!(first.state, SetState::Lookup { .. }));
         let set = self.producers.get_mut(&work.producer).and_then(|producer| producer.sets.get_mut(&work.instance));
-        set.into_iter().for_each(|set| set.is_second |= is_second);
+        set.into_iter().for_each(|set| set.lost_lookup_race |= lost_lookup_race);
     }
 }
 
@@ -132,6 +132,6 @@ struct Work {
 }
 
 fn is_settled(since_us: u64, now_us: u64) -> bool {
-    // The tick after exactly a second comes a hair too early on a real daemon, since a lookup takes time.
+    // On a real daemon, the tick after exactly one second is slightly too early, because a lookup takes time.
     now_us > since_us + SETTLING_US
 }
