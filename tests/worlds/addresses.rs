@@ -1,4 +1,4 @@
-//! Daemons that are called as others were before.
+//! Tests daemons that keep their name but move to another host or IP address.
 
 use maestro::cluster::Cluster;
 use maestro::facts::catalog::collection::Obstacle;
@@ -11,7 +11,7 @@ use super::scenarios::{calm, name, sent};
 use super::world::{SECOND_US, World};
 
 #[test]
-fn a_daemon_at_another_address_gets_all_that_it_should_have() {
+fn daemon_at_a_new_address_is_fully_configured() {
     for (aggregators, daemon, host) in [(1, "l1-agg-1", "agg-1"), (2, "l1-agg-1", "agg-1"), (2, "sampler-1", "node-1")]
     {
         for is_former_alive in [false, true] {
@@ -55,7 +55,7 @@ fn assert_restart_needs_no_name_server(world: &mut World) {
 }
 
 #[test]
-fn a_host_that_gets_another_address_is_collected_again_and_its_producers_are_re_created_once_per_move() {
+fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
     for imitation in [Imitation::Main, Imitation::V45, Imitation::V44] {
         for daemon in ["sampler-1", "l1-agg-1"] {
             let mut world = World::new(1, imitation, generated(6, 2, 1));
@@ -80,7 +80,7 @@ fn a_host_that_gets_another_address_is_collected_again_and_its_producers_are_re_
 }
 
 #[test]
-fn a_host_that_has_moved_does_not_make_its_aggregator_depend_on_name_servers() {
+fn readdressed_host_does_not_make_its_aggregator_depend_on_dns() {
     let mut world = calm(1, read(TREE));
     world.readdress(&name("node-2"));
     world.run_for(30 * SECOND_US);
@@ -90,7 +90,7 @@ fn a_host_that_has_moved_does_not_make_its_aggregator_depend_on_name_servers() {
 
 /// The aggregator has connected to the new address before maestro notices the move.
 #[test]
-fn a_producer_that_already_has_the_new_address_is_not_re_created_at_a_later_restart() {
+fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
     let mut world = calm(1, read(TREE));
     world.cut(&name("node-2"), true);
     world.readdress(&name("node-2"));
@@ -104,7 +104,7 @@ fn a_producer_that_already_has_the_new_address_is_not_re_created_at_a_later_rest
 }
 
 #[test]
-fn a_host_that_has_moved_is_collected_when_the_resolver_cache_of_its_aggregator_expires() {
+fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
     let mut world = calm(1, read(TREE));
     world.network.cached_hosts.insert("h-2".to_owned());
     world.readdress(&name("node-2"));
@@ -117,7 +117,7 @@ fn a_host_that_has_moved_is_collected_when_the_resolver_cache_of_its_aggregator_
 }
 
 #[test]
-fn a_host_that_has_moved_is_collected_again_whatever_cache_ip_says() {
+fn readdressed_host_is_collected_regardless_of_cache_ip() {
     for (cache_ip, expected_additions) in [("true", 3), ("false", 0)] {
         let mut world = calm(1, with_cache_ip(cache_ip));
         let moved_us = world.now_us();
@@ -136,7 +136,7 @@ fn with_cache_ip(value: &str) -> Cluster {
 
 /// Earlier releases added producers with `cache_ip=false` after a move, and recorded that like a configured value.
 #[test]
-fn a_cache_ip_that_is_not_configured_is_removed_as_soon_as_the_producer_is_not_connected() {
+fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
     let mut world = calm(1, with_cache_ip("false"));
     world.stop_maestro();
     world.configure(read(TREE));
@@ -160,7 +160,7 @@ fn a_cache_ip_that_is_not_configured_is_removed_as_soon_as_the_producer_is_not_c
 }
 
 #[test]
-fn a_host_that_aggregators_cannot_reach_after_a_move_is_reported_and_retried_for_a_limited_time() {
+fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
     let mut world = World::new(1, Imitation::Main, generated(2, 1, 0));
     world.network.deaf.insert("node-1".to_owned());
     world.start_maestro();
@@ -181,7 +181,7 @@ fn a_host_that_aggregators_cannot_reach_after_a_move_is_reported_and_retried_for
 }
 
 #[test]
-fn a_new_aggregator_does_not_wait_for_what_its_predecessor_has_done() {
+fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
     let mut world = calm(1, generated(6, 2, 1));
     let aggregator = name("l1-agg-1");
     // After six losses, the old host has a backoff of 40 s.

@@ -1,5 +1,5 @@
-//! The agents of a world: real sessions, at virtual time. What they send travels through the [`World`], which knows of
-//! latencies and faults.
+//! Runs maestro's real agent sessions on the virtual clock. Their messages travel through the [`World`], which adds
+//! latency and faults.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

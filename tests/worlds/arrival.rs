@@ -1,4 +1,4 @@
-//! Every sample that a live node takes reaches the highest level, but for a few when an aggregator fails.
+//! Checks that every sample of a live node reaches the top level, except for a few when an aggregator fails.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};

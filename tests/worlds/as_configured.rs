@@ -1,4 +1,4 @@
-//! What a daemon shows, compared with what it is to be: written independently of what maestro compares.
+//! Compares the state that a daemon reports with its desired state, independently of maestro's own comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Groups that are balanced by metric sets: what must hold, and what an operator may count on.
+//! Invariants and scenarios for groups that are balanced by metric sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -135,7 +135,7 @@ fn publish(world: &mut World, sampler: &str, plugin: &str, set: &str) {
 }
 
 #[test]
-fn only_what_is_too_heavy_for_one_aggregator_is_cut() {
+fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     let world = calm(1, uneven());
     let cut = cut_producers(&world);
     assert!(!cut.is_empty() && cut.iter().all(|producer| producer.starts_with("big")), "{cut:?}");
@@ -153,7 +153,7 @@ fn only_what_is_too_heavy_for_one_aggregator_is_cut() {
 }
 
 #[test]
-fn whichever_aggregator_is_lost_its_sets_are_taken_over_and_come_back_without_a_lost_sample() {
+fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
     for (seed, lost) in AGGREGATORS.iter().enumerate() {
         for cluster in [uneven(), fixture("sets-current")] {
             let mut world = calm(seed as u64, cluster);
@@ -174,7 +174,7 @@ fn whichever_aggregator_is_lost_its_sets_are_taken_over_and_come_back_without_a_
 }
 
 #[test]
-fn a_new_maestro_finds_what_has_been_cut_with_notes_and_without() {
+fn restarted_maestro_finds_split_producers_with_or_without_checkpoint() {
     for has_notes in [true, false] {
         let mut world = calm(1, uneven());
         let owners = world.owners();
@@ -225,7 +225,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
 }
 
 #[test]
-fn a_new_maestro_knows_the_shares_of_an_aggregator_that_is_away() {
+fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
     let mut world = calm(1, uneven());
     let shares: BTreeSet<(Name, Name)> = world.owners().into_keys().collect();
     world.kill(&Name::from("l1-agg-2"));
@@ -241,7 +241,7 @@ fn a_new_maestro_knows_the_shares_of_an_aggregator_that_is_away() {
 }
 
 #[test]
-fn a_set_that_appears_is_collected_soon_whether_its_producer_is_cut_or_not() {
+fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
     for (seed, sampler) in [(0, "big-1"), (1, "big-2"), (2, "small-3")] {
         let mut world = calm(seed, uneven());
         // Samplers are probed every ten seconds, and not now.
@@ -258,7 +258,7 @@ fn a_set_that_appears_is_collected_soon_whether_its_producer_is_cut_or_not() {
 }
 
 #[test]
-fn a_producer_that_became_too_heavy_is_cut_without_a_lost_sample() {
+fn producer_that_becomes_too_heavy_is_split_without_loss() {
     let mut two_aggregators = fixture("sets-current");
     two_aggregators.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().aggregators.pop();
     two_aggregators.groups.get_mut(&Name::from("l2-agg")).unwrap().producers.remove(&Name::from("node-13-10101"));
@@ -279,7 +279,7 @@ fn a_producer_that_became_too_heavy_is_cut_without_a_lost_sample() {
 
 /// The batch system has switched them off.
 #[test]
-fn a_group_whose_samplers_are_off_is_not_called_balanced_as_it_is() {
+fn group_whose_samplers_are_off_is_not_reported_as_balanced() {
     let mut world = by_sets(1, Imitation::Main, read(TREE));
     expand("node-[4-6]").unwrap().iter().for_each(|node| world.kill(&Name::from(node.as_str())));
     world.start_maestro();

@@ -1,4 +1,4 @@
-//! The clusters that are simulated: those of the fixtures, and larger ones.
+//! The simulated cluster configurations: the fixtures, and larger generated clusters.
 
 use maestro::cluster::Cluster;
 use maestro::spec::read_cluster;

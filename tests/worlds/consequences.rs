@@ -1,4 +1,4 @@
-//! What `maestro_ctrl --diff` says of an edit of the YAML, compared with what then happens to the samples.
+//! Compares the effects that `maestro_ctrl --diff` predicts for a configuration change with the actual sample loss.
 
 use std::collections::BTreeSet;
 
@@ -101,7 +101,7 @@ fn assert_true(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcom
 }
 
 #[test]
-fn plugins_lose_what_is_foretold() {
+fn plugin_changes_cause_the_predicted_loss() {
     let other_schema = [("schema: meminfo } ]", "schema: mem } ]")];
     assert_eq!(assert_true(YAML, &other_schema, true).lost, 2);
     assert_eq!(assert_true(&edited(YAML, &FAST), &other_schema, true).lost, 6);
@@ -114,7 +114,7 @@ fn plugins_lose_what_is_foretold() {
 }
 
 #[test]
-fn producers_lose_what_is_foretold() {
+fn producer_changes_cause_the_predicted_loss() {
     assert_eq!(
         assert_true(YAML, &[("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", reconnect: 2s")], true).lost,
         4
@@ -128,7 +128,7 @@ fn producers_lose_what_is_foretold() {
 }
 
 #[test]
-fn aggregators_come_and_go_as_is_foretold() {
+fn adding_and_removing_aggregators_has_the_predicted_effect() {
     let left = ["agg-3"];
     assert_eq!(assert_true(YAML, &FEWER_AGGREGATORS, true).removed, left);
     assert_eq!(assert_true(&edited(YAML, &FAST), &FEWER_AGGREGATORS, true).removed, left);
@@ -137,7 +137,7 @@ fn aggregators_come_and_go_as_is_foretold() {
 }
 
 #[test]
-fn daemons_that_advertise_themselves_lose_what_is_foretold() {
+fn advertiser_changes_cause_the_predicted_loss() {
     let edits = [
         (
             "peers: [ { endpoints: \"node-[1-6]-ep\", reconnect: 1s, updaters",
@@ -157,7 +157,7 @@ fn daemons_that_advertise_themselves_lose_what_is_foretold() {
 }
 
 #[test]
-fn samplers_that_leave_are_no_longer_collected_and_renamed_ones_go_on() {
+fn removed_samplers_are_dropped_and_renamed_ones_stay_collected() {
     let gone = assert_true(YAML, &FEWER_SAMPLERS, true);
     assert_eq!(gone.ended, ["node-6/loadavg", "node-6/meminfo"].map(str::to_owned).into());
     assert_eq!(gone.removed, ["node-6"]);
@@ -167,7 +167,7 @@ fn samplers_that_leave_are_no_longer_collected_and_renamed_ones_go_on() {
 }
 
 #[test]
-fn updaters_and_stores_lose_nothing() {
+fn updater_and_store_changes_lose_no_samples() {
     assert_true(YAML, &[("offset: 200ms", "offset: 300ms")], true);
     assert_true(YAML, &[("container: all", "container: other"), ("path: /data", "path: /other")], true);
 }

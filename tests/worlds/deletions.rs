@@ -1,5 +1,6 @@
-//! Daemons of the development line from which several aggregators fetch: they hang if too many sets are deleted there, and
-//! then the world ends with a panic.
+//! Tests daemons of the LDMS development branch that several aggregators collect from.
+//!
+//! Such a daemon hangs if too many of its sets are deleted, which fails the test with a panic.
 
 use maestro::cluster::{Cluster, PluginConfig};
 use maestro::ldmsd::Verb;
@@ -20,7 +21,7 @@ pub(super) fn with_two_tops() -> Cluster {
 }
 
 #[test]
-fn aggregators_that_two_tops_fetch_from_bear_many_returns_and_drains() {
+fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
     let mut world = calm(1, with_two_tops());
     for round in 0..8 {
         let leaving = name(["agg-1", "agg-2", "agg-3"][round % 3]);
@@ -45,7 +46,7 @@ fn aggregators_that_two_tops_fetch_from_bear_many_returns_and_drains() {
 }
 
 #[test]
-fn samplers_that_two_groups_fetch_from_bear_other_options_of_all_their_plugins() {
+fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
     let mut yaml = TREE.replace("plugins: [ meminfo, loadavg ]", "plugins: [ meminfo, loadavg, vmstat, procstat ]");
     yaml = yaml.replace("  csv:", "  vmstat: { interval: 1s }\n  procstat: { interval: 1s }\n  csv:");
     let roof =
@@ -69,7 +70,7 @@ fn samplers_that_two_groups_fetch_from_bear_other_options_of_all_their_plugins()
 }
 
 #[test]
-fn another_permission_deletes_no_set() {
+fn permission_change_deletes_no_set() {
     let mut world = calm(1, read(TREE));
     let mut cluster = (*world.cluster).clone();
     for plugin in cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
@@ -90,7 +91,7 @@ fn another_permission_deletes_no_set() {
 }
 
 #[test]
-fn other_lines_of_ldmsd_keep_their_connections() {
+fn other_ldmsd_branches_keep_their_connections() {
     let mut world = World::new(1, Imitation::V45, with_two_tops());
     world.start_maestro();
     world.run_for(20 * SECOND_US);

@@ -1,4 +1,4 @@
-//! Another configuration: only what it changes is touched.
+//! A configuration change affects only the objects that it modifies.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use super::scenarios::{calm, name, sent};
 use super::world::SECOND_US;
 
 #[test]
-fn a_producer_with_another_reconnect_interval_or_quota_is_made_anew_and_no_other_is_touched() {
+fn reconnect_or_quota_change_re_creates_only_that_producer() {
     let mut world = calm(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     let group = cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
@@ -39,7 +39,7 @@ fn a_producer_with_another_reconnect_interval_or_quota_is_made_anew_and_no_other
 }
 
 #[test]
-fn a_producer_that_cannot_be_deleted_goes_on_as_it_is() {
+fn undeletable_producer_keeps_running_unchanged() {
     let mut world = calm(1, fixture("basic-current"));
     let changed = name("node-4-10002");
     // Who starts a producer by name makes it undeletable.
@@ -67,7 +67,7 @@ fn a_producer_that_cannot_be_deleted_goes_on_as_it_is() {
 }
 
 #[test]
-fn a_plugin_and_a_policy_that_leave_the_configuration_leave_the_daemons() {
+fn removed_plugin_and_policy_are_removed_from_the_daemons() {
     let mut world = calm(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     for group in cluster.samplers.values_mut() {
@@ -89,7 +89,7 @@ fn a_plugin_and_a_policy_that_leave_the_configuration_leave_the_daemons() {
 }
 
 #[test]
-fn a_store_with_another_configuration_is_loaded_anew_with_its_policies() {
+fn reconfigured_store_is_reloaded_with_its_policies() {
     let mut world = calm(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     let plugin = cluster.plugins.get_mut(&name("csv1")).unwrap();
@@ -111,7 +111,7 @@ fn a_store_with_another_configuration_is_loaded_anew_with_its_policies() {
 }
 
 #[test]
-fn a_group_that_leaves_the_configuration_collects_no_more() {
+fn removed_group_stops_collecting() {
     let mut world = calm(1, fixture("three-levels-current"));
     let mut cluster = (*world.cluster).clone();
     cluster.groups.remove(&name("l3-agg"));

@@ -11,14 +11,14 @@ use maestro::status::{Answer, Maestro, Status, Verdict};
 
 use super::world::{SECOND_US, World};
 
-/// A world whose aggregators have failed again and again must have come to rest by then: the longest wait for trust, and
-/// what follows from it.
+/// The convergence deadline after repeated aggregator failures. It covers the longest delay before an aggregator is
+/// trusted again, and the resulting moves.
 pub(crate) const REST_US: u64 = 700 * SECOND_US;
-/// Any other is at rest so soon.
+/// The convergence deadline of all other worlds.
 const SOON_US: u64 = 100 * SECOND_US;
-/// Rest is when nothing has happened for so long.
+/// A world is idle after this long without a command or an event.
 const CALM_US: u64 = 15 * SECOND_US;
-/// So long a world at rest is watched, before maestro restarts and after it.
+/// How long a converged world is observed, both before and after maestro restarts.
 const WATCH_US: u64 = 20 * SECOND_US;
 
 /// Fails a test that forgets to end its world.
@@ -74,7 +74,7 @@ impl World {
         failed
     }
 
-    /// Lets everything come home; gives what does not.
+    /// Runs until the world converges, for at most `rest_us`. Returns the remaining deviations.
     pub(crate) fn come_to_rest(&mut self, rest_us: u64) -> Vec<String> {
         let begin_us = self.now_us();
         loop {
@@ -83,7 +83,7 @@ impl World {
             if !self.history.violations.is_empty() {
                 return Vec::new();
             }
-            // An instance that reached no daemon takes its own back some seconds after the fault.
+            // An instance that could reach no daemon takes its daemons back a few seconds after the fault ends.
             let moved_us = self.history.last_act_us().max(if self.board.is_some() { begin_us } else { 0 });
             let calm = self.all_connected() && now_us - moved_us >= CALM_US;
             let is_late = now_us - begin_us >= rest_us;
@@ -102,7 +102,8 @@ impl World {
         }
     }
 
-    /// At rest there are questions only, and nothing to tell.
+    /// Checks that for `us` microseconds maestro sends only queries, reports nothing, and grows by at most 10%. Returns
+    /// the failures.
     fn stay_at_rest(&mut self, us: u64) -> Vec<String> {
         let begin_us = self.now_us();
         let size = self.controller_size();
@@ -117,7 +118,8 @@ impl World {
         failed
     }
 
-    /// New maestros find everything as it is: they may send what no daemon shows, and nothing else.
+    /// Restarts all instances and returns the failures. The placement must not change, and the instances may resend
+    /// only settings that daemons do not report.
     fn restart_all(&mut self) -> Vec<String> {
         let owners = self.owners();
         let begin_us = self.now_us();
@@ -129,7 +131,7 @@ impl World {
             }
         }
         self.run_for(WATCH_US);
-        // That includes whether a sampler runs, and a start changes nothing where it does.
+        // Daemons do not report whether a sampler plugin is running, and starting a running plugin has no effect.
         let blind = [Verb::AuthAdd, Verb::Listen, Verb::Env, Verb::StreamEnable, Verb::MsgEnable, Verb::Start];
         let commands = self.history.commands_since(begin_us).filter(|sent| !blind.contains(&sent.command.verb));
         let mut failed: Vec<String> =
@@ -140,7 +142,8 @@ impl World {
         failed
     }
 
-    /// What operators are told: by the only maestro, or by the leader, which has asked the others.
+    /// Returns the verdict and summary that operators see: from the only instance, or from the leader after it has
+    /// queried the other instances.
     pub(crate) fn verdict(&mut self) -> (Verdict, String) {
         let count = self.board.as_ref().map_or(0, |board| board.names.len());
         let leader = (1..=count).find(|instance| self.role_of(*instance) == Some(Role::Leader));
@@ -155,7 +158,7 @@ impl World {
         (status.verdict(0), status.assessment.sentence)
     }
 
-    /// The commands that daemons have been sent since then, mere questions apart.
+    /// Returns the commands that were sent to daemons since `begin_us`, excluding queries.
     pub(crate) fn sent_since(&self, begin_us: u64) -> Vec<String> {
         self.history.commands_since(begin_us).map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect()
     }

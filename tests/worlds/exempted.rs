@@ -1,4 +1,4 @@
-//! What operators say of daemons: who is out of service, and who is to be left alone.
+//! Tests daemons that an operator has drained or paused.
 
 use maestro::cluster::Exemption;
 use maestro::facts::catalog::collection::{Obstacle, ProducersNotCollected};
@@ -18,7 +18,7 @@ fn told(world: &World) -> Status {
 }
 
 #[test]
-fn nobody_misses_a_sampler_that_is_out_of_service_and_it_is_collected_whenever_it_is_up() {
+fn drained_sampler_raises_no_alert_and_is_collected_while_up() {
     let mut world = calm(1, generated(8, 2, 1));
     let sampler = world.cluster.samplers.values().next().unwrap().daemons[0].clone();
     world.drain(&sampler);
@@ -42,7 +42,7 @@ fn nobody_misses_a_sampler_that_is_out_of_service_and_it_is_collected_whenever_i
 }
 
 #[test]
-fn a_drain_ends_when_the_sampler_has_been_started_again_and_not_when_its_network_is_back() {
+fn drain_ends_on_sampler_restart_but_not_on_network_recovery() {
     let mut world = calm(2, generated(8, 2, 1));
     let sampler = world.cluster.samplers.values().next().unwrap().daemons[0].clone();
     world.drain_as(&sampler, Exemption { since_ms: Some(0), until_up: true, ..Exemption::default() });
@@ -60,7 +60,7 @@ fn a_drain_ends_when_the_sampler_has_been_started_again_and_not_when_its_network
 }
 
 #[test]
-fn what_somebody_does_to_a_paused_daemon_stays_until_the_pause_ends() {
+fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
     let mut world = calm(1, fixture("basic-current"));
     let sampler = name("sampler-3");
     world.leave_alone(Some(&sampler));
@@ -79,7 +79,7 @@ fn what_somebody_does_to_a_paused_daemon_stays_until_the_pause_ends() {
 }
 
 #[test]
-fn others_take_over_from_a_paused_aggregator_and_give_it_nothing() {
+fn paused_aggregator_fails_over_and_gets_no_producers() {
     let mut world = calm(1, generated(12, 3, 1));
     let [first, second] = ["l1-agg-1", "l1-agg-2"].map(name);
     world.leave_alone(Some(&first));
@@ -104,7 +104,7 @@ fn others_take_over_from_a_paused_aggregator_and_give_it_nothing() {
 }
 
 #[test]
-fn while_everything_is_paused_nobody_takes_over_and_the_status_says_so() {
+fn global_pause_prevents_failover_and_is_shown_in_the_status() {
     let mut world = calm(1, generated(12, 3, 1));
     world.leave_alone(None);
     let begin_us = world.now_us();

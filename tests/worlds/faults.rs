@@ -1,4 +1,4 @@
-//! What goes wrong in a world, drawn from its seed.
+//! Defines the faults that can be injected into a world, and generates random fault schedules from its seed.
 
 use maestro::cluster::{Cluster, Producer};
 use maestro::ldmsd::{Attribute, Command, Verb};
@@ -7,46 +7,47 @@ use maestro::notation::{Interval, Name};
 use super::peers::faults::PeerFault;
 use super::world::{Happening, SECOND_US, World};
 
-/// What may be wrong with a daemon, for as long as it lasts. Faults inside of an ldmsd are [`Conditions`].
+/// A lasting fault of a daemon. Faults inside an ldmsd are modeled by [`Conditions`].
 ///
 /// [`Conditions`]: maestro::simulation::daemon::Conditions
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Ailment {
-    /// It has ended. When it starts again, it is empty.
+pub(crate) enum FaultKind {
+    /// The process has exited. It is unconfigured when it restarts.
     Dead,
     Hanging,
     WithoutNetwork,
     WithoutPower,
-    /// Maestro alone cannot reach it; whether it gets a refusal rather than silence.
+    /// The daemon is unreachable from maestro only. Connections are refused if `refuses` is set, and otherwise time
+    /// out.
     OutOfReach {
         refuses: bool,
     },
-    /// It refuses a verb.
+    /// The daemon refuses all commands with this verb.
     Refusing(Verb),
-    /// The operator has taken it out of service.
+    /// An operator has drained the daemon.
     Drained,
 }
 
-/// Something that is done to the world.
+/// A disturbance that can be scheduled in a world.
 #[derive(Debug, Clone)]
 pub(crate) enum Fault {
-    Begins(Name, Ailment),
-    Ends(Name, Ailment),
-    /// The connection breaks in the middle of the next commands.
+    Begins(Name, FaultKind),
+    Ends(Name, FaultKind),
+    /// The connection breaks in the middle of the next batch.
     BreakNextBatch(Name),
-    /// Somebody stops or starts a producer on an aggregator.
+    /// Another client stops or starts a producer on an aggregator.
     Meddle(Name, u64),
     StopMaestro,
     StartMaestro,
-    /// A sampler leaves the configuration, or comes back.
+    /// A sampler is removed from the configuration, or added again.
     ToggleSampler(Name),
-    /// All samplers sample every so many seconds.
+    /// The interval of all sampler plugins changes to this number of seconds.
     SampleEvery(i64),
-    /// Among several instances.
+    /// A fault in a world with several maestro instances.
     Peer(PeerFault),
 }
 
-/// Verbs that a daemon is made to refuse.
+/// The verbs for which refusals are injected.
 const REFUSED: [Verb; 9] = [
     Verb::PrdcrAdd,
     Verb::PrdcrStartRegex,
@@ -60,7 +61,7 @@ const REFUSED: [Verb; 9] = [
 ];
 
 impl World {
-    /// Draws faults that begin within `during_us` from now; some end by themselves.
+    /// Schedules random faults that start within `during_us` from now, and the ends of those that last.
     pub(crate) fn draw_faults(&mut self, during_us: u64) {
         let aggregators: Vec<Name> = self.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect();
         let samplers: Vec<Name> = self.cluster.samplers.values().flat_map(|group| group.daemons.clone()).collect();
@@ -76,10 +77,10 @@ impl World {
             let silent = self.random(0..2) == 0;
             let lasts = |ailment| (Fault::Begins(daemon.clone(), ailment), Some(Fault::Ends(daemon.clone(), ailment)));
             let (fault, end) = match self.random(0..13) {
-                0..3 => lasts(Ailment::Dead),
-                3..5 => lasts(Ailment::Hanging),
-                5..7 => lasts(Ailment::OutOfReach { refuses: !silent }),
-                7 => lasts(Ailment::Refusing(verb)),
+                0..3 => lasts(FaultKind::Dead),
+                3..5 => lasts(FaultKind::Hanging),
+                5..7 => lasts(FaultKind::OutOfReach { refuses: !silent }),
+                7 => lasts(FaultKind::Refusing(verb)),
                 8 => (Fault::BreakNextBatch(aggregator), None),
                 9 => (Fault::Meddle(aggregator, self.random(0..1_000)), None),
                 10 => (Fault::ToggleSampler(sampler), None),
@@ -94,7 +95,8 @@ impl World {
         }
     }
 
-    /// Draws silences that begin within `during_us` from now: of hosts, and of everybody or half a group for maestro alone.
+    /// Schedules random outages that start within `during_us` from now. Either one host stops responding, or maestro
+    /// alone loses contact with all daemons or with half of a group.
     pub(crate) fn draw_silences(&mut self, during_us: u64) {
         let groups: Vec<Vec<Name>> = self.cluster.groups.values().map(|group| group.aggregators.clone()).collect();
         let samplers: Vec<Name> = self.cluster.samplers.values().flat_map(|group| group.daemons.clone()).collect();
@@ -105,15 +107,15 @@ impl World {
             let from = if self.random(0..4) == 0 { &samplers } else { &group };
             let daemon = from[self.random(0..from.len() as u64) as usize].clone();
             let (ailment, ill) = match self.random(0..9) {
-                0..3 => (Ailment::WithoutNetwork, vec![daemon]),
-                3..6 => (Ailment::WithoutPower, vec![daemon]),
-                6 => (Ailment::Hanging, vec![daemon]),
-                7 => (Ailment::OutOfReach { refuses: false }, self.cluster.daemons.keys().cloned().collect()),
-                _ => (Ailment::OutOfReach { refuses: false }, group[..group.len().div_ceil(2)].to_vec()),
+                0..3 => (FaultKind::WithoutNetwork, vec![daemon]),
+                3..6 => (FaultKind::WithoutPower, vec![daemon]),
+                6 => (FaultKind::Hanging, vec![daemon]),
+                7 => (FaultKind::OutOfReach { refuses: false }, self.cluster.daemons.keys().cloned().collect()),
+                _ => (FaultKind::OutOfReach { refuses: false }, group[..group.len().div_ceil(2)].to_vec()),
             };
-            // Where there are several instances, one may have been on the host that loses its power.
+            // With several instances, one of them may be running on the host that loses power.
             let instances = self.board.as_ref().map_or(0, |board| board.names.len() as u64);
-            if ailment == Ailment::WithoutPower && instances > 0 && self.random(0..2) == 0 {
+            if ailment == FaultKind::WithoutPower && instances > 0 && self.random(0..2) == 0 {
                 let instance = self.random(1..instances + 1) as usize;
                 let dies = PeerFault::Stop { instance, resigns: false };
                 self.at(at_us, Happening::Fault(Fault::Peer(dies)));
@@ -126,39 +128,39 @@ impl World {
         }
     }
 
-    /// Draws drains that begin within `during_us` from now. Some last until the end of all faults.
+    /// Schedules random drains that start within `during_us` from now. Some last until all faults are cleared.
     pub(crate) fn draw_drains(&mut self, during_us: u64) {
         let aggregators: Vec<Name> = self.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect();
         for _ in 0..self.random(1..5) {
             let aggregator = aggregators[self.random(0..aggregators.len() as u64) as usize].clone();
             let at_us = self.now_us() + self.random(0..during_us);
             let end_us = at_us + self.random(1_000..during_us);
-            self.at(at_us, Happening::Fault(Fault::Begins(aggregator.clone(), Ailment::Drained)));
-            self.at(end_us, Happening::Fault(Fault::Ends(aggregator, Ailment::Drained)));
+            self.at(at_us, Happening::Fault(Fault::Begins(aggregator.clone(), FaultKind::Drained)));
+            self.at(end_us, Happening::Fault(Fault::Ends(aggregator, FaultKind::Drained)));
         }
     }
 
-    pub(crate) fn ails(&mut self, daemon: &Name, ailment: Ailment) {
+    pub(crate) fn ails(&mut self, daemon: &Name, ailment: FaultKind) {
         match ailment {
-            Ailment::Dead => self.kill(daemon),
-            Ailment::Hanging => self.hang(daemon),
-            Ailment::WithoutNetwork => self.cut_off(daemon),
-            Ailment::WithoutPower => self.power_off(daemon),
-            Ailment::OutOfReach { refuses } => self.cut(daemon, refuses),
-            Ailment::Refusing(verb) => self.refuse(daemon, verb),
-            Ailment::Drained => self.drain(daemon),
+            FaultKind::Dead => self.kill(daemon),
+            FaultKind::Hanging => self.hang(daemon),
+            FaultKind::WithoutNetwork => self.cut_off(daemon),
+            FaultKind::WithoutPower => self.power_off(daemon),
+            FaultKind::OutOfReach { refuses } => self.cut(daemon, refuses),
+            FaultKind::Refusing(verb) => self.refuse(daemon, verb),
+            FaultKind::Drained => self.drain(daemon),
         }
     }
 
-    pub(crate) fn recovers(&mut self, daemon: &Name, from: Ailment) {
+    pub(crate) fn recovers(&mut self, daemon: &Name, from: FaultKind) {
         match from {
-            Ailment::Dead => self.restart(daemon),
-            Ailment::Hanging => self.resume(daemon),
-            Ailment::WithoutNetwork => self.rejoin(daemon),
-            Ailment::WithoutPower => self.power_on(daemon),
-            Ailment::OutOfReach { .. } => self.heal(daemon),
-            Ailment::Refusing(_) => self.accept(daemon),
-            Ailment::Drained => self.undrain(daemon),
+            FaultKind::Dead => self.restart(daemon),
+            FaultKind::Hanging => self.resume(daemon),
+            FaultKind::WithoutNetwork => self.rejoin(daemon),
+            FaultKind::WithoutPower => self.power_on(daemon),
+            FaultKind::OutOfReach { .. } => self.heal(daemon),
+            FaultKind::Refusing(_) => self.accept(daemon),
+            FaultKind::Drained => self.undrain(daemon),
         }
     }
 
@@ -180,7 +182,7 @@ impl World {
     fn meddle_with(&mut self, aggregator: &Name, which: u64) {
         let producers = self.producers_on(aggregator);
         let Some((name, found)) = producers.iter().nth(which as usize % producers.len().max(1)) else { return };
-        // Only by the expression: what was started by name can never be deleted.
+        // Start by regular expression, because a producer that was started by name can never be deleted.
         let command = if found.state.is_started() {
             Command::new(Verb::PrdcrStop).with(Attribute::Name, name)
         } else {

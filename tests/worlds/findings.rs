@@ -1,4 +1,4 @@
-//! What maestro leaves to the operator, and tells once.
+//! Problems that only the operator can fix are reported once.
 
 use std::collections::BTreeSet;
 
@@ -47,7 +47,7 @@ fn with_schema(schema: &str) -> Cluster {
 }
 
 #[test]
-fn a_storage_policy_that_stores_nothing_is_told_once_until_the_configuration_changes() {
+fn idle_storage_policy_is_reported_once_per_configuration() {
     let mut world = World::new(1, Imitation::Main, with_schema("laodavg"));
     world.start_maestro();
     world.run_for(300 * SECOND_US);
@@ -69,7 +69,7 @@ fn a_storage_policy_that_stores_nothing_is_told_once_until_the_configuration_cha
 }
 
 #[test]
-fn levels_that_tick_together_are_told_as_long_as_they_do() {
+fn updater_offset_conflict_is_reported_while_it_lasts() {
     let mut world = World::new(1, Imitation::Main, read(&written("basic-current")));
     world.start_maestro();
     world.run_for(TOLD_WITHIN_US);
@@ -85,7 +85,7 @@ fn levels_that_tick_together_are_told_as_long_as_they_do() {
 }
 
 #[test]
-fn a_restart_of_all_samplers_is_no_reason_to_doubt_the_configuration() {
+fn restart_of_all_samplers_causes_no_configuration_warning() {
     let mut world = calm(1, fixture("basic-current"));
     let samplers: Vec<_> = (1..=8).map(|number| name(&format!("sampler-{number}"))).collect();
     samplers.iter().for_each(|sampler| world.kill(sampler));
@@ -99,7 +99,7 @@ fn a_restart_of_all_samplers_is_no_reason_to_doubt_the_configuration() {
 }
 
 #[test]
-fn what_somebody_added_by_hand_is_named_once_and_left_alone() {
+fn manually_added_objects_are_reported_once_and_kept() {
     let mut world = calm(1, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
@@ -143,7 +143,7 @@ fn what_somebody_added_by_hand_is_named_once_and_left_alone() {
 }
 
 #[test]
-fn what_maestros_have_made_is_no_stranger() {
+fn objects_created_by_maestro_are_not_reported_as_foreign() {
     let mut world = calm(1, fixture("basic-current"));
     let aggregator = name("l1-agg-1");
     for updater in ["updtr_0_l1-agg-1", "boost-7"] {
@@ -165,7 +165,7 @@ fn what_maestros_have_made_is_no_stranger() {
 }
 
 #[test]
-fn the_names_of_sets_that_a_restart_would_change_are_told_before() {
+fn set_names_that_a_restart_would_change_are_reported_in_advance() {
     let mut world = World::new(1, Imitation::Main, generated(4, 2, 0));
     let samplers: Vec<_> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
     for (number, sampler) in (1..).zip(&samplers) {
@@ -197,7 +197,7 @@ fn the_names_of_sets_that_a_restart_would_change_are_told_before() {
 }
 
 #[test]
-fn a_group_is_said_to_be_balanced_when_its_data_arrive() {
+fn group_is_reported_as_balanced_when_its_data_arrives() {
     for seed in 0..3 {
         let mut world = World::new(seed, Imitation::Main, fixture("basic-current"));
         let begin_us = world.now_us();
@@ -222,7 +222,7 @@ fn a_group_is_said_to_be_balanced_when_its_data_arrive() {
 }
 
 #[test]
-fn producers_that_deliver_nothing_do_not_keep_a_group_from_being_balanced() {
+fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
     let mut world = World::new(1, Imitation::Main, fixture("basic-current"));
     world.kill(&name("sampler-3"));
     world.refuse(&name("sampler-7"), Verb::Load);
@@ -238,7 +238,7 @@ fn producers_that_deliver_nothing_do_not_keep_a_group_from_being_balanced() {
 }
 
 #[test]
-fn what_an_ldmsd_does_not_do_with_its_logs_is_told_once() {
+fn ineffective_log_settings_are_reported_once() {
     for (imitation, told) in [(Imitation::Main, 0), (Imitation::V44, 1)] {
         let mut cluster = fixture("basic-current");
         let options = [("log_levels", "store=DEBUG"), ("log_rotation", "1m")];

@@ -1,4 +1,4 @@
-//! The forecasts of `maestro_ctrl plan`, compared with what the controller then does.
+//! Compares the predictions of `maestro_ctrl plan` with the controller's actual placement.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use maestro::placement::Situation;
 use maestro::simulation::daemon::Imitation;
 
 use super::clusters::generated;
-use super::faults::Ailment;
+use super::faults::FaultKind;
 use super::seeds::{SEED, SEEDS, chosen_seeds, try_all};
 use super::world::{SECOND_US, World};
 
@@ -59,7 +59,7 @@ fn lose_some(mut world: World) -> Vec<String> {
             groups.values_mut().for_each(|group| group.lost.extend([leaving.clone()]));
         }
         let predicted = predicted(world.owners(), &groups);
-        let ailment = if round == 0 { Ailment::Drained } else { Ailment::Dead };
+        let ailment = if round == 0 { FaultKind::Drained } else { FaultKind::Dead };
         world.ails(&leaving, ailment);
         world.run_for(30 * SECOND_US);
         let owners = world.owners();
@@ -75,14 +75,14 @@ fn lose_some(mut world: World) -> Vec<String> {
 }
 
 #[test]
-fn the_producers_of_a_lost_aggregator_go_where_it_was_predicted() {
+fn producers_of_a_failed_aggregator_move_as_predicted() {
     let seeds = chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &[]);
     try_all(&seeds, |seed| lose_some(super::seeds::world(seed)));
     try_all(&seeds, |seed| lose_some(super::by_sets::world(seed)));
 }
 
 #[test]
-fn another_configuration_moves_what_was_predicted() {
+fn configuration_change_moves_producers_as_predicted() {
     let mut world = World::new(1, Imitation::Main, generated(30, 6, 1));
     world.configure(generated(29, 5, 1));
     world.start_maestro();

@@ -1,7 +1,7 @@
-//! What is said to be lost after a failure is about what was lost.
+//! The sample loss that is reported after a failure is close to the actual loss.
 
 use super::clusters::fixture;
-use super::faults::Ailment;
+use super::faults::FaultKind;
 use super::scenarios::{calm, name};
 use super::world::SECOND_US;
 
@@ -9,8 +9,8 @@ use super::world::SECOND_US;
 const SETS: u64 = 6;
 
 #[test]
-fn the_samples_that_a_lost_aggregator_costs_are_counted() {
-    for ailment in [Ailment::Dead, Ailment::Hanging, Ailment::WithoutPower] {
+fn samples_lost_with_a_failed_aggregator_are_counted() {
+    for ailment in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
         for seed in [0, 2] {
             let mut world = calm(seed, fixture("basic-current"));
             world.run_for(seed * SECOND_US / 4);
@@ -32,7 +32,7 @@ fn the_samples_that_a_lost_aggregator_costs_are_counted() {
 }
 
 #[test]
-fn what_a_lost_store_costs_is_counted_for_samplers_that_had_just_moved_too() {
+fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
     for seed in [0, 3] {
         let mut world = calm(seed, fixture("basic-current"));
         world.kill(&name("l1-agg-2"));

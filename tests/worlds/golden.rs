@@ -1,4 +1,4 @@
-//! What operators are told, word for word: in some worlds, at chosen moments. Each world has a file in
+//! Golden tests of the exact text that operators see at chosen moments of a simulation. Each world has a file in
 //! tests/golden/worlds.
 
 use std::collections::BTreeMap;

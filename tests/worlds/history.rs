@@ -1,4 +1,4 @@
-//! What has happened in a world, as far as the invariants ask for it.
+//! Records the commands, events, samples and faults of a world, for use by the invariant checks.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,65 +11,66 @@ use maestro::simulation::Sample;
 use super::invariants::unexpected_finding;
 use super::repetitions::Repetitions;
 
-/// Prints what happens, for looking at one seed.
+/// The environment variable that enables a trace, for debugging a single seed.
 const TRACE: &str = "MAESTRO_SIMULATION_TRACE";
 
 #[derive(Debug)]
 pub(crate) struct History {
     trace: bool,
-    /// Commands that reached a daemon and were not mere questions.
+    /// The commands that reached a daemon, excluding queries.
     pub(crate) commands: Vec<Sent>,
     /// The events that were reported, including the start of each condition.
     pub(crate) facts: Vec<(u64, ClusterEvent)>,
-    /// When something was last done to a daemon, or ended.
+    /// When a fault or an operator action last started or ended on each daemon.
     pub(crate) disturbed_us: BTreeMap<Name, u64>,
     pub(crate) maestro_started_us: u64,
     /// When the configuration last changed.
     pub(crate) configured_us: u64,
     /// When a sample of each producer last reached each aggregator, by the aggregator's host.
     pub(crate) collected_us: BTreeMap<(String, String), u64>,
-    /// Refusals that the operator knows of, by daemon and subject, with the result code.
+    /// The error codes of the reported refusals, by daemon and subject.
     pub(crate) refused: BTreeMap<(Name, String), String>,
-    /// Daemons that the operator takes to be down.
+    /// The daemons that are currently reported as down.
     pub(crate) down: BTreeSet<Name>,
-    /// When each set's samples reached each aggregator: by collector's host and instance, the sample times.
+    /// The timestamps of the collected samples, by the collector's host and the set's instance name.
     pub(crate) series: BTreeMap<(String, String), Vec<u64>>,
-    /// What was wrong with whom, and when.
+    /// The periods in which a daemon or maestro had a fault.
     pub(crate) troubles: Vec<Trouble>,
     pub(crate) repetitions: Repetitions,
     pub(crate) violations: Vec<String>,
 }
 
-/// What is wrong with a daemon, or with maestro.
+/// The category of a fault, which determines the guarantees that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wrong {
-    /// The daemon does nothing, or nobody hears of it.
+    /// The daemon is dead, hung or disconnected from the network.
     Fails,
-    /// Maestro alone cannot reach it.
+    /// The daemon is unreachable from maestro only.
     OutOfReach,
-    /// Something for which no promise is made: refusals, somebody else's commands, another configuration, no maestro.
+    /// A situation without guarantees: refusals, another client's commands, a configuration change, or maestro being
+    /// down.
     Otherwise,
 }
 
-/// A time in which something was wrong, with a daemon, or with maestro itself where there is none.
+/// A period in which a daemon had a fault, or maestro itself if `daemon` is `None`.
 #[derive(Debug, Clone)]
 pub(crate) struct Trouble {
     pub(crate) daemon: Option<Name>,
     pub(crate) wrong: Wrong,
     pub(crate) since_us: u64,
-    /// `None` while it lasts.
+    /// `None` while the fault is active.
     pub(crate) until_us: Option<u64>,
 }
 
-/// A command that a daemon was sent.
+/// A command that was sent to a daemon.
 #[derive(Debug, Clone)]
 pub(crate) struct Sent {
     pub(crate) at_us: u64,
-    /// The instance that sent it.
+    /// The instance that sent the command.
     pub(crate) instance: usize,
     pub(crate) daemon: Name,
     pub(crate) command: Command,
-    /// By the daemon itself, or by order of the world.
+    /// Whether the command was refused, by the daemon itself or by an injected fault.
     pub(crate) refused: bool,
 }
 
@@ -77,7 +78,7 @@ impl Default for History {
     fn default() -> History {
         let trace = std::env::var_os(TRACE).is_some();
         if trace {
-            // With what the controller decides, and why.
+            // Include the controller's debug log, which explains its decisions.
             let log = tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG).without_time();
             let _is_there_already = log.with_ansi(false).with_writer(std::io::stderr).try_init();
         }
@@ -135,7 +136,7 @@ impl History {
         self.down.clear();
     }
 
-    /// Something goes wrong, and lasts.
+    /// Records the start of a lasting fault.
     pub(crate) fn trouble_begins(&mut self, at_us: u64, daemon: Option<&Name>, wrong: Wrong) {
         self.troubles.push(Trouble { daemon: daemon.cloned(), wrong, since_us: at_us, until_us: None });
     }
@@ -147,13 +148,13 @@ impl History {
         self.troubles.iter_mut().filter(is_meant).for_each(|trouble| trouble.until_us = Some(at_us));
     }
 
-    /// Something goes wrong for a moment.
+    /// Records a momentary fault.
     pub(crate) fn trouble_passes(&mut self, at_us: u64, daemon: Option<&Name>) {
         self.trouble_begins(at_us, daemon, Wrong::Otherwise);
         self.trouble_ends(at_us, daemon, Wrong::Otherwise);
     }
 
-    /// Whether nothing was done to a daemon since then.
+    /// Returns whether no fault or operator action has started or ended on `daemon` since `at_us`.
     pub(crate) fn undisturbed_since(&self, daemon: &Name, at_us: u64) -> bool {
         self.disturbed_us.get(daemon).is_none_or(|disturbed_us| *disturbed_us < at_us)
     }
@@ -189,7 +190,7 @@ impl History {
         self.violations.retain(|violation| !violation.contains(&label));
     }
 
-    /// When the last thing happened that an operator or a daemon would have noticed.
+    /// Returns the time of the last command or reported event.
     pub(crate) fn last_act_us(&self) -> u64 {
         let command = self.commands.last().map_or(0, |sent| sent.at_us);
         command.max(self.facts.last().map_or(0, |(at_us, _)| *at_us))

@@ -1,6 +1,6 @@
-//! A plugin that hangs is reported and gets no command that waits for it.
+//! A hung plugin is reported, and maestro sends no command that would block on it.
 //!
-//! A simulated daemon that gets such a command exits, which fails the test.
+//! A simulated daemon that receives such a command exits, which fails the test.
 
 use maestro::facts::catalog::daemon_settings::PluginChangeDeferred;
 use maestro::facts::catalog::events::daemons::PluginSamplesLost;
@@ -58,7 +58,7 @@ fn assert_only_loadavg_is_missing(world: &World, since_us: u64) {
 }
 
 #[test]
-fn a_hung_plugin_is_reported_and_the_other_plugins_lose_nothing() {
+fn hung_plugin_is_reported_and_other_plugins_lose_no_samples() {
     for imitation in [Imitation::V45, Imitation::Main] {
         let mut world = running(imitation, &exclusive());
         let begin_us = world.now_us();
@@ -79,7 +79,7 @@ fn a_hung_plugin_is_reported_and_the_other_plugins_lose_nothing() {
 }
 
 #[test]
-fn a_plugin_in_the_thread_of_a_hung_one_is_not_reported_as_stopped() {
+fn plugin_sharing_a_thread_with_a_hung_one_is_not_reported_as_stopped() {
     for imitation in ALL_VERSIONS {
         let mut world = running(imitation, TREE);
         hang_loadavg(&mut world, Hang::InTransaction);
@@ -96,7 +96,7 @@ fn a_plugin_in_the_thread_of_a_hung_one_is_not_reported_as_stopped() {
 }
 
 #[test]
-fn a_plugin_that_hangs_in_its_first_sample_is_reported() {
+fn plugin_that_hangs_in_its_first_sample_is_reported() {
     let mut world = World::new(1, Imitation::V45, read(TREE));
     hang_loadavg(&mut world, Hang::InTransaction);
     world.start_maestro();
@@ -106,7 +106,7 @@ fn a_plugin_that_hangs_in_its_first_sample_is_reported() {
 }
 
 #[test]
-fn on_4_5_a_plugin_that_hangs_before_its_transaction_gets_no_stop() {
+fn plugin_that_hangs_before_its_transaction_is_not_stopped_on_4_5() {
     let mut world = running(Imitation::V45, &exclusive());
     let begin_us = world.now_us();
     hang_loadavg(&mut world, Hang::BeforeTransaction);
@@ -122,7 +122,7 @@ fn on_4_5_a_plugin_that_hangs_before_its_transaction_gets_no_stop() {
 
 /// Its metric set looks like that of a hung plugin.
 #[test]
-fn on_4_5_a_plugin_that_fails_in_its_transaction_is_started_again() {
+fn plugin_that_fails_in_its_transaction_is_restarted_on_4_5() {
     let mut world = running(Imitation::V45, TREE);
     let plugins_failing_in_transaction = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { plugins_failing_in_transaction, ..Conditions::default() });
@@ -136,7 +136,7 @@ fn on_4_5_a_plugin_that_fails_in_its_transaction_is_started_again() {
 }
 
 #[test]
-fn a_configuration_change_waits_until_the_plugin_no_longer_hangs() {
+fn configuration_change_waits_until_the_plugin_no_longer_hangs() {
     let edits = [
         ("schema: loadavg", "schema: load"),
         ("true, interval: 1s", "true, interval: 500ms"),
@@ -165,7 +165,7 @@ fn a_configuration_change_waits_until_the_plugin_no_longer_hangs() {
 }
 
 #[test]
-fn a_maestro_that_starts_with_a_changed_configuration_finds_the_hung_plugin_first() {
+fn maestro_started_with_a_new_configuration_detects_the_hang_first() {
     for imitation in ALL_VERSIONS {
         let mut world = running(imitation, TREE);
         world.stop_maestro();
@@ -182,7 +182,7 @@ fn a_maestro_that_starts_with_a_changed_configuration_finds_the_hung_plugin_firs
 }
 
 #[test]
-fn a_plugin_is_not_said_to_sample_again_because_its_daemon_went_down() {
+fn plugin_is_not_reported_as_recovered_when_its_daemon_goes_down() {
     let mut world = running(Imitation::V45, TREE);
     let failing_plugins = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { failing_plugins, ..Conditions::default() });

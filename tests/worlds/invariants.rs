@@ -1,4 +1,4 @@
-//! What must hold in every world: some of it at each step, the rest once the faults have ended.
+//! The invariants of every world. Some are checked at each step, and the rest after all faults have ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,23 +16,24 @@ use super::agent::PROBE_DEADLINE_US;
 use super::history::Wrong;
 use super::world::{Happening, MS_US, SECOND_US, World};
 
-/// In groups of so many aggregators each has all producers.
+/// In groups of up to this size, every aggregator has all producers.
 pub(crate) const HAS_ALL_UP_TO: usize = 3;
-/// Starts on the survivors are on their way so soon after a loss is known; and have arrived so much later.
+/// The time from detecting a failure to sending the start commands to the remaining aggregators. [`ARRIVAL_US`] is
+/// added for their delivery.
 const TAKEOVER_US: u64 = 50 * MS_US;
 const ARRIVAL_US: u64 = 5 * MS_US;
-/// What is said to be lost has been missing within this time.
+/// A reported loss requires that samples were missing within this period.
 const LOST_LATELY_US: u64 = 30 * SECOND_US;
-/// What hung must be collected elsewhere after the probe's deadline and this.
+/// The producers of a hung aggregator must be collected elsewhere within this time after the probe deadline.
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
-/// So long after a host has come back, its peers are told to connect anew.
+/// For this long after a host returns, maestro may make its peers reconnect.
 const DEAD_CONNECTIONS_END_US: u64 = 15 * SECOND_US;
-/// So long after its return an aggregator may have sets of two daemons.
+/// For this long after its return, an aggregator may have looked up the same sets on two daemons.
 const LOOKED_UP_TWICE_US: u64 = 30 * SECOND_US;
-/// An aggregator that was disturbed may be waiting for trust for so long.
+/// The longest time that a recovered aggregator may have to wait before it is trusted again.
 const LONGEST_TRUST_DELAY_US: u64 = 310 * SECOND_US;
 
-/// The conditions that report a mistake in the configuration or on a daemon. No fault of a world may cause one.
+/// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
 pub(crate) const FINDINGS: [Code; 19] = [
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
@@ -74,10 +75,10 @@ pub(crate) fn unexpected_finding(code: &Code) -> String {
     format!("unexpected {code}:")
 }
 
-/// Checked while faults happen.
+/// Invariants that are checked while faults are active.
 impl World {
-    /// A producer is stopped only where nothing is collected, or where somebody else collects it already; and one that
-    /// is at home on an aggregator that stayed up is never stopped, unless it has to be made anew.
+    /// Checks that a producer is stopped only if it delivers nothing or another aggregator already collects it. On its
+    /// preferred aggregator, if that stayed up, a producer may be stopped only to be re-created.
     pub(crate) fn check_stops(&mut self, aggregator: &Name, changes: &[Change]) {
         let stops: Vec<&Name> = changes
             .iter()
@@ -91,10 +92,11 @@ impl World {
         }
         let Some((_, group)) = self.group_of(aggregator) else { return };
         if self.goes_by_sets(&group) {
-            // What a cut or another weight moves is seen by its samples.
+            // Moves that result from a split or a weight change are checked through their samples.
             return;
         }
-        // A subscription takes hold when its producer connects: too early where it is new, or another instance has the sampler.
+        // A subscription takes effect when its producer connects. The producer may have connected too early if the
+        // subscription is new or another instance manages the sampler.
         let started_us = if self.board.is_some() { self.history.maestro_started_us } else { 0 };
         let began_us = self.history.configured_us.max(started_us);
         if !group.subscriptions.is_empty() && self.now_us() < began_us + DEAD_CONNECTIONS_END_US {
@@ -104,12 +106,12 @@ impl World {
         let collected = self.collected_on(aggregator);
         let stuck = self.stuck_on(aggregator);
         if stops.iter().any(|producer| stuck.contains(*producer)) {
-            // That costs samples of its other sets, like a failure.
+            // Stopping a stuck producer loses samples of its other sets, so it counts as a failure.
             self.history.trouble_begins(self.network.now_us, Some(aggregator), Wrong::Fails);
             self.history.trouble_ends(self.network.now_us, Some(aggregator), Wrong::Fails);
         }
         for producer in stops.into_iter().filter(|producer| !stuck.contains(*producer)) {
-            // Some may just have left the configuration, which the instance is about to hear.
+            // The producer may just have been removed by a configuration that this instance has not received yet.
             let Some(home) = homes.get(producer).filter(|_| group.producers.contains_key(producer)) else { continue };
             let only_stands_by = self.settings.standby && !collected.contains(producer);
             if only_stands_by || self.has_other_attributes(aggregator, producer, &group) {
@@ -132,7 +134,7 @@ impl World {
             if self.may_look_up_twice(aggregator, &source) {
                 continue;
             }
-            // On the development line, the connections to a daemon that several groups collect from wear out.
+            // On the development branch, maestro renews the connections to a daemon that several groups collect from.
             let collecting = self
                 .cluster
                 .groups
@@ -153,8 +155,8 @@ impl World {
             let somebody = others
                 .iter()
                 .any(|other| self.collects(other, producer) || !self.history.undisturbed_since(other, just_lost));
-            // One that has just come back may have looked sets up at two daemons at once. Its connections have to end before
-            // one of these gives them up.
+            // An aggregator that has just returned may have looked up the same sets on two daemons. Its connections
+            // must be closed before either daemon deletes those sets.
             let may_lose_sets = !self.history.undisturbed_since(aggregator, now_us - LOOKED_UP_TWICE_US);
             if !somebody && !may_lose_sets {
                 self.violation(format!("{producer} is stopped on {aggregator} while nobody else collects it"));
@@ -172,7 +174,7 @@ impl World {
             && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| moving.from == *upstream)
     }
 
-    /// Whether samples of a producer have reached an aggregator just now.
+    /// Returns whether samples of `producer` have recently reached `aggregator`.
     fn collects(&mut self, aggregator: &Name, producer: &Name) -> bool {
         let found = self.producers_on(aggregator).remove(producer);
         if self.is_hung(aggregator) || found.is_none_or(|found| found.ready_sets().next().is_none()) {
@@ -184,7 +186,7 @@ impl World {
         last_us.is_some_and(|last_us| now_us - last_us < 5 * SECOND_US / 2 + self.slowest_us())
     }
 
-    /// After a loss, the survivors begin to collect at once.
+    /// Schedules the check that the new owners start collecting immediately after `lost` has failed.
     pub(crate) fn expect_takeover(&mut self, lost: &Name, before: &BTreeMap<(Name, Name), Name>) {
         let taken: Vec<(Name, Name, Name)> = self
             .owners()
@@ -206,7 +208,7 @@ impl World {
             let still = owner == Some(to);
             // The sets of a share are collected with its whole producer until that stops.
             let whole = whole_of(producer).map(|(whole, _)| whole);
-            // What calls a host that is silent cannot be started anew.
+            // A producer that is connecting to an unresponsive host cannot be restarted.
             let wholes = || [producer].into_iter().chain(whole.as_ref());
             let source = wholes().find_map(|name| Some(&self.cluster.groups.get(group)?.producers.get(name)?.daemon));
             let could = still
@@ -223,7 +225,7 @@ impl World {
         }
     }
 
-    /// Once an aggregator hangs: its producers run elsewhere soon.
+    /// Schedules the check that the producers of a hung aggregator soon run on other aggregators.
     pub(crate) fn expect_replacement(&mut self, hung: &Name) {
         let Some((group, config)) = self.group_of(hung) else { return };
         let settled_us = self.now_us() - 20 * SECOND_US;
@@ -268,7 +270,8 @@ impl World {
         }
     }
 
-    /// A new condition must have a cause: it reports no loss while all samples arrive, and no mistake of an operator.
+    /// Checks that a new condition is justified: it reports neither a loss while all samples arrive nor an operator
+    /// error.
     pub(crate) fn check_condition(&mut self, condition: &Condition) {
         if condition.lost.is_some()
             && !STORAGE_LOSSES.contains(&condition.code)
@@ -281,7 +284,7 @@ impl World {
         }
     }
 
-    /// A rejection is reported once, and a daemon that was reported as down is reported as up again.
+    /// Checks that each rejection is reported only once, and tracks which daemons are reported as down.
     pub(crate) fn check_event(&mut self, event: &ClusterEvent) {
         let Some(daemon) = event.daemons.first().cloned() else { return };
         if let Some(rejected) = event.details.get::<daemon_settings::CommandRejected>() {
@@ -292,7 +295,7 @@ impl World {
         } else if let Some(accepted) = event.details.get::<CommandAccepted>() {
             self.history.refused.remove(&(daemon, accepted.subject.clone()));
         } else if let Some(handover) = event.details.get::<HandoverStarted>() {
-            // Another move is another stop.
+            // A new handover sends a new stop command, whose rejection may be reported again.
             let from = &handover.moving.from;
             self.history.refused.retain(|(daemon, subject), _| daemon != from || !subject.starts_with("stop "));
         } else if [daemons::SamplerDown::CODE, daemons::AggregatorDown::CODE].contains(&event.code) {
@@ -305,11 +308,11 @@ impl World {
     }
 }
 
-/// Checked once faults have ended.
+/// Invariants that are checked after all faults have ended.
 impl World {
-    /// What is not as the configuration says, with all daemons up.
+    /// Returns all deviations from the configuration. Expects all daemons to be up.
     pub(crate) fn faults_of_state(&mut self) -> Vec<String> {
-        // Of several instances, another may have told it.
+        // With several instances, another instance may have reported the recovery.
         let is_alone = self.board.is_none();
         let is_there = |daemon: &&Name| is_alone && self.cluster.daemons.contains_key(*daemon);
         let down = self.history.down.iter().filter(is_there);
@@ -369,7 +372,7 @@ impl World {
         }
     }
 
-    /// Daemons that advertise themselves are each collected once, and the loads differ by one at most.
+    /// Checks that each advertised daemon is collected exactly once, and that the loads differ by at most one.
     fn check_advertised(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
         let mut owners: BTreeMap<Name, Vec<&Name>> = BTreeMap::new();
         let mut loads = Vec::new();

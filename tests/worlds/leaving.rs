@@ -1,4 +1,5 @@
-//! Nodes that advertise themselves and leave: no aggregator forgets them, but operators do not hear of them again.
+//! Tests advertised nodes that leave the cluster. Aggregators keep their producers, but maestro stops reporting the
+//! nodes that were removed from the configuration.
 
 use maestro::cluster::Cluster;
 use maestro::notation::Name;
@@ -27,7 +28,7 @@ fn without_the_third(world: &World) -> Cluster {
 }
 
 #[test]
-fn a_node_that_was_taken_out_and_stopped_is_missed_by_nobody_also_after_a_restart_of_maestro() {
+fn removed_and_stopped_node_raises_no_alert_even_after_maestro_restarts() {
     let mut world = calm(1, fixture("advertise-current"));
     world.configure(without_the_third(&world));
     world.run_for(5 * SECOND_US);
@@ -41,7 +42,7 @@ fn a_node_that_was_taken_out_and_stopped_is_missed_by_nobody_also_after_a_restar
 }
 
 #[test]
-fn a_node_that_the_configuration_never_had_is_missed_when_it_vanishes() {
+fn unconfigured_node_is_reported_when_it_disappears() {
     let full = fixture("advertise-current");
     let mut world = World::new(1, maestro::simulation::daemon::Imitation::Main, full);
     world.start_maestro();

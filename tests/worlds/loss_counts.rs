@@ -1,4 +1,4 @@
-//! What maestro concludes from the samples that arrive downstream: whether an aggregator has failed, and what was lost.
+//! Tests how maestro uses the samples that arrive downstream to detect a failed aggregator and to count lost samples.
 
 use maestro::facts::catalog::collection::Obstacle;
 use maestro::facts::catalog::events::balancing::HandoverStarted;
@@ -9,7 +9,7 @@ use maestro::simulation::daemon::Imitation;
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, generated, read};
-use super::faults::Ailment;
+use super::faults::FaultKind;
 use super::scenarios::{calm, name};
 use super::world::{MS_US, SECOND_US, World};
 
@@ -115,7 +115,7 @@ fn assert_loss_is_reported(world: &World, failed_us: u64) {
 
 #[test]
 fn lost_samples_of_advertised_samplers_are_counted() {
-    for ailment in [Ailment::Hanging, Ailment::WithoutPower, Ailment::Dead] {
+    for ailment in [FaultKind::Hanging, FaultKind::WithoutPower, FaultKind::Dead] {
         for seed in 0..3 {
             let mut world = advertising(seed, 3);
             let failed_us = world.now_us();
@@ -129,7 +129,7 @@ fn lost_samples_of_advertised_samplers_are_counted() {
 
 #[test]
 fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
-    for ailment in [Ailment::Hanging, Ailment::Dead] {
+    for ailment in [FaultKind::Hanging, FaultKind::Dead] {
         let mut world = advertising(0, 3);
         let failed_us = world.now_us();
         world.ails(&name("agg-2"), ailment);

@@ -1,7 +1,8 @@
-//! The control loop against simulated daemons on a virtual clock, with faults drawn from seeds.
+//! Tests the control loop against simulated daemons on a virtual clock. Each simulation is called a world, and its
+//! random faults are generated from a seed.
 //!
-//! `MAESTRO_SIMULATION_SEEDS=5000 cargo test --test worlds` tries more worlds than the usual run;
-//! `MAESTRO_SIMULATION_SEED=42 MAESTRO_SIMULATION_TRACE=1` shows one.
+//! - `MAESTRO_SIMULATION_SEEDS=5000 cargo test --test worlds` runs more seeds than the default.
+//! - `MAESTRO_SIMULATION_SEED=42 MAESTRO_SIMULATION_TRACE=1` runs one seed and prints a trace.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on shall fail")]
 #![allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "small numbers")]
 

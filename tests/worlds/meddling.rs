@@ -1,4 +1,4 @@
-//! Somebody else changes what no daemon shows.
+//! Tests changes that another client makes to a daemon and that the daemon's status does not show.
 
 use maestro::facts::catalog::daemon_settings::ConflictingWriter;
 use maestro::facts::catalog::events::daemons::WriterConflictEnded;
@@ -26,7 +26,7 @@ fn is_sampled(world: &mut World, daemon: &Name, schema: &str) -> bool {
 }
 
 #[test]
-fn a_sampler_plugin_that_somebody_stops_again_and_again_is_started_each_time() {
+fn sampler_plugin_stopped_by_another_client_is_restarted_each_time() {
     let mut world = calm(1, fixture("basic-current"));
     let sampler = name("sampler-3");
     let stop = Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
@@ -61,7 +61,7 @@ fn keep_changing_interval(world: &mut World, sampler: &Name) {
 }
 
 #[test]
-fn a_conflict_is_reported_as_ended_after_a_quiet_period() {
+fn conflict_is_reported_as_ended_after_a_quiet_period() {
     let mut world = calm(2, fixture("basic-current"));
     keep_changing_interval(&mut world, &name("sampler-3"));
     world.run_for(400 * SECOND_US);
@@ -77,7 +77,7 @@ fn a_conflict_is_reported_as_ended_after_a_quiet_period() {
 }
 
 #[test]
-fn another_fight_is_told_after_the_first_contested_daemon_has_died() {
+fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
     let mut world = calm(2, fixture("basic-current"));
     for (number, sampler) in [(1, name("sampler-3")), (2, name("sampler-4"))] {
         keep_changing_interval(&mut world, &sampler);
@@ -95,7 +95,7 @@ fn another_fight_is_told_after_the_first_contested_daemon_has_died() {
 }
 
 #[test]
-fn a_copy_that_stands_still_because_somebody_has_collected_its_producer_twice_is_fetched_again() {
+fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
     let mut world = World::new(1, Imitation::V44, fixture("basic-current"));
     world.start_maestro();
     world.run_for(20 * SECOND_US);

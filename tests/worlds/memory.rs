@@ -1,4 +1,4 @@
-//! Memory for metric sets decides who takes a producer, never whether.
+//! Available set memory affects which aggregator gets a producer, but never leaves a producer unassigned.
 
 use maestro::facts::catalog::events::balancing::GroupBalanced;
 use maestro::simulation::daemon::Conditions;
@@ -8,7 +8,7 @@ use super::scenarios::{calm, name};
 use super::world::{SECOND_US, World};
 
 #[test]
-fn producers_go_where_there_is_memory_for_them() {
+fn producers_go_to_aggregators_with_enough_memory() {
     // With room for two producers, agg-2 keeps its own. With room for one, it gives one away.
     for (bytes, before, after) in [
         (12_000, "agg-1 2, agg-2 2, agg-3 2", "agg-2 2, agg-3 4"),

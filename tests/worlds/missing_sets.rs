@@ -1,4 +1,4 @@
-//! A metric set that a sampler has, and that does not arrive, is reported with its cause.
+//! A metric set that exists on a sampler but is not collected is reported with the cause.
 
 use maestro::facts::catalog::metric_sets::SetsNotPermitted;
 use maestro::facts::catalog::plugins::PluginTooSlow;

@@ -1,4 +1,4 @@
-//! Several aggregators fall silent at once: they may be lost, or maestro may be cut off from them.
+//! Tests several aggregators that stop responding at once. They may have failed, or only be unreachable from maestro.
 
 use super::clusters::generated;
 use super::scenarios::{calm, name, running};
@@ -12,7 +12,7 @@ fn carried_by_the_third(world: &mut World) -> usize {
 }
 
 #[test]
-fn who_is_only_out_of_reach_keeps_its_producers_as_long_as_the_level_above_collects_them() {
+fn unreachable_aggregators_keep_producers_while_samples_arrive() {
     let mut world = calm(1, generated(12, 3, 1));
     let begin_us = world.now_us();
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
@@ -33,7 +33,7 @@ fn who_is_only_out_of_reach_keeps_its_producers_as_long_as_the_level_above_colle
 }
 
 #[test]
-fn who_hangs_together_with_others_is_replaced_at_once_if_the_level_above_misses_the_samples() {
+fn hung_aggregators_fail_over_at_once_if_samples_stop_downstream() {
     let mut world = calm(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.hang(&name(aggregator));
@@ -44,7 +44,7 @@ fn who_hangs_together_with_others_is_replaced_at_once_if_the_level_above_misses_
 }
 
 #[test]
-fn who_hangs_together_with_others_is_replaced_after_half_a_minute_if_nobody_can_tell() {
+fn hung_aggregators_fail_over_after_30_s_without_downstream_evidence() {
     let mut world = calm(1, generated(12, 3, 1));
     for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
         world.hang(&name(silent));
@@ -57,7 +57,7 @@ fn who_hangs_together_with_others_is_replaced_after_half_a_minute_if_nobody_can_
 }
 
 #[test]
-fn who_is_gone_for_the_level_above_as_well_is_replaced_at_once() {
+fn aggregators_also_unreachable_from_downstream_fail_over_at_once() {
     let mut world = calm(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.cut(&name(aggregator), false);
@@ -73,7 +73,7 @@ fn who_is_gone_for_the_level_above_as_well_is_replaced_at_once() {
 }
 
 #[test]
-fn what_is_certainly_lost_is_replaced_at_once_however_many_there_are() {
+fn confirmed_failures_fail_over_at_once_regardless_of_their_number() {
     let mut world = calm(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.kill(&name(aggregator));

@@ -1,4 +1,4 @@
-//! Who gets which producers, and when.
+//! Tests which aggregator each producer is assigned to, and when.
 
 use maestro::facts::catalog::daemon_settings::CommandRejected;
 use maestro::facts::catalog::events::daemons::CommandAccepted;
@@ -18,7 +18,7 @@ fn loads(world: &mut World, group: &str) -> Vec<usize> {
 }
 
 #[test]
-fn the_first_placement_waits_for_an_aggregator_that_may_be_collecting_but_not_for_ever() {
+fn first_placement_waits_a_limited_time_for_a_possible_collector() {
     let mut world = World::new(1, Imitation::Main, read(TREE));
     world.cut(&name("agg-3"), false);
     world.start_maestro();
@@ -30,7 +30,7 @@ fn the_first_placement_waits_for_an_aggregator_that_may_be_collecting_but_not_fo
 }
 
 #[test]
-fn an_aggregator_collects_as_much_as_its_weight_says() {
+fn aggregator_load_is_proportional_to_its_weight() {
     let mut world = calm(1, generated(30, 4, 1));
     let mut heavier = (*world.cluster).clone();
     heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = Portion::parse("2").unwrap();
@@ -45,7 +45,7 @@ fn an_aggregator_collects_as_much_as_its_weight_says() {
 }
 
 #[test]
-fn sets_that_nobody_fetches_hinder_no_move() {
+fn unfetched_sets_do_not_block_a_move() {
     let narrow = "interval: 1s, offset: 200ms, sets: [ { regex: meminfo, field: schema } ]";
     let mut world = calm(1, read(&TREE.replace("interval: 1s, offset: 200ms", narrow)));
     world.kill(&name("agg-3"));
@@ -57,7 +57,7 @@ fn sets_that_nobody_fetches_hinder_no_move() {
 }
 
 #[test]
-fn nothing_counts_as_collected_by_an_aggregator_that_may_be_lost() {
+fn possibly_failed_aggregator_does_not_count_as_collecting() {
     let mut world = calm(1, generated(12, 3, 1));
     for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
         world.hang(&name(silent));
@@ -72,7 +72,7 @@ fn nothing_counts_as_collected_by_an_aggregator_that_may_be_lost() {
 }
 
 #[test]
-fn a_group_whose_aggregators_maestro_does_not_configure_is_none_of_its_business() {
+fn group_of_unmanaged_aggregators_is_ignored() {
     let mut cluster = fixture("basic-current");
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name) {
         let endpoints = &mut cluster.daemons.get_mut(&aggregator).unwrap().endpoints;
@@ -87,7 +87,7 @@ fn a_group_whose_aggregators_maestro_does_not_configure_is_none_of_its_business(
 }
 
 #[test]
-fn the_end_of_a_refusal_is_told_although_the_daemon_has_restarted() {
+fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
     let mut world = calm(1, generated(6, 2, 1));
     let refusing = name("l1-agg-2");
     world.refuse(&refusing, Verb::PrdcrStartRegex);
@@ -119,7 +119,7 @@ fn a_start_that_is_forgotten_is_repeated() {
 }
 
 #[test]
-fn a_sampler_that_is_down_is_not_waited_for_after_a_loss() {
+fn failover_does_not_wait_for_a_sampler_that_is_down() {
     let mut world = calm(1, generated(9, 3, 1));
     world.kill(&name("sampler-4"));
     world.run_for(10 * SECOND_US);
@@ -146,7 +146,7 @@ fn starting_slowly(step_us: u64) -> World {
 }
 
 #[test]
-fn samplers_that_are_configured_late_do_not_wait_for_the_usual_updater() {
+fn samplers_configured_late_do_not_wait_for_the_regular_updater() {
     let mut world = starting_slowly(40_000);
     world.run_for(12 * SECOND_US);
     let producers = world.producers_on(&name("l1-agg-1"));
@@ -155,7 +155,7 @@ fn samplers_that_are_configured_late_do_not_wait_for_the_usual_updater() {
 }
 
 #[test]
-fn an_aggregator_connects_to_many_samplers_when_most_are_configured() {
+fn aggregator_connects_to_many_samplers_when_most_are_configured() {
     let mut world = starting_slowly(600);
     world.run_for(SECOND_US);
     let sent =

@@ -1,4 +1,4 @@
-//! What is said of plugins and stores is true, and what ldmsd gives up is put back.
+//! The status of plugins and stores is accurate, and maestro restarts plugins that ldmsd has stopped.
 
 use maestro::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
 use maestro::facts::catalog::storage::SchemaMismatch;
@@ -54,7 +54,7 @@ fn assert_lost(world: &World, since_us: u64) {
 }
 
 #[test]
-fn a_plugin_that_an_error_has_stopped_samples_again_soon() {
+fn plugin_stopped_by_an_error_is_restarted_soon() {
     let mut world = calm(1, read(TREE));
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
@@ -70,7 +70,7 @@ fn a_plugin_that_an_error_has_stopped_samples_again_soon() {
 }
 
 #[test]
-fn a_plugin_that_an_aggregator_samples_with_is_started_again_as_soon() {
+fn sampler_plugin_on_an_aggregator_is_restarted_equally_soon() {
     let samplers = "samplers: [ { daemons: agg-1, plugins: [ loadavg ] }, ";
     let mut world = calm(1, read(&TREE.replace("samplers: [ ", samplers)));
     let aggregator = name("agg-1");
@@ -86,7 +86,7 @@ fn a_plugin_that_an_aggregator_samples_with_is_started_again_as_soon() {
 }
 
 #[test]
-fn a_plugin_that_keeps_failing_is_told_and_loaded_anew_once_only() {
+fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
     let mut world = calm(1, read(TREE));
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
@@ -107,7 +107,7 @@ fn a_plugin_that_keeps_failing_is_told_and_loaded_anew_once_only() {
 }
 
 #[test]
-fn a_node_without_the_device_of_a_plugin_is_no_alarm() {
+fn node_without_the_device_of_a_plugin_is_not_critical() {
     let mut world = World::new(1, Imitation::Main, read(TREE));
     let refusing = Conditions { refusing_plugins: ["loadavg".to_owned()].into(), ..Conditions::default() };
     world.set_conditions(&name("node-3"), refusing);
@@ -119,7 +119,7 @@ fn a_node_without_the_device_of_a_plugin_is_no_alarm() {
 }
 
 #[test]
-fn sets_with_other_metrics_than_the_first_are_said_not_to_be_stored() {
+fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
     let two_kinds = TREE
         .replace("  - { daemons: \"node-[1-6]\", plugins: [ meminfo, loadavg ] }", "")
         .replace(
@@ -145,7 +145,7 @@ fn sets_with_other_metrics_than_the_first_are_said_not_to_be_stored() {
 }
 
 #[test]
-fn a_plugin_whose_failed_samples_have_new_timestamps_is_reloaded_and_critical_until_then() {
+fn plugin_failing_with_fresh_timestamps_is_critical_until_reloaded() {
     for imitation in [Imitation::V45, Imitation::Main, Imitation::V44] {
         let mut world = World::new(1, imitation, read(TREE));
         world.start_maestro();
@@ -170,7 +170,7 @@ fn a_plugin_whose_failed_samples_have_new_timestamps_is_reloaded_and_critical_un
 }
 
 #[test]
-fn a_plugin_that_fails_before_it_is_classified_is_started_again() {
+fn plugin_that_fails_before_it_is_classified_is_restarted() {
     let only_on_one_node =
         TREE.replace("[ meminfo, loadavg ] }", "[ meminfo ] }, { daemons: node-2, plugins: [ loadavg ] }");
     for restarts_maestro in [false, true] {

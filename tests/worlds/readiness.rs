@@ -1,4 +1,4 @@
-//! Producers go only to aggregators that can take them, and a change of readiness alone moves nothing.
+//! Producers are assigned only to aggregators that are ready for them, and a change of readiness alone moves nothing.
 
 use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
 use maestro::forecast::Assumed;

@@ -1,4 +1,4 @@
-//! What a maestro knows of what an earlier one has done.
+//! Tests how a restarted maestro uses the checkpoint of the previous run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +53,7 @@ fn lines(lines: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn a_restart_sends_nothing_again() {
+fn restart_resends_nothing() {
     for imitation in [Imitation::Main, Imitation::V45, Imitation::V44] {
         for case in ["basic-current", "auth-current", "advertise-current", "streams-current"] {
             let mut world = left_alone(imitation, fixture(case));
@@ -64,7 +64,7 @@ fn a_restart_sends_nothing_again() {
 }
 
 #[test]
-fn after_a_takeover_a_restart_sends_nothing_again() {
+fn restart_after_a_takeover_resends_nothing() {
     let mut world = World::new(1, Imitation::Main, generated(12, 3, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -76,7 +76,7 @@ fn after_a_takeover_a_restart_sends_nothing_again() {
 }
 
 #[test]
-fn a_takeover_of_producers_notes_none_of_them() {
+fn takeover_writes_no_producers_to_the_checkpoint() {
     let mut world = World::new(1, Imitation::Main, generated(12, 3, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -98,7 +98,7 @@ fn configure_meminfo_otherwise(cluster: &mut Cluster) {
 }
 
 #[test]
-fn a_plugin_configured_otherwise_meanwhile_is_made_anew_and_no_other() {
+fn plugin_changed_while_maestro_was_down_is_the_only_one_re_created() {
     for imitation in [Imitation::Main, Imitation::V45] {
         let mut world = left_alone(imitation, fixture("basic-current"));
         let sent = sent_at_return(&mut world, configure_meminfo_otherwise);
@@ -128,7 +128,7 @@ fn reached_over_a_restart(world: &mut World, after_us: u64) -> usize {
 }
 
 #[test]
-fn a_change_outlives_a_maestro_that_ends_at_once() {
+fn change_survives_an_immediate_exit_of_maestro() {
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(10 * SECOND_US);
@@ -137,7 +137,7 @@ fn a_change_outlives_a_maestro_that_ends_at_once() {
 }
 
 #[test]
-fn a_change_reaches_a_daemon_that_was_cut_off_over_a_restart() {
+fn change_reaches_a_daemon_that_was_unreachable_across_a_restart() {
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(5 * SECOND_US);
@@ -148,7 +148,7 @@ fn a_change_reaches_a_daemon_that_was_cut_off_over_a_restart() {
 }
 
 #[test]
-fn a_store_configured_otherwise_meanwhile_is_made_anew_with_its_policies() {
+fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         let store = cluster.plugins.values_mut().find(|plugin| plugin.plugin == "store_csv").unwrap();
@@ -163,7 +163,7 @@ fn a_store_configured_otherwise_meanwhile_is_made_anew_with_its_policies() {
 }
 
 #[test]
-fn an_authentication_domain_with_other_options_and_another_environment_reach_the_daemons() {
+fn auth_domain_and_environment_changes_reach_the_daemons() {
     let mut world = left_alone(Imitation::Main, fixture("auth-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         let domains =
@@ -211,7 +211,7 @@ fn check_permissions(sent: &BTreeSet<String>) {
 }
 
 #[test]
-fn permissions_that_changed_meanwhile_reach_what_they_are_of_and_nothing_else() {
+fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
     for imitation in [Imitation::Main, Imitation::V44] {
         let mut world = left_alone(imitation, fixture("basic-current"));
         check_permissions(&sent_at_return(&mut world, permit_otherwise));
@@ -223,7 +223,7 @@ fn permissions_that_changed_meanwhile_reach_what_they_are_of_and_nothing_else() 
 }
 
 #[test]
-fn permissions_that_change_reach_what_they_are_of_and_nothing_else() {
+fn permission_changes_affect_only_their_objects() {
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
     // This one has found everything as it is, and made nothing.
@@ -243,7 +243,7 @@ fn permissions_that_change_reach_what_they_are_of_and_nothing_else() {
 }
 
 #[test]
-fn a_variable_that_left_the_environment_is_told_of_and_one_that_came_is_sent() {
+fn removed_variable_is_reported_and_added_variable_is_sent() {
     let edited = |variables: &[(&str, &str)]| {
         let mut cluster = fixture("basic-current");
         let sampler = cluster.daemons.get_mut(&name("sampler-1")).unwrap();
@@ -269,7 +269,7 @@ fn a_variable_that_left_the_environment_is_told_of_and_one_that_came_is_sent() {
 }
 
 #[test]
-fn what_left_the_configuration_meanwhile_leaves_the_daemons() {
+fn objects_removed_while_maestro_was_down_are_pruned() {
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         without(cluster, &name("sampler-3"));
@@ -297,7 +297,7 @@ fn what_left_the_configuration_meanwhile_leaves_the_daemons() {
 }
 
 #[test]
-fn an_aggregator_that_was_down_is_rid_of_what_left_when_it_is_back() {
+fn aggregator_that_was_down_is_pruned_when_it_returns() {
     // Its process goes on, cut off from maestro, over two restarts.
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     let away = name("l1-agg-2");
@@ -319,7 +319,7 @@ fn an_aggregator_that_was_down_is_rid_of_what_left_when_it_is_back() {
 }
 
 #[test]
-fn a_group_that_left_meanwhile_leaves_its_aggregators_empty() {
+fn group_removed_while_maestro_was_down_leaves_its_aggregators_empty() {
     let mut world = left_alone(Imitation::Main, fixture("three-levels-current"));
     sent_at_return(&mut world, |cluster| {
         cluster.groups.remove(&name("l3-agg"));
@@ -333,7 +333,7 @@ fn a_group_that_left_meanwhile_leaves_its_aggregators_empty() {
 }
 
 #[test]
-fn advertisers_and_listeners_that_left_meanwhile_are_stopped() {
+fn advertisers_and_listeners_removed_while_maestro_was_down_are_stopped() {
     let mut world = left_alone(Imitation::Main, fixture("advertise-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         for group in cluster.samplers.values_mut() {
@@ -350,7 +350,7 @@ fn advertisers_and_listeners_that_left_meanwhile_are_stopped() {
 }
 
 #[test]
-fn a_daemon_that_restarted_meanwhile_is_configured_anew() {
+fn daemon_restarted_while_maestro_was_down_is_reconfigured() {
     for imitation in [Imitation::Main, Imitation::V44] {
         let mut world = left_alone(imitation, fixture("basic-current"));
         for restarted in ["sampler-2", "l2-agg"] {
@@ -370,7 +370,7 @@ fn a_daemon_that_restarted_meanwhile_is_configured_anew() {
 }
 
 #[test]
-fn a_sampler_that_somebody_stopped_meanwhile_is_started() {
+fn sampler_stopped_while_maestro_was_down_is_started() {
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     let stop = maestro::ldmsd::Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
     world.meddle(&name("sampler-2"), &stop);
@@ -383,7 +383,7 @@ fn a_sampler_that_somebody_stopped_meanwhile_is_started() {
 }
 
 #[test]
-fn notes_that_are_lost_cost_nothing_but_some_commands_that_change_nothing() {
+fn lost_checkpoint_costs_only_redundant_commands() {
     let mut world = left_alone(Imitation::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
     let sent = sent_at_return(&mut world, |_| {});
@@ -423,7 +423,7 @@ fn left_by(noted: &str) -> World {
 }
 
 #[test]
-fn the_first_run_after_an_upgrade_changes_nothing_and_prunes_what_has_left() {
+fn first_run_after_an_upgrade_only_prunes_removed_objects() {
     for (release, noted) in NOTED {
         let mut world = left_by(noted);
         let mut sent = sent_at_return(&mut world, |_| {});

@@ -1,4 +1,5 @@
-//! No command is repeated without an end: a command that helps is not sent again, and one that does not is sent seldom.
+//! Checks that no command is repeated endlessly: an effective command is not sent again, and an ineffective command is
+//! retried only rarely.
 
 use std::collections::{BTreeMap, VecDeque};
 

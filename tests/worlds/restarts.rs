@@ -1,4 +1,5 @@
-//! Whole levels that restart, together and one by one, again and again: the last time costs what the first did.
+//! Restarts whole levels repeatedly, together and one daemon at a time. The last restart must cost no more than the
+//! first.
 
 use maestro::facts::catalog::events::failover::CrashLoop;
 use maestro::notation::Name;
@@ -30,7 +31,7 @@ fn aggregators() -> Vec<Name> {
 }
 
 #[test]
-fn all_aggregators_that_restart_together_are_configured_at_once_each_time() {
+fn aggregators_restarted_together_are_configured_at_once_each_time() {
     let mut world = calm(1, read(TREE));
     let lost = worst(&mut world, |world| {
         aggregators().iter().for_each(|daemon| world.kill(daemon));
@@ -43,7 +44,7 @@ fn all_aggregators_that_restart_together_are_configured_at_once_each_time() {
 }
 
 #[test]
-fn aggregators_that_restart_one_after_the_other_are_configured_at_once_each_time() {
+fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
     let mut world = calm(2, read(TREE));
     let lost = worst(&mut world, |world| {
         for daemon in aggregators() {
@@ -92,6 +93,6 @@ fn live(seed: u64) -> Vec<String> {
 }
 
 #[test]
-fn every_world_whose_levels_restart_comes_to_rest() {
+fn random_worlds_with_restarting_levels_converge() {
     try_all(&SEEDS, live);
 }

@@ -1,4 +1,4 @@
-//! Single faults, with what an operator may count on.
+//! Tests the guarantees that hold after a single fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +45,7 @@ pub(crate) fn running(world: &mut World, group: &str) -> (BTreeMap<Name, usize>,
 }
 
 #[test]
-fn the_rest_of_a_large_group_shares_a_lost_aggregators_work_at_once() {
+fn large_group_distributes_a_failed_aggregators_producers_at_once() {
     let mut world = calm(1, generated(60, 5, 2));
     let begin_us = world.now_us();
     world.kill(&name("l1-agg-2"));
@@ -67,7 +67,7 @@ fn stopped_since(world: &World, begin_us: u64) -> usize {
 }
 
 #[test]
-fn aggregators_and_samplers_come_and_go_in_the_configuration_without_a_lost_sample() {
+fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
     let mut world = World::new(1, Imitation::Main, generated(30, 6, 1));
     world.configure(generated(29, 5, 1));
     world.start_maestro();
@@ -85,7 +85,7 @@ fn aggregators_and_samplers_come_and_go_in_the_configuration_without_a_lost_samp
 }
 
 #[test]
-fn an_aggregator_that_returns_gets_its_work_back_without_a_lost_sample() {
+fn recovered_aggregator_gets_its_producers_back_without_loss() {
     for seed in 0..3 {
         let mut world = calm(seed, generated(12, 3, 1));
         world.kill(&name("l1-agg-1"));
@@ -104,7 +104,7 @@ fn an_aggregator_that_returns_gets_its_work_back_without_a_lost_sample() {
 }
 
 #[test]
-fn work_comes_home_when_the_level_above_has_connected_there_again() {
+fn producers_return_once_the_downstream_aggregator_has_reconnected() {
     let mut cluster = generated(12, 3, 1);
     for producer in cluster.groups.values_mut().flat_map(|group| group.producers.values_mut()) {
         producer.reconnect = Interval::from_us(20_000_000);
@@ -128,7 +128,7 @@ fn work_comes_home_when_the_level_above_has_connected_there_again() {
 }
 
 #[test]
-fn a_storing_aggregator_that_restarts_during_a_hand_over_below_it_keeps_every_set() {
+fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
     for quarters in (8..32).step_by(5) {
         let mut world = calm(quarters, generated(12, 3, 1));
         world.kill(&name("l1-agg-1"));
@@ -149,7 +149,7 @@ fn a_storing_aggregator_that_restarts_during_a_hand_over_below_it_keeps_every_se
 }
 
 #[test]
-fn a_hung_aggregator_that_wakes_keeps_nothing_and_stops_nothing_early() {
+fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
     for seed in 0..3 {
         let mut world = calm(seed, fixture("basic-current"));
         let hung_us = world.now_us();
@@ -169,7 +169,7 @@ fn a_hung_aggregator_that_wakes_keeps_nothing_and_stops_nothing_early() {
 }
 
 #[test]
-fn a_daemon_that_dies_whenever_it_is_configured_is_left_alone_until_the_configuration_changes() {
+fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
     let mut world = calm(1, generated(12, 3, 1));
     let dying = name("l1-agg-2");
     // The first time, it had worked for a while before.
@@ -200,7 +200,7 @@ fn a_daemon_that_dies_whenever_it_is_configured_is_left_alone_until_the_configur
 }
 
 #[test]
-fn an_aggregator_that_flaps_moves_its_producers_a_few_times_only() {
+fn flapping_aggregator_moves_its_producers_only_a_few_times() {
     let mut world = calm(1, fixture("basic-current"));
     let flapping = name("l1-agg-2");
     for _ in 0..60 {
@@ -221,7 +221,7 @@ fn an_aggregator_that_flaps_moves_its_producers_a_few_times_only() {
 }
 
 #[test]
-fn what_a_daemon_refuses_is_told_once_tried_seldom_and_stops_nothing_else() {
+fn refused_command_is_reported_once_rarely_retried_and_blocks_nothing() {
     for verb in [Verb::StrgpAdd, Verb::UpdtrAdd, Verb::Load] {
         let mut world = World::new(1, Imitation::Main, fixture("basic-current"));
         let refusing = name("l2-agg");
@@ -250,7 +250,7 @@ fn what_a_daemon_refuses_is_told_once_tried_seldom_and_stops_nothing_else() {
 }
 
 #[test]
-fn an_aggregator_that_refuses_to_store_has_no_work_while_another_one_stores() {
+fn aggregator_that_refuses_to_store_is_drained_while_another_stores() {
     for verb in [Verb::StrgpAdd, Verb::Load] {
         let two = TREE.replace("names: top, hosts: top", r#"names: "top-[1-2]", hosts: "t-[1-2]""#);
         let two = two
@@ -282,7 +282,7 @@ fn an_aggregator_that_refuses_to_store_has_no_work_while_another_one_stores() {
 }
 
 #[test]
-fn an_address_that_a_daemon_cannot_listen_on_is_not_said_to_work_before_it_does() {
+fn failed_listen_address_is_not_reported_as_working_until_it_works() {
     let (daemon, port) = (name("l1-agg-1"), 10_777);
     let mut cluster = fixture("basic-current");
     let endpoints = &mut cluster.daemons.get_mut(&daemon).unwrap().endpoints;
@@ -349,7 +349,7 @@ fn loads(owners: &BTreeMap<Name, Vec<Name>>) -> Vec<usize> {
 }
 
 #[test]
-fn daemons_that_advertise_themselves_are_shared_out_taken_over_and_come_home() {
+fn advertised_daemons_are_distributed_fail_over_and_return() {
     const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
     for seed in 0..3 {
         let mut world = calm(seed, fixture("advertise-current"));
@@ -390,7 +390,7 @@ fn daemons_that_advertise_themselves_are_shared_out_taken_over_and_come_home() {
 }
 
 #[test]
-fn aggregators_that_come_up_one_after_the_other_share_the_work_at_once() {
+fn aggregators_that_start_in_turn_share_the_producers_at_once() {
     let mut world = World::new(1, Imitation::Main, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     for aggregator in &aggregators {

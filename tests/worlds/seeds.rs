@@ -1,4 +1,4 @@
-//! Worlds with faults drawn from seeds.
+//! Randomized worlds, whose faults are generated from seeds.
 
 use std::num::NonZero;
 use std::panic::AssertUnwindSafe;
@@ -33,12 +33,12 @@ const MOST_SHOWN: usize = 8;
 const REGRESSIONS: [u64; 4] = [282, 410, 477, 478];
 
 #[test]
-fn every_world_comes_to_rest_and_nothing_is_lost_on_the_way() {
+fn random_worlds_converge_without_loss() {
     try_all(&seeds(&REGRESSIONS), live);
 }
 
 #[test]
-fn every_world_that_is_balanced_by_sets_comes_to_rest_with_each_set_on_one_aggregator() {
+fn random_worlds_balanced_by_sets_converge_with_one_owner_per_set() {
     try_all(&seeds(&[]), |seed| live_in(&mut super::by_sets::world(seed), seed));
 }
 

@@ -1,7 +1,8 @@
-//! An aggregator fails in whatever way, and three samples are lost at most.
+//! At most three samples are lost when an aggregator fails, whatever the kind of failure.
 //!
-//! One that hangs, or whose host loses its network or its power, closes no connection. The level above keeps the copies of
-//! its sets and refuses those of the new owners until it is told to stop its producer.
+//! An aggregator that hangs, or whose host loses network or power, does not close its connections. The downstream
+//! aggregator keeps its copies of the sets and rejects those of the new owners until maestro stops its producer for the
+//! failed aggregator.
 
 use maestro::cluster::Cluster;
 use maestro::facts::Measured;
@@ -9,7 +10,7 @@ use maestro::notation::{Interval, Name};
 use maestro::simulation::daemon::{Conditions, Imitation};
 
 use super::clusters::{fixture, generated, uneven};
-use super::faults::Ailment;
+use super::faults::FaultKind;
 use super::scenarios::{calm, name, sent};
 use super::seeds::{FAULTS_US, chosen_seeds, try_all};
 use super::world::{MS_US, SECOND_US, World};
@@ -29,16 +30,16 @@ const BACK_S: u64 = 40;
 /// follows within 2.5 s, and its aggregator connects anew.
 const SOON_US: u64 = 8 * SECOND_US;
 
-const SILENT: [Ailment; 3] = [Ailment::Hanging, Ailment::WithoutNetwork, Ailment::WithoutPower];
+const SILENT: [FaultKind; 3] = [FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
 
 /// What a trial is about, from its number.
-fn trial_of(number: u64) -> (Ailment, u64, Imitation) {
+fn trial_of(number: u64) -> (FaultKind, u64, Imitation) {
     let (way, away) = (number % 3, number / 3 % 3);
     (SILENT[way as usize], AWAY_S[away as usize], LINES[((way + away + number / 9) % 3) as usize])
 }
 
 /// Lets aggregators fail one after the other in some way; gives what is wrong.
-fn fail_each(mut world: World, number: u64, way: Ailment, aggregators: &[&str]) -> Vec<String> {
+fn fail_each(mut world: World, number: u64, way: FaultKind, aggregators: &[&str]) -> Vec<String> {
     let (_, away_s, imitation) = trial_of(number);
     world.start_maestro();
     world.run_for(35 * SECOND_US + number * 137 * MS_US);
@@ -104,7 +105,7 @@ fn storing_themselves() -> Cluster {
 
 /// A killed aggregator closes its connections, and everybody knows at once.
 #[test]
-fn three_samples_are_lost_at_most_when_an_aggregator_is_killed() {
+fn killed_aggregator_loses_at_most_three_samples() {
     let clusters: [(Cluster, &[&str]); 5] = [
         (generated(12, 3, 1), &["l1-agg-2"]),
         (in_step("three-levels-current"), &["l1-agg-1", "l2-agg-2"]),
@@ -116,37 +117,37 @@ fn three_samples_are_lost_at_most_when_an_aggregator_is_killed() {
     try_all(&numbers, |number| {
         let (cluster, aggregators) = &clusters[number as usize];
         let world = World::new(number, trial_of(number).2, cluster.clone());
-        fail_each(world, number, Ailment::Dead, aggregators)
+        fail_each(world, number, FaultKind::Dead, aggregators)
     });
 }
 
 #[test]
-fn three_samples_are_lost_at_most_with_two_levels() {
+fn failover_with_two_levels_loses_at_most_three_samples() {
     try_ways(0, &generated(12, 3, 1), &["l1-agg-2"], |_| {});
 }
 
 #[test]
-fn three_samples_are_lost_at_most_with_three_levels() {
+fn failover_with_three_levels_loses_at_most_three_samples() {
     try_ways(1, &in_step("three-levels-current"), &["l1-agg-1", "l2-agg-2"], |_| {});
 }
 
 #[test]
-fn three_samples_are_lost_at_most_with_standbys() {
+fn failover_with_standbys_loses_at_most_three_samples() {
     try_ways(2, &generated(12, 4, 1), &["l1-agg-3"], |world| world.settings.standby = true);
 }
 
 #[test]
-fn three_samples_are_lost_at_most_of_samplers_that_advertise_themselves() {
+fn failover_of_advertised_samplers_loses_at_most_three_samples() {
     try_ways(0, &in_step("advertise-current"), &["l1-agg-2"], |_| {});
 }
 
 #[test]
-fn three_samples_are_lost_at_most_with_subscriptions() {
+fn failover_with_subscriptions_loses_at_most_three_samples() {
     try_ways(1, &with_subscriptions(), &["l1-agg-1"], |_| {});
 }
 
 #[test]
-fn three_samples_are_lost_at_most_of_a_sampler_that_is_cut_into_shares() {
+fn failover_of_a_split_sampler_loses_at_most_three_samples() {
     // On 4.4 a plugin has one instance, and this cluster needs several.
     let numbers: Vec<u64> = (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != Imitation::V44).collect();
     try_all(&numbers, |number| {
@@ -156,29 +157,29 @@ fn three_samples_are_lost_at_most_of_a_sampler_that_is_cut_into_shares() {
 }
 
 #[test]
-fn three_samples_are_lost_at_most_where_aggregators_store_themselves() {
+fn failover_of_storing_aggregators_loses_at_most_three_samples() {
     try_ways(2, &storing_themselves(), &["l1-agg-2"], |_| {});
 }
 
 /// After an outage TCP waits for as long again, if nobody has the aggregator connect anew.
 #[test]
-fn a_sampler_whose_host_returns_is_collected_again_soon_whichever_instance_has_it() {
+fn sampler_is_collected_soon_after_its_host_returns_on_any_instance() {
     try_returns(&in_step("basic-current"), |_, _| SOON_US);
 }
 
 /// Its aggregators refuse what it advertises while they still have the former connection, and it does not repeat it.
 #[test]
-fn a_sampler_that_advertises_itself_is_collected_again_soon_after_its_host_has_returned() {
+fn advertised_sampler_is_collected_soon_after_its_host_returns() {
     // A call that has begun without a network goes on when TCP repeats it.
-    let calls_us = |way, away_s| if way == Ailment::WithoutNetwork { away_s * SECOND_US } else { 0 };
+    let calls_us = |way, away_s| if way == FaultKind::WithoutNetwork { away_s * SECOND_US } else { 0 };
     try_returns(&in_step("advertise-current"), |way, away_s| SOON_US + 2 * SECOND_US + calls_us(way, away_s));
 }
 
 /// Lets the hosts of two samplers lose their network or their power and return. From `soon_us` after that, nothing is
 /// missing.
-fn try_returns(cluster: &Cluster, soon_us: impl Fn(Ailment, u64) -> u64 + Sync) {
+fn try_returns(cluster: &Cluster, soon_us: impl Fn(FaultKind, u64) -> u64 + Sync) {
     let numbers: Vec<u64> =
-        (1..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).0 != Ailment::Hanging).collect();
+        (1..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).0 != FaultKind::Hanging).collect();
     try_all(&numbers, |number| {
         let (way, away_s, imitation) = trial_of(number);
         let mut world = World::new(number, imitation, cluster.clone());
@@ -206,7 +207,7 @@ fn try_returns(cluster: &Cluster, soon_us: impl Fn(Ailment, u64) -> u64 + Sync) 
 }
 
 #[test]
-fn nothing_is_stopped_above_the_only_aggregator_of_a_group() {
+fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
     // Each way once, and each time, and each line.
     for number in (0..TRIALS).step_by(4) {
         let (way, away_s, imitation) = trial_of(number);
@@ -234,7 +235,7 @@ fn nothing_is_stopped_above_the_only_aggregator_of_a_group() {
 }
 
 #[test]
-fn a_maestro_that_is_cut_off_costs_nothing() {
+fn partitioned_maestro_causes_no_loss() {
     for (cut, away_s) in [(1, 60), (2, 5), (3, 20), (16, 60)] {
         let mut world = calm(away_s, generated(12, 3, 1));
         let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
@@ -254,7 +255,7 @@ fn a_maestro_that_is_cut_off_costs_nothing() {
 }
 
 #[test]
-fn a_leader_that_loses_its_power_together_with_an_aggregator_costs_the_lease_and_no_more() {
+fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
     for seed in 0..3 {
         let mut world = World::new(seed, Imitation::Main, in_step("basic-current"));
         world.start_instances(3);
@@ -278,7 +279,7 @@ fn a_leader_that_loses_its_power_together_with_an_aggregator_costs_the_lease_and
 }
 
 #[test]
-fn listeners_on_one_port_of_two_hosts_are_each_made_once() {
+fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
     let mut cluster = in_step("basic-current");
     let endpoints = &mut cluster.daemons.get_mut(&name("sampler-1")).unwrap().endpoints;
     for network in ["fast", "slow"] {
@@ -297,7 +298,7 @@ fn listeners_on_one_port_of_two_hosts_are_each_made_once() {
 }
 
 #[test]
-fn a_default_quota_of_a_daemon_is_left_as_it_is() {
+fn default_quota_of_a_daemon_is_left_unchanged() {
     let mut world = World::new(1, Imitation::Main, in_step("basic-current"));
     let quota = Conditions { default_quota_bytes: Some(1_000_000), ..Conditions::default() };
     world.set_conditions(&name("l1-agg-1"), quota);
@@ -310,7 +311,7 @@ fn a_default_quota_of_a_daemon_is_left_as_it_is() {
 }
 
 #[test]
-fn every_world_with_silent_hosts_comes_to_rest_and_loses_no_more_than_it_may() {
+fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
     let clusters =
         [generated(12, 3, 1), in_step("three-levels-current"), in_step("basic-current"), generated(12, 4, 2)];
     try_all(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &[]), |seed| {
@@ -330,7 +331,7 @@ fn every_world_with_silent_hosts_comes_to_rest_and_loses_no_more_than_it_may() {
 }
 
 #[test]
-fn an_aggregator_that_is_slow_to_answer_is_not_lost_while_its_samples_come() {
+fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
     for (after_s, slow_us) in [(1, 3_500_000), (2, 1_500_000), (5, 3_500_000), (30, 1_500_000)] {
         let mut world = World::new(after_s, Imitation::Main, generated(12, 3, 1));
         world.start_maestro();

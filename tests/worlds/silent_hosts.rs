@@ -1,4 +1,4 @@
-//! The simulated daemons among themselves, without maestro: what real ones did when one of them fell silent.
+//! Tests the simulated daemons without maestro. They must behave as real daemons did when a peer stopped responding.
 
 use std::collections::BTreeMap;
 
@@ -110,7 +110,7 @@ impl Tree {
 }
 
 #[test]
-fn a_connection_goes_on_when_tcp_tries_it_next() {
+fn connection_resumes_at_the_next_tcp_retransmission() {
     // TCP tries 0.2, 0.6, 1.4, 3, 6.2, 12.6, 25.4, 51 and 102 s after what was sent first.
     for (away_s, least_s, most_s) in [(2, 0, 2), (11, 1, 3), (20, 5, 9), (30, 20, 25), (60, 41, 46)] {
         let mut tree = Tree::new(Imitation::Main);
@@ -124,7 +124,7 @@ fn a_connection_goes_on_when_tcp_tries_it_next() {
 }
 
 #[test]
-fn who_had_no_power_is_empty_and_its_peers_learn_of_it_late() {
+fn power_cycled_daemon_is_empty_and_its_peers_notice_late() {
     let mut tree = Tree::new(Imitation::Main);
     tree.0.power_off("a");
     tree.0.run_for(20 * SECOND_US);
@@ -139,7 +139,7 @@ fn who_had_no_power_is_empty_and_its_peers_learn_of_it_late() {
 }
 
 #[test]
-fn an_idle_connection_is_given_up_after_14_s() {
+fn idle_connection_times_out_after_14_s() {
     let mut tree = Tree::new(Imitation::Main);
     // Nothing is fetched of b, which has nothing.
     tree.0.cut_off("b");
@@ -150,7 +150,7 @@ fn an_idle_connection_is_given_up_after_14_s() {
 }
 
 #[test]
-fn a_producer_that_calls_a_silent_host_can_neither_be_stopped_nor_started() {
+fn producer_connecting_to_a_silent_host_cannot_be_stopped_or_started() {
     for imitation in EVERY_LINE {
         for hangs in [true, false] {
             let mut tree = Tree::new(imitation);
@@ -174,7 +174,7 @@ fn a_producer_that_calls_a_silent_host_can_neither_be_stopped_nor_started() {
 }
 
 #[test]
-fn a_call_that_nobody_answers_ends_after_127_s() {
+fn unanswered_connection_attempt_times_out_after_127_s() {
     let mut tree = Tree::new(Imitation::Main);
     tree.0.power_off("a");
     tree.say("top", "prdcr_stop name=a");
@@ -190,7 +190,7 @@ fn a_call_that_nobody_answers_ends_after_127_s() {
 }
 
 #[test]
-fn the_copies_of_a_silent_producer_keep_the_new_owners_away_until_it_is_stopped() {
+fn set_copies_of_a_silent_producer_block_new_owners_until_it_is_stopped() {
     for imitation in EVERY_LINE {
         for hangs in [true, false] {
             let mut tree = Tree::new(imitation);
@@ -213,7 +213,7 @@ fn the_copies_of_a_silent_producer_keep_the_new_owners_away_until_it_is_stopped(
 }
 
 #[test]
-fn haste_kills_a_storing_daemon_of_the_development_line_that_wakes() {
+fn early_stop_after_a_hang_crashes_a_development_branch_store() {
     for imitation in EVERY_LINE {
         for (waits_us, below) in [(10 * MS_US, false), (SECOND_US, false), (10 * MS_US, true)] {
             let mut tree = Tree::new(imitation);
@@ -230,7 +230,7 @@ fn haste_kills_a_storing_daemon_of_the_development_line_that_wakes() {
 }
 
 #[test]
-fn on_4_4_a_good_copy_hangs_when_another_producer_drops_a_set_of_its_name() {
+fn set_copy_hangs_on_4_4_when_another_producer_drops_a_set_of_its_name() {
     for imitation in EVERY_LINE {
         let mut tree = Tree::new(imitation);
         tree.0.hang("a");
@@ -257,7 +257,7 @@ fn on_4_4_a_good_copy_hangs_when_another_producer_drops_a_set_of_its_name() {
 }
 
 #[test]
-fn a_daemon_has_the_conditions_of_its_host() {
+fn daemon_inherits_the_conditions_of_its_host() {
     for imitation in EVERY_LINE {
         let mut tree = Tree::new(imitation);
         let refusing = Conditions { refusing_plugins: ["vmstat".to_owned()].into(), ..Conditions::default() };

@@ -1,4 +1,4 @@
-//! Worlds in which each producer stands by on a second aggregator.
+//! Tests worlds in which each producer has a standby on a second aggregator.
 
 use std::collections::BTreeMap;
 
@@ -95,7 +95,7 @@ fn switch(world: &mut World, standby: bool) -> Vec<String> {
 }
 
 #[test]
-fn every_world_with_standbys_comes_to_rest_and_nothing_is_lost_on_the_way() {
+fn random_worlds_with_standbys_converge_without_loss() {
     try_all(&seeds(&[]), |seed| {
         let mut world = world(seed);
         world.settings.standby = true;
@@ -117,7 +117,7 @@ fn missed(world: &World) -> BTreeMap<&str, u64> {
 }
 
 #[test]
-fn a_loss_costs_fewer_samples_and_a_return_none() {
+fn failover_loses_fewer_samples_and_failback_none() {
     let lost = name("l1-agg-2");
     let mut costs = [0, 0];
     for seed in 0..3 {
@@ -161,7 +161,7 @@ fn a_loss_costs_fewer_samples_and_a_return_none() {
 }
 
 #[test]
-fn a_restart_of_maestro_with_an_aggregator_down_moves_neither_owners_nor_standbys() {
+fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
     for standby in [false, true] {
         let mut world = calm(3, fixture("basic-current"), standby);
         world.kill(&name("l1-agg-3"));
@@ -180,7 +180,7 @@ fn a_restart_of_maestro_with_an_aggregator_down_moves_neither_owners_nor_standby
 }
 
 #[test]
-fn a_new_maestro_leaves_an_aggregator_alone_where_nothing_stands_by() {
+fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
     // The third of three with one producer each takes over from nobody.
     let mut world = calm(1, generated(3, 3, 1), true);
     let begin_us = world.now_us();
@@ -192,7 +192,7 @@ fn a_new_maestro_leaves_an_aggregator_alone_where_nothing_stands_by() {
 }
 
 #[test]
-fn the_option_can_be_taken_back_while_an_aggregator_is_down() {
+fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
     for seed in 0..3 {
         let mut world = calm(seed, generated(12, 4, 1), true);
         world.kill(&name("l1-agg-1"));

@@ -1,4 +1,4 @@
-//! The status that operators are told of a cluster, compared with what its daemons do.
+//! Compares the reported cluster status with the actual state of the daemons.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ fn uncollected(world: &World) -> Vec<Uncollected> {
 }
 
 #[test]
-fn a_lost_aggregator_is_told_and_its_producers_are_collected_by_others() {
+fn failed_aggregator_is_reported_and_its_producers_fail_over() {
     let mut world = calm(1, fixture("three-levels-current"));
     let status = world.status();
     assert!(status.is_complete(), "{status:#?}");
@@ -42,7 +42,7 @@ fn a_lost_aggregator_is_told_and_its_producers_are_collected_by_others() {
 }
 
 #[test]
-fn nothing_is_missing_while_an_aggregator_gets_its_producers_back() {
+fn failback_reports_nothing_as_missing() {
     let mut world = calm(6, fixture("three-levels-current"));
     let returning = world.status().groups[0].aggregators[0].name.clone();
     world.kill(&returning);
@@ -57,7 +57,7 @@ fn nothing_is_missing_while_an_aggregator_gets_its_producers_back() {
 }
 
 #[test]
-fn daemons_that_have_advertised_themselves_are_not_missing() {
+fn advertised_daemons_are_not_missing() {
     for seed in 0..8 {
         let mut world = World::new(seed, Imitation::Main, fixture("advertise-current"));
         world.start_maestro();
@@ -68,7 +68,7 @@ fn daemons_that_have_advertised_themselves_are_not_missing() {
 }
 
 #[test]
-fn the_samples_of_a_sampler_that_is_down_are_missing() {
+fn samples_of_a_sampler_that_is_down_are_missing() {
     for case in ["basic-current", "advertise-current"] {
         let mut world = calm(2, fixture(case));
         let sampler = name("sampler-3");
@@ -86,7 +86,7 @@ fn the_samples_of_a_sampler_that_is_down_are_missing() {
 }
 
 #[test]
-fn a_sampler_that_the_configuration_has_no_plugins_for_is_missing_only_when_it_is_down() {
+fn sampler_without_configured_plugins_is_missing_only_when_down() {
     let mut cluster = fixture("basic-current");
     cluster.samplers.clear();
     let mut world = World::new(7, Imitation::Main, cluster);
@@ -101,7 +101,7 @@ fn a_sampler_that_the_configuration_has_no_plugins_for_is_missing_only_when_it_i
 }
 
 #[test]
-fn a_connected_sampler_whose_samples_stay_away_is_told() {
+fn connected_sampler_without_samples_is_reported() {
     let mut world = calm(3, fixture("basic-current"));
     // Maestro cannot see that the sampler hangs.
     world.cut(&name("sampler-3"), false);
@@ -118,7 +118,7 @@ fn a_connected_sampler_whose_samples_stay_away_is_told() {
 }
 
 #[test]
-fn what_samples_seldom_is_not_late() {
+fn set_with_a_long_interval_is_not_late() {
     let mut world = calm(4, fixture("basic-current"));
     world.sample_every(120);
     world.run_for(20 * SECOND_US);
@@ -130,7 +130,7 @@ fn what_samples_seldom_is_not_late() {
 }
 
 #[test]
-fn a_daemon_that_keeps_the_name_of_a_set_for_nobody_is_told_to_be_restarted() {
+fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
     let mut world = calm(1, read(super::clusters::TREE));
     world.network.keep_name("top", "node-1/meminfo");
     let owner = world.owners().into_iter().find(|((_, producer), _)| *producer == name("node-1-ep")).unwrap().1;
@@ -159,7 +159,7 @@ fn seconds_until(world: &mut World, is_complete: bool) -> u64 {
 }
 
 #[test]
-fn a_node_that_loses_its_power_is_missed_soon_and_not_missed_any_more_soon_after_its_return() {
+fn node_power_loss_and_recovery_are_both_reported_soon() {
     for seed in 0..3 {
         let mut world = calm(seed, fixture("basic-current"));
         let node = name("sampler-3");
@@ -182,7 +182,7 @@ fn a_node_that_loses_its_power_is_missed_soon_and_not_missed_any_more_soon_after
 }
 
 #[test]
-fn samples_are_asked_for_at_next_to_no_cost() {
+fn sample_queries_have_negligible_cost() {
     let mut world = calm(5, generated(100, 5, 1));
     let begin_us = world.now_us();
     world.run_for(65 * SECOND_US);
@@ -250,7 +250,7 @@ fn what_is_told_is_true(seed: u64) -> Vec<String> {
 }
 
 #[test]
-fn what_is_not_collected_is_told_and_nothing_else() {
+fn uncollected_producers_are_reported_and_no_others() {
     super::seeds::try_all(&(0..5).collect::<Vec<_>>(), what_is_told_is_true);
 }
 
@@ -274,7 +274,7 @@ plugins: {{ meminfo: {{ interval: 1s }} }}
 }
 
 #[test]
-fn daemons_that_nobody_takes_are_told_with_what_keeps_them_out() {
+fn unaccepted_daemons_are_reported_with_the_cause() {
     let mut world = advertising("regex: \"compute.*\", ", "to: \"agg-[1-2]\"");
     world.skip_convergence_check();
     let filters = vec!["`regex: compute.*`".to_owned()];
@@ -283,7 +283,7 @@ fn daemons_that_nobody_takes_are_told_with_what_keeps_them_out() {
 }
 
 #[test]
-fn daemons_that_know_only_the_lost_aggregator_are_told_so() {
+fn daemons_that_know_only_the_failed_aggregator_are_reported() {
     let mut world = advertising("", "hosts: agg-1, port: 10412, xprt: sock");
     assert_eq!(uncollected(&world), []);
     world.kill(&name("agg-1"));
@@ -293,7 +293,7 @@ fn daemons_that_know_only_the_lost_aggregator_are_told_so() {
 }
 
 #[test]
-fn an_aggregator_whose_samplers_come_back_together_is_not_missed_above() {
+fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
     let mut world = calm(1, generated(12, 3, 1));
     let samplers: Vec<Name> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
     let below = world.status().groups[0].aggregators[0].producers.folded();
@@ -309,7 +309,7 @@ fn an_aggregator_whose_samplers_come_back_together_is_not_missed_above() {
 }
 
 #[test]
-fn what_a_lost_aggregator_had_is_not_collected_since_its_loss_at_the_earliest() {
+fn uncollected_since_is_not_earlier_than_the_aggregator_failure() {
     let mut world = calm(1, generated(12, 3, 1));
     world.run_for(60 * SECOND_US);
     world.kill(&name("l1-agg-1"));

@@ -1,4 +1,4 @@
-//! Subscriptions take hold when a connection is made, if the services of its source are on by then.
+//! A subscription takes effect when its producer connects, provided that the source has enabled its services by then.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,7 @@ pub(crate) fn without_streams(world: &mut World, aggregators: &[&str]) -> Vec<Na
 }
 
 #[test]
-fn a_subscription_is_in_force_again_after_a_daemon_came_back_without_its_services() {
+fn subscription_is_restored_after_a_daemon_returns_without_services() {
     const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
     let mut reconnected = 0;
     for seed in 0..8 {
@@ -81,7 +81,7 @@ fn without_subscriptions() -> Cluster {
 }
 
 #[test]
-fn a_subscription_that_is_new_since_the_last_maestro_comes_into_force() {
+fn subscription_added_while_maestro_was_down_takes_effect() {
     let mut world = calm(1, without_subscriptions());
     world.stop_maestro();
     world.configure(fixture("streams-current"));
@@ -100,7 +100,7 @@ fn a_subscription_that_is_new_since_the_last_maestro_comes_into_force() {
 }
 
 #[test]
-fn subscriptions_that_a_daemon_counts_are_taken_for_nobody_elses_commands() {
+fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
     for seed in 0..8 {
         let mut world = World::new(seed, Imitation::Main, fixture("streams-current"));
         world.start_maestro();
@@ -133,7 +133,7 @@ fn subscriptions_that_a_daemon_counts_are_taken_for_nobody_elses_commands() {
 }
 
 #[test]
-fn what_is_subscribed_to_no_more_is_told_of_once() {
+fn removed_subscription_is_reported_once() {
     let mut world = calm(1, fixture("streams-current"));
     world.configure(without_subscriptions());
     world.run_for(20 * SECOND_US);
@@ -156,7 +156,7 @@ fn what_is_subscribed_to_no_more_is_told_of_once() {
 }
 
 #[test]
-fn a_subscription_that_is_new_in_the_configuration_comes_into_force() {
+fn subscription_added_to_the_configuration_takes_effect() {
     let mut world = calm(1, without_subscriptions());
     let begin_us = world.now_us();
     world.configure(fixture("streams-current"));

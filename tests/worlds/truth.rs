@@ -1,4 +1,4 @@
-//! The truth about the simulated daemons, which maestro has to find out.
+//! Reads the actual state of the simulated daemons directly, bypassing maestro.
 
 use std::collections::{BTreeMap, BTreeSet};
 

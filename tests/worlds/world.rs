@@ -1,6 +1,7 @@
-//! A world for the controller: a virtual clock, simulated daemons, the agents' connections to them, and faults.
+//! The simulation harness. A world runs the controller against simulated daemons on a virtual clock, and models the
+//! agents' connections and injected faults.
 //!
-//! All chance comes from one seed, and everything happens in one order: a world that fails does so again.
+//! All randomness comes from one seed and events run in a fixed order, so every failure is reproducible.
 
 mod control;
 mod disturbances;
@@ -29,18 +30,18 @@ use super::agent::Agent;
 use super::digest::Digest;
 use super::faults::Fault;
 use super::history::History;
-use super::peers::board::{Board, Call};
+use super::peers::board::{Call, FakeEtcd};
 use super::peers::instance::Message;
 
 pub(crate) const MS_US: u64 = 1_000;
 pub(crate) const SECOND_US: u64 = 1_000_000;
-/// The wall clock when a world begins.
+/// The wall-clock time at which a world starts.
 const BEGIN_US: u64 = 1_795_328_000 * SECOND_US;
-/// How long a message takes between maestro and a daemon, one way.
+/// The one-way latency between maestro and a daemon.
 const LATENCY_US: Range<u64> = 100..2_500;
-/// The refusal of a daemon that is told to refuse.
+/// The error code (EINVAL) of an injected refusal.
 pub(crate) const REFUSAL: i32 = 22;
-/// More events than this at one moment, and the controller does not come to rest.
+/// The limit of events at one instant. Reaching it means that the controller is in an endless loop.
 const MOST_AT_ONCE: usize = 10_000;
 
 pub(crate) struct World {
@@ -48,39 +49,39 @@ pub(crate) struct World {
     imitation: Imitation,
     pub(crate) network: VirtualCluster,
     pub(crate) cluster: Arc<Cluster>,
-    /// The cluster with all its samplers, of which the configuration may lack some.
+    /// The cluster with all its samplers, including those that are currently removed from the configuration.
     pub(crate) full_cluster: Cluster,
-    /// The host of each daemon, which is what the virtual cluster knows it by.
+    /// The host of each daemon, which identifies the daemon in the virtual cluster.
     hosts: BTreeMap<Name, String>,
-    /// Counts the processes of each daemon, whose number stands for the process id.
+    /// How often each daemon has been started. The count serves as its process ID.
     processes: BTreeMap<Name, u32>,
     pub(crate) settings: Settings,
-    /// The instance whose turn it is; its controller and agents are those here, the others' are away.
+    /// The current instance. `controller`, `facts` and `agents` belong to it; the other instances are kept in `away`.
     pub(crate) instance: usize,
     pub(crate) away: BTreeMap<usize, Instance>,
-    /// Where several instances meet.
-    pub(crate) board: Option<Board>,
+    /// The fake etcd, if the world has several instances.
+    pub(crate) board: Option<FakeEtcd>,
     controller: Option<Controller>,
-    /// What maestro has noted, which outlives it.
+    /// The checkpoint, which survives a restart of maestro.
     pub(crate) entries: CheckpointEntries,
     facts: BTreeMap<ConditionId, Condition>,
-    /// What the daemons may have of former configurations, as far as the present maestro can know.
+    /// The objects that daemons may still have from previous configurations, as far as the running maestro can know.
     former: BTreeMap<Name, Inventory>,
-    /// The commands that the present run of each daemon has carried out, whoever sent them.
+    /// The commands that each daemon's current process has executed successfully, from any client.
     pub(crate) carried_out: BTreeMap<Name, Vec<Command>>,
     pub(crate) agents: BTreeMap<Name, Agent>,
-    /// What will happen, and to which instance.
+    /// The scheduled events and their instances, by time and sequence number.
     queue: BTreeMap<(u64, u64), (usize, Happening)>,
     numbers: u64,
-    /// Daemons that maestro cannot reach, and whether attempts are refused rather than unanswered.
+    /// Daemons that maestro cannot reach. The value is true if connections are refused, and false if they time out.
     cut: BTreeMap<Name, bool>,
-    /// What reached a daemon that hangs.
+    /// Batches that reached a hung daemon and are executed when it resumes.
     held: BTreeMap<Name, Vec<Exchange>>,
     pub(crate) refusing: BTreeMap<Name, Verb>,
     breaking: BTreeSet<Name>,
-    /// What operators have said of daemons.
+    /// The drains and pauses that operators have set.
     exemptions: Exemptions,
-    /// Daemons that take so long for the answers to a batch.
+    /// The additional delay of each slow daemon's reply to a batch, in microseconds.
     pub(crate) slow: BTreeMap<Name, u64>,
     at_this_moment: (u64, usize),
     pub(crate) has_ended: bool,
@@ -88,7 +89,7 @@ pub(crate) struct World {
     digest: Option<Digest>,
 }
 
-/// Something that will happen.
+/// A scheduled simulation event.
 #[derive(Debug)]
 pub(crate) enum Happening {
     AgentConnects {
@@ -109,24 +110,24 @@ pub(crate) enum Happening {
         daemon: Name,
         connection: u64,
     },
-    /// By now the producers run on their new owners: group, producer, owner.
+    /// The deadline by which these producers must run on their new owners. Each entry is (group, producer, owner).
     TakeoverDue {
         taken: Vec<(Name, Name, Name)>,
     },
-    /// By now the producers of an aggregator that hangs run elsewhere.
+    /// The deadline by which the producers of a hung aggregator must run on other aggregators.
     ReplacementDue {
         group: Name,
         hung: Name,
         hung_us: u64,
     },
     Fault(Fault),
-    /// Something reaches the board from an instance.
+    /// A request from an instance reaches etcd.
     Call(Call),
-    /// Something reaches an instance from the board, or by its own clock.
+    /// An instance receives a message from etcd or from one of its own timers.
     Message(Message),
 }
 
-/// An instance of maestro.
+/// The state of a maestro instance other than the current one.
 #[derive(Debug, Default)]
 pub(crate) struct Instance {
     controller: Option<Controller>,
@@ -134,7 +135,7 @@ pub(crate) struct Instance {
     agents: BTreeMap<Name, Agent>,
 }
 
-/// Commands on their way to a daemon.
+/// A batch of commands in transit to a daemon.
 #[derive(Debug)]
 pub(crate) struct Exchange {
     pub(crate) instance: usize,
@@ -145,7 +146,7 @@ pub(crate) struct Exchange {
     sent_us: u64,
 }
 
-/// What a daemon says to commands, on its way back.
+/// A daemon's replies to a batch, in transit to the agent.
 #[derive(Debug)]
 pub(crate) struct Answer {
     daemon: Name,
@@ -157,7 +158,7 @@ pub(crate) struct Answer {
 }
 
 impl World {
-    /// A world of empty daemons without a maestro.
+    /// Creates a world in which the daemons are unconfigured and maestro is not running.
     pub(crate) fn new(seed: u64, imitation: Imitation, cluster: Cluster) -> World {
         let mut random = StdRng::seed_from_u64(seed);
         let begin_us = BEGIN_US + random.random_range(0..SECOND_US);
@@ -201,12 +202,12 @@ impl World {
         self.network.now_us
     }
 
-    /// The time as a controller is told it.
+    /// Returns the current time in the form that the controller takes.
     pub(crate) fn now(&self) -> Now {
         Now::from_micros(self.now_us() - BEGIN_US, self.now_us())
     }
 
-    /// Seconds since the world began, for messages.
+    /// Returns the seconds since the world started, for use in messages.
     pub(crate) fn seconds(&self) -> f64 {
         (self.now_us() - BEGIN_US) as f64 / 1e6
     }
@@ -231,40 +232,40 @@ impl World {
         self.processes[daemon]
     }
 
-    /// The controllers that run.
+    /// Returns the controllers of all running instances.
     fn controllers(&self) -> impl Iterator<Item = &Controller> {
         self.away.values().filter_map(|other| other.controller.as_ref()).chain(&self.controller)
     }
 
-    /// Whether any maestro runs.
+    /// Returns whether any maestro instance is running.
     pub(crate) fn is_maestro_up(&self) -> bool {
         self.controllers().next().is_some()
     }
 
-    /// The controller that decides for a group.
+    /// Returns the controller that manages `group`, preferring one that is not suspended.
     pub(crate) fn controller_of(&self, group: &Name) -> Option<&Controller> {
         let having = self.controllers().filter(|controller| controller.owners(group).is_some());
         having.min_by_key(|controller| controller.shard().is_suspended)
     }
 
-    /// The status that operators get from the instance whose turn it is. It is empty if that instance does not run.
+    /// Returns the status that the current instance reports. The status is empty if that instance is not running.
     pub(crate) fn status(&self) -> Status {
         let now = self.now();
         let status = self.controller.as_ref().map(|controller| controller.status(now)).unwrap_or_default();
         Status { findings: self.facts.values().cloned().collect(), ..status }
     }
 
-    /// The controller of the instance whose turn it is.
+    /// Returns the controller of the current instance.
     pub(crate) fn controller_here(&self) -> Option<&Controller> {
         self.controller.as_ref()
     }
 
-    /// An agent of any instance for a daemon.
+    /// Returns an agent for `daemon` from any instance.
     pub(crate) fn agent_of(&self, daemon: &Name) -> Option<&Agent> {
         self.agents.get(daemon).or_else(|| self.away.values().find_map(|instance| instance.agents.get(daemon)))
     }
 
-    /// How much the controller remembers, as the length of its description.
+    /// Estimates the memory use of all controllers as the length of their `Debug` output.
     pub(crate) fn controller_size(&self) -> usize {
         format!("{:?} {:?}", self.controller, self.away).len()
     }
@@ -291,7 +292,7 @@ impl World {
         self.random.random_range(LATENCY_US)
     }
 
-    /// Gives the turn to an instance.
+    /// Makes `instance` the current instance.
     pub(crate) fn switch_to(&mut self, instance: usize) {
         if instance != self.instance {
             let there = self.away.remove(&instance).unwrap_or_default();
@@ -303,12 +304,12 @@ impl World {
         }
     }
 
-    /// All instances that there have been.
+    /// Returns all instances, including stopped ones.
     pub(crate) fn instances(&self) -> Vec<usize> {
         self.away.keys().copied().chain([self.instance]).collect()
     }
 
-    /// When a controller wants to be woken, and whose it is.
+    /// Returns the earliest time at which a controller must be woken, and that controller's instance.
     fn next_wake(&self) -> Option<(u64, usize)> {
         let others = self.away.iter().map(|(instance, other)| (*instance, &other.controller));
         let running = others.chain([(self.instance, &self.controller)]);
@@ -321,13 +322,13 @@ impl World {
     }
 }
 
-/// Time.
+/// The event loop.
 impl World {
     pub(crate) fn run_for(&mut self, us: u64) {
         self.run_until(self.now_us() + us);
     }
 
-    /// Lets everything happen that does so up to this time.
+    /// Processes all events up to and including `end_us`.
     pub(crate) fn run_until(&mut self, end_us: u64) {
         loop {
             let by_queue = self.queue.keys().next().map(|(at_us, _)| *at_us);

@@ -1,4 +1,4 @@
-//! Configurations of a small site, which differ in all that an operator may edit.
+//! Generates configurations of a small site that vary in every setting an operator can edit.
 
 use std::fmt::Write;
 

@@ -1,8 +1,9 @@
-//! From any state that daemons may be in, maestro makes them right or says why not, and then sends nothing more.
+//! Property tests: from any initial state, maestro brings daemons to their desired state or reports why it cannot, and
+//! then sends no more changes.
 //!
-//! An aggregator and a sampler have been through things: an earlier configuration, the Python maestro, an operator with
-//! `ldmsd_controller`, restarts, changes that broke off in the middle. Then maestro comes. `PROPTEST_CASES=5000 cargo test
-//! --test worlds pasts` tries more pasts than the usual run.
+//! Before maestro starts, an aggregator and a sampler go through a random history: an earlier configuration, the Python
+//! maestro, manual `ldmsd_controller` commands, restarts and interrupted changes. To run more cases than the default,
+//! use `PROPTEST_CASES=5000 cargo test --test worlds pasts`.
 
 mod edition;
 mod past;
@@ -19,7 +20,7 @@ use proptest::prelude::*;
 use super::as_configured::{Looked, given_otherwise, misconfigured, of_others};
 use super::world::{SECOND_US, World};
 use edition::{AGGREGATOR, SAMPLER};
-use past::{Past, known_past, past};
+use past::{InitialState, known_past, past};
 
 /// By then producers are handed over, with temporary updaters, unless the new owner cannot collect them. Maestro gives up
 /// after a minute.
@@ -42,12 +43,12 @@ fn proptest_config() -> ProptestConfig {
     if is_told { default } else { ProptestConfig { cases: PASTS, ..default } }
 }
 
-fn converges(past: &Past, imitation: Imitation) -> Result<(), TestCaseError> {
+fn converges(past: &InitialState, imitation: Imitation) -> Result<(), TestCaseError> {
     made_right(past, imitation, MAKING_RIGHT_AFTER_OTHERS_US).map(drop)
 }
 
 /// Of daemons that only maestro has configured, even what they do not show is right.
-fn converges_in_all(past: &Past, imitation: Imitation) -> Result<(), TestCaseError> {
+fn converges_in_all(past: &InitialState, imitation: Imitation) -> Result<(), TestCaseError> {
     let mut world = made_right(past, imitation, MAKING_RIGHT_US)?;
     for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
         let config = world.wanted(&world.site(), &daemon);
@@ -59,7 +60,7 @@ fn converges_in_all(past: &Past, imitation: Imitation) -> Result<(), TestCaseErr
     Ok(())
 }
 
-fn made_right(past: &Past, imitation: Imitation, within_us: u64) -> Result<World, TestCaseError> {
+fn made_right(past: &InitialState, imitation: Imitation, within_us: u64) -> Result<World, TestCaseError> {
     let mut world = past.live(imitation);
     world.skip_convergence_check();
     let before = made_by_others(&mut world);
@@ -119,7 +120,7 @@ proptest! {
     #![proptest_config(proptest_config())]
 
     #[test]
-    fn daemons_of_the_development_head_converge(past in past()) {
+    fn daemons_of_the_development_branch_converge(past in past()) {
         converges(&past, Imitation::Main)?;
     }
 
@@ -134,7 +135,7 @@ proptest! {
     }
 
     #[test]
-    fn daemons_that_only_maestro_has_configured_are_right_in_all(
+    fn daemons_configured_only_by_maestro_converge_completely(
         past in known_past(),
         imitation in proptest::sample::select(vec![Imitation::Main, Imitation::V45, Imitation::V44]),
     ) {

@@ -1,4 +1,4 @@
-//! What a daemon has been through before maestro comes.
+//! Generates the history that determines a daemon's state before maestro starts.
 
 use maestro::controller::CheckpointEntries;
 use maestro::ldmsd::Command;
@@ -48,7 +48,7 @@ pub(crate) enum Deed {
 
 /// A past, and what the daemon is to be in the end.
 #[derive(Debug, Clone)]
-pub(crate) struct Past {
+pub(crate) struct InitialState {
     first: (Edition, Placement),
     deeds: Vec<Deed>,
     last: (Edition, Placement),
@@ -66,7 +66,7 @@ enum LastMaestro {
     OtherWithNotes,
 }
 
-pub(crate) fn past() -> impl Strategy<Value = Past> {
+pub(crate) fn past() -> impl Strategy<Value = InitialState> {
     let deed = prop_oneof![
         12 => (daemon(), foreign_command()).prop_map(|(daemon, command)| Deed::Foreign(daemon, command)),
         3 => proptest::option::of(daemon()).prop_map(|losing| Deed::Pass { losing }),
@@ -84,13 +84,13 @@ pub(crate) fn past() -> impl Strategy<Value = Past> {
     ((edition(), placement()), deeds, last, last_maestro).prop_map(
         |(first, deeds, (edited, placement), last_maestro)| {
             let last = (edited.unwrap_or_else(|| first.0.clone()), placement);
-            Past { first, deeds, last, last_maestro }
+            InitialState { first, deeds, last, last_maestro }
         },
     )
 }
 
 /// Nobody but maestro has configured the daemon, and each knew what the one before had noted.
-pub(crate) fn known_past() -> impl Strategy<Value = Past> {
+pub(crate) fn known_past() -> impl Strategy<Value = InitialState> {
     let deed = prop_oneof![
         4 => proptest::option::of(daemon()).prop_map(|losing| Deed::Pass { losing }),
         2 => (edition(), placement()).prop_map(|(edition, placement)| Deed::Reconfigure(Box::new(edition), placement)),
@@ -101,7 +101,7 @@ pub(crate) fn known_past() -> impl Strategy<Value = Past> {
     ];
     let last_maestro = select(vec![LastMaestro::Same, LastMaestro::OtherWithNotes]);
     ((edition(), placement()), proptest::collection::vec(deed, 0..12), (edition(), placement()), last_maestro)
-        .prop_map(|(first, deeds, last, last_maestro)| Past { first, deeds, last, last_maestro })
+        .prop_map(|(first, deeds, last, last_maestro)| InitialState { first, deeds, last, last_maestro })
 }
 
 fn daemon() -> impl Strategy<Value = &'static str> {
@@ -118,7 +118,7 @@ fn placement() -> impl Strategy<Value = Placement> {
         .prop_map(|(drained, standby)| Placement { drained, standby })
 }
 
-impl Past {
+impl InitialState {
     /// A world that has lived through it, up to the moment at which maestro has its last configuration.
     pub(crate) fn live(&self, imitation: Imitation) -> World {
         let mut world = World::new(1, imitation, self.first.0.cluster());

@@ -1,4 +1,4 @@
-//! The board: what etcd is to several instances. Who is alive, on leases, and what they publish.
+//! A fake etcd for worlds with several maestro instances. It holds their leases and the data that they publish.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,7 +17,7 @@ const LATENCY_US: Range<u64> = MS_US..30 * MS_US;
 const AGAIN_US: u64 = 200 * MS_US;
 
 #[derive(Debug, Default)]
-pub(crate) struct Board {
+pub(crate) struct FakeEtcd {
     /// The names of the configured instances, in order; instances are numbered from 1.
     pub(crate) names: Vec<Name>,
     /// The board has lost its quorum since then.
@@ -68,10 +68,10 @@ pub(crate) enum Call {
     LeaseEnds { since_revision: i64 },
 }
 
-impl Board {
-    pub(crate) fn new(members: usize) -> Board {
+impl FakeEtcd {
+    pub(crate) fn new(members: usize) -> FakeEtcd {
         let names = (1..=members).map(|number| Name::from(format!("maestro-{number}"))).collect();
-        Board { names, few_since_us: Some(0), ..Board::default() }
+        FakeEtcd { names, few_since_us: Some(0), ..FakeEtcd::default() }
     }
 
     /// Whether this is the life that an instance has.
@@ -98,7 +98,7 @@ impl Board {
 }
 
 impl World {
-    pub(crate) fn board(&mut self) -> &mut Board {
+    pub(crate) fn board(&mut self) -> &mut FakeEtcd {
         self.board.as_mut().unwrap()
     }
 

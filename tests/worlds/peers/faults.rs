@@ -1,4 +1,4 @@
-//! What goes wrong among several instances, drawn from a world's seed.
+//! Generates random faults of maestro instances and of etcd from a world's seed.
 
 use super::super::faults::Fault;
 use super::super::world::{Happening, SECOND_US, World};

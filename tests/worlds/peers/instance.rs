@@ -1,4 +1,5 @@
-//! An instance among several: its lease, and the product's own coordinator, which knows what it may do and with which daemons.
+//! Simulates one of several maestro instances: its lease, and the real coordinator, which decides what the instance may
+//! do and which daemons it manages.
 
 use maestro::controller::{CheckpointEntries, Event, SourceView};
 use maestro::facts::Facts;
@@ -7,7 +8,7 @@ use maestro::peers::{Coordinator, Liveness, Role, Steps, TRY_INTERVAL};
 use maestro::store::{Absence, LiveMember, Topic};
 
 use super::super::world::{Happening, MS_US, SECOND_US, World};
-use super::board::{Board, Call, LEASE_US};
+use super::board::{Call, FakeEtcd, LEASE_US};
 
 /// So much before a lease may end an instance stops by itself.
 const MARGIN_US: u64 = LEASE_US / 6;
@@ -60,7 +61,7 @@ impl Member {
 impl World {
     /// Starts so many instances, which know of each other.
     pub(crate) fn start_instances(&mut self, count: usize) {
-        self.board = Some(Board::new(count));
+        self.board = Some(FakeEtcd::new(count));
         for instance in 1..=count {
             self.start_instance(instance);
         }

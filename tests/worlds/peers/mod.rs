@@ -1,4 +1,4 @@
-//! Worlds with several instances of maestro, which meet at a board as they do in etcd.
+//! Worlds with several maestro instances, which coordinate through a fake etcd.
 
 pub(crate) mod board;
 pub(crate) mod faults;

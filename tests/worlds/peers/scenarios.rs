@@ -1,4 +1,4 @@
-//! Single faults of instances, with what an operator may count on.
+//! Tests the guarantees that hold after a single fault in a world with several maestro instances.
 
 use std::collections::BTreeSet;
 
@@ -56,7 +56,7 @@ fn at_home_and_nothing_lost(world: &mut World, since_us: u64) {
 }
 
 #[test]
-fn the_leader_has_all_aggregators_and_each_instance_a_block_of_samplers() {
+fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
     let mut world = calm_world(1);
     let leader = leader(&mut world);
     let mut all = BTreeSet::new();
@@ -74,7 +74,7 @@ fn the_leader_has_all_aggregators_and_each_instance_a_block_of_samplers() {
 }
 
 #[test]
-fn another_leader_sends_nothing_whichever_way_the_last_one_went() {
+fn new_leader_sends_nothing_however_the_previous_one_stopped() {
     for (seed, resigns) in [(1, false), (2, true), (3, false), (4, true)] {
         let mut world = calm_world(seed);
         let begin_us = world.now_us();
@@ -95,7 +95,7 @@ fn another_leader_sends_nothing_whichever_way_the_last_one_went() {
 }
 
 #[test]
-fn a_leader_that_sleeps_finds_another_when_it_wakes_and_sends_nothing_in_between() {
+fn suspended_leader_finds_its_successor_on_resume_and_sends_nothing() {
     for seed in 0..3 {
         let mut world = calm_world(seed);
         let first = leader(&mut world);
@@ -119,7 +119,7 @@ fn a_leader_that_sleeps_finds_another_when_it_wakes_and_sends_nothing_in_between
 }
 
 #[test]
-fn whichever_instance_has_the_lost_aggregator_the_others_take_over_within_half_a_second() {
+fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
         let mut world = calm_world(1);
         world.kill(&name(aggregator));
@@ -137,7 +137,7 @@ fn whichever_instance_has_the_lost_aggregator_the_others_take_over_within_half_a
 }
 
 #[test]
-fn a_leader_and_an_aggregator_that_fall_together_cost_the_lease_and_no_more() {
+fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
     for seed in 0..3 {
         let mut world = calm_world(seed);
         let first = leader(&mut world);
@@ -154,7 +154,7 @@ fn a_leader_and_an_aggregator_that_fall_together_cost_the_lease_and_no_more() {
 }
 
 #[test]
-fn without_quorum_nothing_is_sent_whatever_happens_to_the_daemons() {
+fn instances_without_quorum_send_nothing() {
     for fault in 0..2 {
         let mut world = calm_world(fault);
         let begin_us = world.now_us();
@@ -186,7 +186,7 @@ fn without_quorum_nothing_is_sent_whatever_happens_to_the_daemons() {
 }
 
 #[test]
-fn who_is_cut_off_from_the_others_sends_nothing_once_another_may_lead() {
+fn partitioned_instance_sends_nothing_once_another_may_lead() {
     for seed in 0..3 {
         let mut world = calm_world(seed);
         let first = leader(&mut world);
@@ -208,7 +208,7 @@ fn who_is_cut_off_from_the_others_sends_nothing_once_another_may_lead() {
 }
 
 #[test]
-fn a_leader_that_reaches_no_aggregator_gives_up_leading_and_nothing_moves() {
+fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
     for seed in 0..3 {
         let mut world = calm_world(seed);
         let begin_us = world.now_us();
@@ -235,7 +235,7 @@ fn a_leader_that_reaches_no_aggregator_gives_up_leading_and_nothing_moves() {
 }
 
 #[test]
-fn a_leader_that_reaches_no_aggregator_leads_until_the_others_can_know() {
+fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
     let mut world = calm_world(1);
     let begin_us = world.now_us();
     let first = leader(&mut world);
@@ -251,7 +251,7 @@ fn a_leader_that_reaches_no_aggregator_leads_until_the_others_can_know() {
 }
 
 #[test]
-fn a_takeover_waits_for_no_answer_of_the_board() {
+fn takeover_does_not_wait_for_etcd() {
     let mut world = calm_world(1);
     world.suffer_among_peers(PeerFault::BoardDown);
     world.run_for(SECOND_US);
@@ -267,7 +267,7 @@ fn a_takeover_waits_for_no_answer_of_the_board() {
 }
 
 #[test]
-fn all_instances_may_end_and_come_back_without_a_move() {
+fn restart_of_all_instances_moves_nothing() {
     for aggregator_is_down in [false, true] {
         let mut world = calm_world(1);
         if aggregator_is_down {
@@ -290,7 +290,7 @@ fn all_instances_may_end_and_come_back_without_a_move() {
 }
 
 #[test]
-fn a_subscription_to_a_sampler_of_another_instance_is_in_force_again_after_its_restart() {
+fn subscription_to_a_sampler_of_another_instance_survives_its_restart() {
     const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
     for seed in 0..6 {
         let mut world = World::new(seed, Imitation::Main, fixture("streams-current"));
@@ -326,7 +326,7 @@ fn a_subscription_to_a_sampler_of_another_instance_is_in_force_again_after_its_r
 }
 
 #[test]
-fn no_alarm_is_raised_by_samplers_that_end_and_come_back() {
+fn restarting_samplers_raise_no_critical_alert() {
     let mut world = World::new(1, Imitation::Main, generated(60, 5, 2));
     world.start_instances(3);
     world.run_for(60 * SECOND_US);
@@ -348,7 +348,7 @@ fn no_alarm_is_raised_by_samplers_that_end_and_come_back() {
 }
 
 #[test]
-fn an_aggregator_that_leaves_the_configuration_hands_over_what_it_collects() {
+fn removed_aggregator_hands_over_its_producers() {
     let mut world = calm_world(1);
     let begin_us = world.now_us();
     let leaving = name("l1-agg-3");
@@ -366,7 +366,7 @@ fn an_aggregator_that_leaves_the_configuration_hands_over_what_it_collects() {
 }
 
 #[test]
-fn an_aggregator_is_lost_and_comes_back_without_a_word_to_the_other_instances() {
+fn aggregator_failure_and_return_need_no_message_to_other_instances() {
     let mut world = World::new(1, Imitation::Main, generated(60, 5, 2));
     world.start_instances(3);
     world.run_for(20 * SECOND_US);

@@ -1,4 +1,4 @@
-//! Worlds with three instances, with faults of instances, of the board and of daemons drawn from seeds.
+//! Randomized worlds with three maestro instances, and seeded faults of instances, etcd and daemons.
 
 use super::super::seeds::{DRAINS_IN_ONE_OF, FAULTS_US, chosen_seeds, try_all, world};
 use super::super::world::SECOND_US;
@@ -13,7 +13,7 @@ const USUAL_SEEDS: usize = 5;
 const REGRESSIONS: [u64; 5] = [10, 32, 35, 44, 196];
 
 #[test]
-fn every_world_with_three_instances_comes_to_rest_and_nothing_is_lost_on_the_way() {
+fn random_worlds_with_three_instances_converge_without_loss() {
     try_all(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &REGRESSIONS), live);
 }
 

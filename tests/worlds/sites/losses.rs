@@ -1,4 +1,4 @@
-//! Finds the samples that have reached no store, and checks them against what the manual promises.
+//! Finds the samples that reached no store, and checks the loss against the guarantees in the manual.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! Random sites live through a fault, and a second one at a random moment of the resulting moves or of the recovery.
+//! Injects a fault into a random site, and a second fault at a random moment of the resulting moves or of the recovery.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 use super::losses::{Allowance, trace_time};
 use super::shape::{Shape, names};
 use crate::arrival::HANDOVER_GAP_US;
-use crate::faults::Ailment;
+use crate::faults::FaultKind;
 use crate::history::Sent;
 use crate::seeds::{SEED, SEEDS, chosen_seeds, try_all};
 use crate::world::{MS_US, SECOND_US, World};
@@ -19,7 +19,8 @@ const USUAL_SEEDS: usize = 14;
 /// Seeds that once failed.
 const REGRESSIONS: [u64; 5] = [6, 185, 265, 348, 375];
 const INTERVALS_MS: [u64; 8] = [250, 1_000, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000];
-const FAILURES: [Ailment; 4] = [Ailment::Dead, Ailment::Hanging, Ailment::WithoutNetwork, Ailment::WithoutPower];
+const FAILURES: [FaultKind; 4] =
+    [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
 /// A failure costs the samples of this period.
 const FAILOVER_US: u64 = 4 * SECOND_US;
 /// The period whose samples are lost if a silent aggregator has no downstream aggregator as a witness.
@@ -29,7 +30,7 @@ const SAMPLER_RETRY_US: u64 = 5 * SECOND_US;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    Ailment(Ailment),
+    Fault(FaultKind),
     Pause,
 }
 
@@ -44,7 +45,7 @@ struct Episode {
 
 impl Episode {
     fn is_failure(&self) -> bool {
-        matches!(self.kind, Kind::Ailment(ailment) if FAILURES.contains(&ailment))
+        matches!(self.kind, Kind::Fault(ailment) if FAILURES.contains(&ailment))
     }
 
     fn level(&self) -> &str {
@@ -80,10 +81,10 @@ fn settled_world(seed: u64, shape: Shape) -> World {
 fn draw_episode(random: &mut StdRng, daemons: &[Name], begin_us: u64) -> Episode {
     let daemon = pick(random, daemons);
     let kind = match random.random_range(0..8) {
-        _ if daemon.starts_with("node") => Kind::Ailment(pick(random, &FAILURES)),
+        _ if daemon.starts_with("node") => Kind::Fault(pick(random, &FAILURES)),
         0 => Kind::Pause,
-        1 | 2 => Kind::Ailment(Ailment::Drained),
-        _ => Kind::Ailment(pick(random, &FAILURES)),
+        1 | 2 => Kind::Fault(FaultKind::Drained),
+        _ => Kind::Fault(pick(random, &FAILURES)),
     };
     let longest_us = pick(random, &[3 * SECOND_US, 40 * SECOND_US]);
     Episode { daemon, kind, begin_us, end_us: begin_us + random.random_range(100 * MS_US..longest_us) }
@@ -111,8 +112,8 @@ fn draw_episodes(seed: u64, shape: Shape) -> [Episode; 2] {
     }
     let mut second = draw_episode(random, &daemons, begin_us);
     // A storing daemon of the development branch crashes if it wakes up to a stop that was sent as it began to hang.
-    if rehearsal.is_of_main_line() && second.level() == "top" && second.kind == Kind::Ailment(Ailment::Hanging) {
-        second.kind = Kind::Ailment(Ailment::WithoutPower);
+    if rehearsal.is_of_main_line() && second.level() == "top" && second.kind == Kind::Fault(FaultKind::Hanging) {
+        second.kind = Kind::Fault(FaultKind::WithoutPower);
     }
     [first, second]
 }
@@ -124,8 +125,8 @@ fn live_through(world: &mut World, episodes: &[Episode]) {
     for (at_us, Episode { daemon, kind, begin_us, .. }) in steps {
         world.run_until(at_us);
         match *kind {
-            Kind::Ailment(ailment) if at_us == *begin_us => world.ails(daemon, ailment),
-            Kind::Ailment(ailment) => world.recovers(daemon, ailment),
+            Kind::Fault(ailment) if at_us == *begin_us => world.ails(daemon, ailment),
+            Kind::Fault(ailment) => world.recovers(daemon, ailment),
             Kind::Pause if at_us == *begin_us => world.leave_alone(Some(daemon)),
             Kind::Pause => world.end_pauses(),
         }
@@ -143,7 +144,7 @@ fn allowance(world: &World, shape: Shape, failure: &Episode, other: &Episode) ->
             world.history.commands_since(failure.end_us).filter(|sent| is_start(&sent.daemon, sent.command.verb));
         let sampling_us = starts.map(|sent| sent.at_us).min().unwrap_or(failure.end_us + SAMPLER_RETRY_US);
         // TCP retries a connection that was begun during the outage only after as long again.
-        let is_cut_off = failure.kind == Kind::Ailment(Ailment::WithoutNetwork);
+        let is_cut_off = failure.kind == Kind::Fault(FaultKind::WithoutNetwork);
         let may_have_called = (is_cut_off && shape.advertises) || other.daemon == failure.daemon;
         let sampling_us = sampling_us + if may_have_called { failure.end_us - failure.begin_us } else { 0 };
         // A sample waits in its set only until the next one is taken.
@@ -156,13 +157,13 @@ fn allowance(world: &World, shape: Shape, failure: &Episode, other: &Episode) ->
     if overlaps && other.kind == Kind::Pause && (other.level() == "top" || other.daemon == failure.daemon) {
         return unlimited(other.end_us.max(failure.begin_us) + 2 * FAILOVER_US);
     }
-    let is_other_unavailable = other.kind != Kind::Ailment(Ailment::Drained) && other.daemon != failure.daemon;
+    let is_other_unavailable = other.kind != Kind::Fault(FaultKind::Drained) && other.daemon != failure.daemon;
     let is_pair = other.level() == failure.level() && (failure.level() == "top" || shape.aggregators == 2);
     if overlaps && is_pair && is_other_unavailable {
         // After a silence, the rest of the group gets some seconds to respond too.
         return unlimited(failure.end_us.min(other.end_us).max(failure.begin_us) + 3 * FAILOVER_US);
     }
-    let is_unwitnessed = failure.level() == "top" && failure.kind != Kind::Ailment(Ailment::Dead);
+    let is_unwitnessed = failure.level() == "top" && failure.kind != Kind::Fault(FaultKind::Dead);
     let gap_us = if is_unwitnessed { UNWITNESSED_FAILOVER_US } else { FAILOVER_US };
     let until_us = failure.begin_us + 2 * gap_us;
     Allowance { node: None, during_us: from_us..until_us, samples: gap_us.div_ceil(interval_us) }
@@ -216,7 +217,7 @@ fn live(seed: u64) -> Vec<String> {
     let mut failed = shape.unexcused(&world, during_us.clone(), &allowances);
     failed.truncate(2);
     // The outages of samplers are not counted, and the count misses sets that move away during a failure.
-    if episodes.iter().all(|episode| episode.level() != "node" && episode.kind != Kind::Ailment(Ailment::Drained)) {
+    if episodes.iter().all(|episode| episode.level() != "node" && episode.kind != Kind::Fault(FaultKind::Drained)) {
         failed.extend(miscount(&world, shape, &episodes, during_us));
     }
     failed.extend(world.end());

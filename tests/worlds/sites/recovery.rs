@@ -9,7 +9,7 @@ use maestro::status::Verdict;
 
 use super::shape::{SHAPE, Shape, names};
 use crate::clusters::read;
-use crate::faults::Ailment;
+use crate::faults::FaultKind;
 use crate::scenarios::name;
 use crate::seeds::try_all;
 use crate::world::{MS_US, SECOND_US, World};
@@ -41,7 +41,7 @@ fn aggregator_that_hangs_while_it_is_handed_over_costs_no_more_than_another_hang
 fn aggregator_that_falls_silent_between_two_slow_fetches_costs_one_sample_at_most() {
     try_all(&numbers(4), |seed| {
         let shape = Shape { interval_us: [5, 20][seed as usize % 2] * SECOND_US, reconnect_s: 20, ..SHAPE };
-        let ailment = [Ailment::Hanging, Ailment::WithoutPower][seed as usize / 2];
+        let ailment = [FaultKind::Hanging, FaultKind::WithoutPower][seed as usize / 2];
         let mut world = shape.world(seed);
         shape.settle(&mut world, SECOND_US + seed * shape.interval_us / 8);
         world.ails(&name("agg-1"), ailment);

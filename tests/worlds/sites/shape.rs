@@ -1,4 +1,4 @@
-//! Builds clusters from the settings in which sites differ.
+//! Builds cluster configurations from the settings that vary between sites.
 
 use maestro::notation::Name;
 use maestro::simulation::daemon::Imitation;

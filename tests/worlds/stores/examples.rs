@@ -1,4 +1,4 @@
-//! The examples of the manual's page on stores have no warnings, and run.
+//! The examples on the manual's page about stores run and cause no warnings.
 
 use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::Imitation;

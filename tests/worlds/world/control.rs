@@ -1,4 +1,4 @@
-//! The maestro of a world: the product's controller, and what obeys it.
+//! Runs the real controller in a world and executes its actions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::super::history::Wrong;
 use super::{Happening, World};
 
 impl World {
-    /// Starts maestro, or restarts it: it knows what it has noted.
+    /// Starts or restarts maestro, which reads the existing checkpoint.
     pub(crate) fn start_maestro(&mut self) {
         self.stop_maestro();
         self.history.trouble_ends(self.network.now_us, None, Wrong::Otherwise);
@@ -48,7 +48,7 @@ impl World {
         }
     }
 
-    /// Tells all instances what operators have said.
+    /// Sends the current drains and pauses to all instances.
     pub(super) fn tell_exemptions(&mut self) {
         for instance in self.instances() {
             self.switch_to(instance);
@@ -56,13 +56,13 @@ impl World {
         }
     }
 
-    /// Tells the controller what has happened and does what it says.
+    /// Passes an event to the controller and executes the resulting actions.
     pub(crate) fn conduct(&mut self, event: Event) {
         self.note_for_peers(&event);
         self.handle(event);
     }
 
-    /// As [`World::conduct`], without a look at the other instances before.
+    /// Works like [`World::conduct`], but skips the bookkeeping for other instances.
     pub(crate) fn handle(&mut self, event: Event) {
         let now = self.now();
         let mut lost = None;

@@ -1,4 +1,4 @@
-//! What can be done to the daemons of a world, and how it is undone.
+//! Injects faults and operator actions into the daemons of a world, and reverts them.
 
 use maestro::cluster::{EVERY_DAEMON, Exemption};
 use maestro::controller::Event;
@@ -11,7 +11,7 @@ use super::super::history::Wrong;
 use super::World;
 
 impl World {
-    /// Whether maestro works with every daemon.
+    /// Returns whether all agents of all instances are connected.
     pub(crate) fn all_connected(&self) -> bool {
         let others = self.away.values().flat_map(|instance| instance.agents.values());
         others.chain(self.agents.values()).all(Agent::is_up)
@@ -25,18 +25,18 @@ impl World {
         self.network.is_hung(self.host(daemon))
     }
 
-    /// Whether the instance whose turn it is cannot reach a daemon.
+    /// Returns whether the current instance cannot reach `daemon`.
     pub(crate) fn is_unreachable(&self, daemon: &Name) -> bool {
         let is_blind = self.board.as_ref().is_some_and(|board| board.blind.contains(&self.instance));
         is_blind || self.is_cut(daemon)
     }
 
-    /// Whether maestro cannot reach a daemon, or nobody can.
+    /// Returns whether `daemon` is cut off from maestro or from the whole network.
     pub(crate) fn is_cut(&self, daemon: &Name) -> bool {
         self.cut.contains_key(daemon) || self.network.is_silent(self.host(daemon))
     }
 
-    /// Ends a daemon; all that it was is lost.
+    /// Kills a daemon, which loses all its state.
     pub(crate) fn kill(&mut self, daemon: &Name) {
         if !self.is_up(daemon) {
             return;
@@ -50,7 +50,7 @@ impl World {
         }
     }
 
-    /// Starts a daemon that is down, empty.
+    /// Starts a daemon that is down. The new process is unconfigured.
     pub(crate) fn restart(&mut self, daemon: &Name) {
         if self.is_up(daemon) || self.network.is_powerless(self.host(daemon)) {
             return;
@@ -61,8 +61,8 @@ impl World {
         self.may_be_well(daemon);
     }
 
-    /// Another host has an empty daemon, which the configuration calls by this name from now on. The former one goes on, and
-    /// the process id may be the same.
+    /// Starts an unconfigured daemon on `host` and points the configuration's entry for `daemon` at it. The previous
+    /// daemon keeps running, and both may have the same process ID.
     pub(crate) fn configure_at(&mut self, daemon: &Name, host: &str) {
         self.disturb(daemon, "is another one");
         self.network.start(host);
@@ -73,7 +73,7 @@ impl World {
         self.configure(cluster);
     }
 
-    /// A daemon is replaced by an empty one on a host that has its name, and another address.
+    /// Replaces a daemon with an unconfigured one that has the same host name but a new IP address.
     pub(crate) fn readdress(&mut self, daemon: &Name) {
         self.kill(daemon);
         self.network.readdress(&self.hosts[daemon]);
@@ -88,7 +88,7 @@ impl World {
         }
     }
 
-    /// A daemon that hung goes on, and carries out what it was sent meanwhile.
+    /// Resumes a hung daemon, which then executes the commands that it received in the meantime.
     pub(crate) fn resume(&mut self, daemon: &Name) {
         if !self.is_hung(daemon) {
             return;
@@ -101,7 +101,7 @@ impl World {
         self.may_be_well(daemon);
     }
 
-    /// A host loses its network, with all connections as they are.
+    /// Disconnects a daemon's host from the network without closing any connection.
     pub(crate) fn cut_off(&mut self, daemon: &Name) {
         if !self.network.is_silent(self.host(daemon)) {
             self.expect_replacement(daemon);
@@ -110,7 +110,7 @@ impl World {
         }
     }
 
-    /// A host has its network again.
+    /// Reconnects a daemon's host to the network.
     pub(crate) fn rejoin(&mut self, daemon: &Name) {
         let host = self.host(daemon);
         if self.network.is_silent(host) && !self.network.is_powerless(host) {
@@ -120,7 +120,7 @@ impl World {
         }
     }
 
-    /// A host loses its power: all that its daemon was is lost, and nobody hears of it.
+    /// Powers a host off. Its daemon loses all state, and its peers are not notified.
     pub(crate) fn power_off(&mut self, daemon: &Name) {
         if !self.network.is_powerless(self.host(daemon)) {
             self.expect_replacement(daemon);
@@ -131,7 +131,7 @@ impl World {
         }
     }
 
-    /// A host starts, with an empty daemon.
+    /// Powers a host on, with an unconfigured daemon.
     pub(crate) fn power_on(&mut self, daemon: &Name) {
         if self.network.is_powerless(self.host(daemon)) {
             self.disturb(daemon, "has power again");
@@ -141,7 +141,7 @@ impl World {
         }
     }
 
-    /// Puts a daemon under conditions in which it stays. All but the usual ones are trouble.
+    /// Sets a daemon's persistent conditions. Any non-default conditions are recorded as a fault.
     pub(crate) fn set_conditions(&mut self, daemon: &Name, conditions: Conditions) {
         self.disturb(daemon, "is under other conditions");
         self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Otherwise);
@@ -151,7 +151,7 @@ impl World {
         self.network.set_conditions(&self.hosts[daemon], conditions);
     }
 
-    /// Maestro can no longer reach a daemon; the daemon and its peers do not notice.
+    /// Makes a daemon unreachable from maestro only. The daemon and its peers are unaffected.
     pub(crate) fn cut(&mut self, daemon: &Name, refuses: bool) {
         if self.cut.contains_key(daemon) {
             return;
@@ -171,7 +171,7 @@ impl World {
         }
     }
 
-    /// Every command of this verb is refused until [`World::accept`].
+    /// Makes a daemon refuse every command with `verb` until [`World::accept`] is called.
     pub(crate) fn refuse(&mut self, daemon: &Name, verb: Verb) {
         self.disturb(daemon, &format!("refuses {verb}"));
         self.refusing.insert(daemon.clone(), verb);
@@ -185,20 +185,20 @@ impl World {
         }
     }
 
-    /// The next commands are carried out in part, then the connection breaks.
+    /// Breaks the connection during the next batch that contains a change, after a random number of its commands.
     pub(crate) fn break_next_batch(&mut self, daemon: &Name) {
         self.disturb(daemon, "will lose its next batch");
         self.breaking.insert(daemon.clone());
         self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Otherwise);
     }
 
-    /// The disks are full on which an aggregator stores.
+    /// Reports to the controller that an aggregator's storage disks are full.
     pub(crate) fn fill_disk(&mut self, aggregator: &Name) {
         self.disturb(aggregator, "has a full disk");
         self.handle(Event::FullDisks([aggregator.clone()].into_iter().collect()));
     }
 
-    /// Somebody else gives a daemon a command.
+    /// Sends a command to a daemon as a client other than maestro.
     pub(crate) fn meddle(&mut self, daemon: &Name, command: &Command) {
         if self.is_up(daemon) && !self.is_hung(daemon) {
             self.disturb(daemon, &format!("is given `{command}` by somebody"));
@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    /// The operator takes a daemon out of service.
+    /// Drains a daemon, as an operator would.
     pub(crate) fn drain(&mut self, daemon: &Name) {
         self.drain_as(daemon, Exemption::default());
     }
@@ -231,7 +231,7 @@ impl World {
         }
     }
 
-    /// The operator works on a daemon by hand; without one, on all.
+    /// Pauses `daemon`, or all daemons if it is `None`.
     pub(crate) fn leave_alone(&mut self, daemon: Option<&Name>) {
         let paused = daemon.cloned().unwrap_or_else(|| EVERY_DAEMON.into());
         self.disturb(&paused, "is paused");
@@ -245,7 +245,7 @@ impl World {
         }
     }
 
-    /// Ends all faults of the daemons that are configured.
+    /// Clears all faults of the configured daemons.
     pub(crate) fn end_faults(&mut self) {
         let daemons: Vec<Name> = self.cluster.daemons.keys().cloned().collect();
         for daemon in std::mem::take(&mut self.breaking) {
@@ -276,13 +276,13 @@ impl World {
         }
     }
 
-    /// A daemon fails in some way.
+    /// Records the start of a daemon's failure.
     fn fails(&mut self, daemon: &Name, what: &str) {
         self.disturb(daemon, what);
         self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Fails);
     }
 
-    /// One thing less is wrong with a daemon.
+    /// Records the end of a daemon's failure if the daemon is running, responsive and on the network.
     fn may_be_well(&mut self, daemon: &Name) {
         if self.is_up(daemon) && !self.is_hung(daemon) && !self.network.is_silent(self.host(daemon)) {
             self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Fails);

@@ -1,4 +1,4 @@
-//! What goes between agents and daemons.
+//! Delivers commands and replies between agents and daemons, with latency and TCP retransmission.
 
 use maestro::agent::Batch;
 use maestro::ldmsd::Command;
@@ -8,12 +8,12 @@ use maestro::simulation::daemon::{Reply, directory_text};
 use super::super::history::Wrong;
 use super::{Answer, Exchange, Happening, REFUSAL, SECOND_US, World};
 
-/// TCP sends what is not acknowledged again after this, and then waits twice as long each time.
+/// TCP's initial retransmission timeout, which doubles with each attempt.
 const FIRST_RETRY_US: u64 = SECOND_US / 5;
-/// So long it goes on with what was sent over a connection that its owner has closed.
+/// How long TCP keeps retransmitting after the sender has closed the connection.
 const ORPHANED_US: u64 = 100 * SECOND_US;
 
-/// When TCP tries again to send what was sent at a time and has not arrived.
+/// Returns the time of the next TCP retransmission of data that was first sent at `sent_us`.
 fn next_retry_us(sent_us: u64, now_us: u64) -> u64 {
     let (mut at_us, mut wait_us) = (sent_us, FIRST_RETRY_US);
     while at_us <= now_us {
@@ -24,7 +24,7 @@ fn next_retry_us(sent_us: u64, now_us: u64) -> u64 {
 }
 
 impl World {
-    /// Sends something over a daemon's connection.
+    /// Sends a batch over the connection to `daemon`.
     pub(crate) fn send(&mut self, daemon: &Name, batch: Batch) {
         let Some(agent) = self.agents.get(daemon) else { return };
         let (connection, process) = (agent.connection, agent.process);
@@ -82,7 +82,7 @@ impl World {
         self.at(sent_us + latency_us, Happening::Answer(answer));
     }
 
-    /// Answers reach the agent, or TCP sends them again.
+    /// Delivers replies to the agent, or schedules a retransmission if the daemon is unreachable.
     pub(super) fn take_answer(&mut self, answer: Answer) {
         let daemon = &answer.daemon;
         if self.network.is_silent(&self.hosts[daemon]) || self.is_unreachable(daemon) {
@@ -113,7 +113,7 @@ impl World {
         }
     }
 
-    /// All connections to a daemon break.
+    /// Breaks the connections of all instances to `daemon`.
     pub(super) fn break_connections(&mut self, daemon: &Name) {
         for instance in self.instances() {
             self.switch_to(instance);
@@ -121,7 +121,7 @@ impl World {
         }
     }
 
-    /// The agent's connection breaks, which it notices at once.
+    /// Breaks the current instance's connection to `daemon`. The agent notices after one network latency.
     pub(super) fn break_connection(&mut self, daemon: &Name) {
         let latency_us = self.latency_us();
         if let Some(agent) = self.agents.get(daemon) {

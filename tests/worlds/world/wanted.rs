@@ -1,4 +1,4 @@
-//! What a daemon is to be, by the configuration and by who collects what.
+//! Computes a daemon's desired state from the configuration and the current producer assignment.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::super::invariants::HAS_ALL_UP_TO;
 use super::World;
 
 impl World {
-    /// The configured cluster, with all that follows from it.
+    /// Returns the configured cluster with all derived data.
     pub(crate) fn site(&self) -> Site {
         Site::of(Arc::clone(&self.cluster).in_full())
     }
 
-    /// What is not as configured on a daemon: the name of the object, and what is wrong.
+    /// Returns a daemon's deviations from its desired state, each as an object name and a description.
     pub(crate) fn faults_of(&mut self, site: &Site, daemon: &Name) -> Vec<Fault> {
         let config = self.wanted(site, daemon);
         faults(&config, &mut Looked { world: self, daemon })
@@ -52,7 +52,7 @@ impl World {
         };
         let mut config = site.daemon_config(daemon, &roles, &Observation::default());
         if stands_by {
-            // Where each of them stands by is another question.
+            // The placement of standbys is checked separately.
             let others = config.producers.values_mut().filter(|wanted| wanted.run == Run::Stopped);
             others.for_each(|wanted| wanted.run = Run::AsItIs);
         }
@@ -66,14 +66,14 @@ impl World {
             pushing.for_each(|wanted| wanted.updater.mode = UpdaterMode::Pull);
         }
         if self.numbering() == Numbering::V44 {
-            // It refuses subscriptions to messages.
+            // LDMS 4.4 refuses subscriptions to messages.
             config.subscriptions.retain(|subscription| subscription.stream.is_some());
         }
         config
     }
 
-    /// There will be another configuration: until then, the daemons have what this one gives to them. What is not in it is
-    /// forgotten.
+    /// Records the objects of the current configuration before it is replaced. Forgets the daemons that the current
+    /// configuration does not contain.
     pub(super) fn note_former(&mut self) {
         let site = self.site();
         self.former.retain(|daemon, _| site.cluster.daemons.contains_key(daemon));
@@ -82,10 +82,10 @@ impl World {
         }
     }
 
-    /// A new maestro knows of former configurations what the last one has noted.
+    /// Resets the objects of previous configurations to those that a restarted maestro finds in the checkpoint.
     pub(super) fn recall_former(&mut self) {
         let site = self.site();
-        // Shares come and go without another configuration, and nobody can delete what has advertised itself.
+        // Shares change without a configuration change, and advertised producers cannot be deleted.
         let lasts = |name: &&Name| whole_of(name).is_none() && !name.contains(':');
         let noted = |(daemon, record): (&Name, &DaemonEntry)| {
             let group = site.relations.group_of(daemon);
@@ -97,7 +97,7 @@ impl World {
     }
 }
 
-/// What the configuration gives to a daemon.
+/// Returns the objects that the configuration specifies for `daemon`.
 fn configured(site: &Site, daemon: &Name) -> Inventory {
     let producers = site.group_of(daemon).into_iter().flat_map(|group| group.producers.keys());
     Inventory { producers: producers.cloned().collect(), ..Inventory::wanted(site, daemon) }
