@@ -1,7 +1,7 @@
 //! The attributes of requests and their numbers in each numbering family.
 //!
-//! Several words of the configuration language share one number (`interval`, `reconnect` and `flush` are all 2): an
-//! [`Attribute`] is a word, so that a command prints as an operator would write it
+//! Several words of the configuration language share one number (`interval`, `reconnect` and `flush` are all 2). An
+//! [`Attribute`] represents a word, not a number, so that a command prints as an operator would write it
 //! ([`crate::ldmsd::protocol::numbering`]).
 
 use std::fmt;
@@ -19,7 +19,7 @@ macro_rules! attributes {
             /// Every attribute word. Where words share a number, the most general one comes first.
             pub const ALL: &'static [Attribute] = &[$(Attribute::$variant,)*];
 
-            /// The word that a configuration file uses.
+            /// Returns the word that a configuration file uses.
             pub fn word(self) -> &'static str {
                 match self { $(Attribute::$variant => $word,)* }
             }
@@ -28,7 +28,7 @@ macro_rules! attributes {
                 match word { $($word => Some(Attribute::$variant),)* _ => None }
             }
 
-            /// `None` where the numbering family has no such attribute.
+            /// Returns the number on the wire, or `None` if the numbering family has no such attribute.
             pub fn id(self, numbering: Numbering) -> Option<u32> {
                 match numbering {
                     Numbering::V45 => Some(match self { $(Attribute::$variant => $v45,)* }),

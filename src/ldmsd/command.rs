@@ -12,7 +12,7 @@ use crate::notation::secrets;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Command {
     pub verb: Verb,
-    /// In the order in which they are printed and sent. All values are text on the wire.
+    /// The attributes in the order in which they are printed and sent. All values are text on the wire.
     pub attributes: Vec<(Attribute, String)>,
 }
 
@@ -33,12 +33,12 @@ impl Command {
         }
     }
 
-    /// The value of an attribute. Where it is repeated, the first counts, as in ldmsd.
+    /// Returns the value of an attribute. If the attribute is repeated, the first value is used, as in ldmsd.
     pub fn get(&self, attribute: Attribute) -> Option<&str> {
         self.attributes.iter().find(|(key, _)| *key == attribute).map(|(_, value)| value.as_str())
     }
 
-    /// The line that [`Command`]'s `Display` prints, without passwords and other secrets: for the log.
+    /// Returns the line that [`Command`]'s `Display` prints, with passwords and other secrets redacted for logging.
     pub fn without_secrets(&self) -> String {
         let is_secret = match self.verb {
             Verb::AuthAdd | Verb::DefaultAuth => secrets::is_secret_of_auth,
@@ -53,23 +53,23 @@ pub enum CommandError {
     /// There are no words.
     #[error("expected an ldmsd command, such as `prdcr_status`")]
     Empty,
-    /// The first word is no verb.
+    /// The first word is not a known verb.
     #[error("unknown ldmsd command `{0}`")]
     Verb(String),
-    /// A word names no attribute.
+    /// A word is not a known attribute.
     #[error("unknown attribute `{word}` in `{verb}`")]
     Attribute { verb: Verb, word: String },
 }
 
 impl Command {
-    /// Reads the words of a line of a configuration file: a verb, then `attribute=value` words.
+    /// Parses the words of a configuration file line: a verb, then `attribute=value` words.
     ///
-    /// As in ldmsd, some verbs pass on the words that they do not know: as options of a plugin (`config`, `auth_add`),
-    /// as variables (`env`), or as options of the command line (`option`). Advertisers and bridges get their `type`
-    /// where the words do not give one.
+    /// As in ldmsd, some verbs pass unknown words through: as plugin options (`config`, `auth_add`), as variables
+    /// (`env`), or as command-line options (`option`). Advertisers and bridges get a default `type` if the words
+    /// specify none.
     ///
     /// # Errors
-    /// A word is no verb or attribute.
+    /// Fails if a word is not a known verb or attribute.
     pub fn from_words<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<Command, CommandError> {
         let mut words = words.into_iter();
         let word = words.next().ok_or(CommandError::Empty)?;
@@ -93,12 +93,15 @@ impl Command {
             Verb::BridgeAdd => Some("bridge"),
             _ => None,
         };
-        let is_said = command.get(Attribute::Type).is_some();
-        Ok(command.with_some(Attribute::Type, kind.filter(|_| !is_said)))
+        if command.get(Attribute::Type).is_none() {
+            command = command.with_some(Attribute::Type, kind);
+        }
+        Ok(command)
     }
 }
 
-/// The attributes of a verb that passes on all other words as one `string`; `None` for a verb that does not.
+/// Returns the attributes of a verb that passes all other words through as one `string`. Returns `None` for other
+/// verbs.
 fn own_attributes(verb: Verb) -> Option<&'static [Attribute]> {
     use Attribute::{Auth, Host, Name, Plugin, Port, Quota, RxRate, Xprt};
     match verb {
@@ -111,7 +114,7 @@ fn own_attributes(verb: Verb) -> Option<&'static [Attribute]> {
     }
 }
 
-/// Prints a line of an ldmsd v4 configuration file. The `string` attribute carries free options
+/// Prints a line of an ldmsd v4 configuration file. The `string` attribute carries free-form options
 /// (`schema=meminfo perm=0777`), which are written without the word `string`.
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -132,7 +135,7 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn reads(line: &str, attributes: &[(Attribute, &str)]) {
+    fn assert_parses(line: &str, attributes: &[(Attribute, &str)]) {
         let command = Command::from_words(line.split(' ')).unwrap();
         let found: Vec<_> = command.attributes.iter().map(|(key, value)| (*key, value.as_str())).collect();
         assert_eq!(found, attributes, "{line}");
@@ -142,25 +145,25 @@ mod tests {
     #[test]
     fn words_are_read_as_ldmsd_reads_a_line() {
         use Attribute::{AutoInterval, Interval, Name, Plugin, Port, Regex, String, Test, Type, Xprt};
-        reads(
+        assert_parses(
             "updtr_start name=u interval=1s auto_interval=true",
             &[(Name, "u"), (Interval, "1s"), (AutoInterval, "true")],
         );
-        reads("prdcr_start_regex regex=^(a|b=c)$", &[(Regex, "^(a|b=c)$")]);
-        reads("greeting test", &[(Test, "")]);
-        reads(
+        assert_parses("prdcr_start_regex regex=^(a|b=c)$", &[(Regex, "^(a|b=c)$")]);
+        assert_parses("greeting test", &[(Test, "")]);
+        assert_parses(
             "config name=m producer=n1 instance=n1/m schema=m quiet",
             &[(Name, "m"), (String, "producer=n1 instance=n1/m schema=m quiet")],
         );
-        reads("auth_add name=d plugin=ovis conf=/f", &[(Name, "d"), (Plugin, "ovis"), (String, "conf=/f")]);
-        reads("env HOME=/root TEST=", &[(String, "HOME=/root TEST=")]);
-        reads("listen xprt=sock port=411 conf=/f", &[(Xprt, "sock"), (Port, "411"), (String, "conf=/f")]);
-        reads("advertiser_start name=a", &[(Name, "a"), (Type, "advertiser")]);
-        reads("advertiser_add name=a type=advertiser", &[(Name, "a"), (Type, "advertiser")]);
+        assert_parses("auth_add name=d plugin=ovis conf=/f", &[(Name, "d"), (Plugin, "ovis"), (String, "conf=/f")]);
+        assert_parses("env HOME=/root TEST=", &[(String, "HOME=/root TEST=")]);
+        assert_parses("listen xprt=sock port=411 conf=/f", &[(Xprt, "sock"), (Port, "411"), (String, "conf=/f")]);
+        assert_parses("advertiser_start name=a", &[(Name, "a"), (Type, "advertiser")]);
+        assert_parses("advertiser_add name=a type=advertiser", &[(Name, "a"), (Type, "advertiser")]);
     }
 
     #[test]
-    fn a_line_for_the_log_has_no_secrets() {
+    fn logged_line_has_no_secrets() {
         let shown = |line: &str| Command::from_words(line.split(' ')).unwrap().without_secrets();
         assert_eq!(shown("config name=influx password=hunter2 db=d"), "config name=influx password=(hidden) db=d");
         assert_eq!(shown("env DB_PASSWORD=hunter2 A=b"), "env DB_PASSWORD=(hidden) A=b");

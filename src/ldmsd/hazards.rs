@@ -1,35 +1,35 @@
-//! Says which commands would harm a daemon and are therefore not sent to it.
+//! Detects commands that would harm a daemon, so that they are not sent.
 //!
-//! All of it was measured on real daemons: see [`crate::ldmsd::operations::deadly`],
+//! Every hazard was measured on real daemons: see [`crate::ldmsd::operations::deadly`],
 //! [`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::stores`] and [`crate::ldmsd::protocol::traps`].
 //!
-//! A rule needs the command, and what is known of the daemon. [`Known`] holds the latter, and learns it from the answers
-//! of the daemon. Where a rule depends on something that the daemon has not been asked yet, the command is refused, and
-//! the error names the question to ask first.
+//! A rule depends on the command and on the state of the daemon. [`Known`] holds that state, and updates it from the
+//! daemon's responses. If a rule depends on state that has not been queried yet, the command is refused, and the error
+//! says what is unknown.
 //!
-//! | command | harm | to whom |
+//! | command | harm | affected versions |
 //! |---|---|---|
-//! | `set_stats` without `summary` | dies | 4.4 |
-//! | `start` with an interval of 0 | dies | all |
-//! | `updtr_add push=…` | dies of the first set that is pushed to it | development line |
-//! | `prdcr_unsubscribe` of a stream | dies if a message subscription came after the stream's | 4.5, development line |
-//! | `xprt_stats` | dies after a `listen` that failed | 4.5, development line |
+//! | `set_stats` without `summary` | crash | 4.4 |
+//! | `start` with an interval of 0 | crash | all |
+//! | `updtr_add push=…` | crash on the first set that is pushed to the daemon | development branch |
+//! | `prdcr_unsubscribe` of a stream | crash if a message subscription was added later | 4.5, development branch |
+//! | `xprt_stats` | crash after a failed `listen` | 4.5, development branch |
 //! | `strgp_add` of a policy that exists | a stopped policy is deleted | all |
 //! | `prdcr_set_status` with `producer` | the producer can never be deleted again | all |
 //! | `store_time_stats` with `name` | the policy can never be deleted again | all |
-//! | `store_time_stats` | dies if a metric set is not ready | 4.5 |
-//! | `stream_new` | no answer, so that the connection is given up | all |
+//! | `store_time_stats` | crash if a metric set is not ready | 4.5 |
+//! | `stream_new` | no response, so the connection times out | all |
 //! | a regular expression with thousands of alternatives | gigabytes of memory | all |
-//! | thousands of `updtr_match_add` for one updater | all are tried on every set at each tick: no time is left | all |
+//! | thousands of `updtr_match_add` for one updater | overload: each is matched against every set at each tick | all |
 //!
-//! Some messages below the level of commands kill a daemon, too. A session cannot send them: it always begins with
-//! CONNECT, it sends no unknown message, and its munge credentials have a payload.
+//! Some transport-level messages also crash a daemon. A session cannot send them: it always begins with CONNECT, it
+//! sends no unknown message, and its munge credentials have a payload.
 //!
-//! Some hazards are left to the caller. A producer that was started by `prdcr_start` can never be deleted on 4.5
-//! and the development line; `prdcr_start_regex` avoids that. And stopping a producer during the tick of the level
-//! above can kill the aggregator there. The caller also avoids commands that would wait for a hung plugin
-//! ([`crate::ldmsd::operations::blocking`]), and those that crash only with certain store plugins, because a command does
-//! not show its plugin's library ([`crate::cluster::StoreProperty`]).
+//! Some hazards are left to the caller. On 4.5 and the development branch, a producer that was started by `prdcr_start`
+//! can never be deleted; `prdcr_start_regex` avoids that. Stopping a producer during the tick of a downstream
+//! aggregator can crash that aggregator. The caller also avoids commands that would wait for a hung plugin
+//! ([`crate::ldmsd::operations::blocking`]), and those that crash only with certain store plugins, because a command
+//! does not show its plugin's library ([`crate::cluster::StoreProperty`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,11 +40,11 @@ use super::observation::ObservedPolicy;
 use super::verb::{Numbering, Verb};
 use crate::notation::Interval;
 
-/// The most alternatives of a regular expression: 5 000 take 387 MB and 0.9 s, 1 000 next to nothing.
-pub const MOST_ALTERNATIVES: usize = 2_000;
+/// The maximum number of alternatives in a regular expression. 5,000 take 387 MB and 0.9 s; 1,000 are negligible.
+pub const MAX_ALTERNATIVES: usize = 2_000;
 
-/// The longest match list of an updater that is sent at a time: 1 200 entries on as many sets cost 40 % of a core.
-pub const MOST_MATCHES: usize = 5_000;
+/// The maximum number of match entries for one updater in a batch. 1,200 entries on as many sets cost 40% of a core.
+pub const MAX_MATCHES: usize = 5_000;
 
 /// ENOENT.
 const NO_SUCH_POLICY: i32 = 2;
@@ -54,85 +54,85 @@ const NOT_IMPLEMENTED: i32 = 38;
 /// A command that is not sent because of what it would do to the daemon.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Hazard {
-    /// `set_stats` to the 4.4 line.
+    /// `set_stats` without `summary` on LDMS 4.4.
     #[error("set_stats was not sent, because it crashes ldmsd 4.4 unless the `summary` attribute is given")]
     SetStats,
-    /// A sampler that would run without a pause.
+    /// A sampler with an interval of zero or less.
     #[error("start was not sent, because an interval of {interval} crashes ldmsd")]
     NoInterval { interval: String },
-    /// A push updater on the development line.
+    /// A push updater on the development branch.
     #[error("updtr_add was not sent, because push updaters crash an ldmsd of the development branch")]
     Push,
-    /// A sampler that is to sample before the full interval.
+    /// A sampler with a negative offset on LDMS 4.4.
     #[error("start was not sent, because the offset {offset} makes ldmsd 4.4 sample continuously")]
     NegativeOffset { offset: String },
-    /// A push updater on a daemon that may be of the development line.
+    /// A push updater on a daemon that may be of the development branch.
     #[error(
         "updtr_add was not sent, because push updaters crash the development branch and the version of this \
          ldmsd is not yet known"
     )]
-    PushToUnknownLine,
-    /// Ending the subscription of a stream.
+    PushToUnknownVersion,
+    /// Unsubscribing from a stream.
     #[error(
         "prdcr_unsubscribe was not sent, because it crashes ldmsd if a message subscription was added after \
          the stream subscription"
     )]
     Unsubscribe,
-    /// Statistics of transports.
+    /// A query for transport statistics.
     #[error("xprt_stats was not sent, because it crashes an ldmsd that has ever failed to listen on an address")]
     TransportStatistics,
-    /// A storage policy that exists.
+    /// Adding a storage policy that already exists.
     #[error(
         "strgp_add was not sent, because storage policy {policy} already exists and ldmsd would delete a \
          stopped policy. Send strgp_del first"
     )]
     PolicyExists { policy: String },
-    /// A storage policy that may exist already.
+    /// Adding a storage policy that may already exist.
     #[error("strgp_add was not sent, because storage policy {policy} may already exist and could be deleted")]
     PolicyUnknown { policy: String },
-    /// The sets of one producer.
+    /// A query for the sets of one producer.
     #[error(
         "prdcr_set_status was not sent, because ldmsd could never delete the named producer afterwards. Select a \
          metric set with `instance=` instead"
     )]
     SetsOfProducer,
-    /// Statistics of one storage policy.
+    /// A query for the statistics of one storage policy.
     #[error("store_time_stats was not sent, because ldmsd could never delete the named storage policy afterwards")]
     StatisticsOfPolicy,
-    /// Statistics of all storage policies, to a daemon that may be of the 4.5 line.
+    /// A query for the statistics of all storage policies, on a daemon that may be a 4.5 release.
     #[error("store_time_stats was not sent, because it crashes ldmsd 4.5 if a metric set is not ready")]
     StoreStatistics,
-    /// A command without an answer.
+    /// A command that ldmsd never responds to.
     #[error("{0} was not sent, because ldmsd never responds to this command")]
     NoAnswer(Verb),
     /// A regular expression that takes too much memory.
     #[error(
         "{verb} was not sent, because a regular expression with {alternatives} alternatives makes ldmsd use \
-         gigabytes of memory. Use several expressions with at most {MOST_ALTERNATIVES}"
+         gigabytes of memory. Use several expressions with at most {MAX_ALTERNATIVES}"
     )]
     LongExpression { verb: Verb, alternatives: usize },
     /// A match list that takes too much time.
     #[error(
-        "updtr_match_add was not sent, because more than {MOST_MATCHES} expressions for updater {updater} \
+        "updtr_match_add was not sent, because more than {MAX_MATCHES} expressions for updater {updater} \
          would overload ldmsd. Combine the expressions with `|`"
     )]
     LongMatchList { updater: String },
 }
 
-/// A [`Hazard`], and which command of a batch it is about.
+/// A [`Hazard`], and the command in a batch that causes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HazardAt {
-    /// The place of the command, from 0.
+    /// The zero-based index of the command.
     pub index: usize,
     pub hazard: Hazard,
 }
 
-/// All that the rules need to know of a daemon.
+/// The state of a daemon that the hazard rules depend on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Known {
     numbering: Numbering,
-    /// `None` until the answer to `strgp_pi_stats` has told.
-    development_head: Option<bool>,
+    /// Whether the daemon is of the development branch; `None` until the response to `strgp_pi_stats` has shown it.
+    is_development_branch: Option<bool>,
     policies: Policies,
 }
 
@@ -141,52 +141,52 @@ struct Policies {
     present: BTreeSet<String>,
     absent: BTreeSet<String>,
     /// Whether all existing policies are in `present`.
-    complete: bool,
+    is_complete: bool,
 }
 
 impl Known {
-    /// All that is known right after connecting to a daemon.
+    /// Returns the state that is known immediately after connecting to a daemon.
     pub fn new(numbering: Numbering) -> Known {
-        // The development line has the numbers of 4.5.
-        let development_head = (numbering == Numbering::V44).then_some(false);
-        Known { numbering, development_head, policies: Policies::default() }
+        // The development branch uses the numbering of 4.5, so only 4.4 can be ruled out.
+        let is_development_branch = (numbering == Numbering::V44).then_some(false);
+        Known { numbering, is_development_branch, policies: Policies::default() }
     }
 
-    /// The questions whose answers tell [`Known::learn`] what the rules need.
+    /// Returns the queries whose responses [`Known::learn`] needs to complete the state.
     pub fn questions(&self) -> Vec<Command> {
-        let line = Command::new(Verb::StrgpPiStats).with(Attribute::Name, "-");
-        let line = self.development_head.is_none().then_some(line);
-        line.into_iter().chain([Command::new(Verb::StrgpStatus)]).collect()
+        let probe = Command::new(Verb::StrgpPiStats).with(Attribute::Name, "-");
+        let probe = self.is_development_branch.is_none().then_some(probe);
+        probe.into_iter().chain([Command::new(Verb::StrgpStatus)]).collect()
     }
 
-    /// Learns what a rule may need from the daemon's answer to a command.
-    pub fn learn(&mut self, command: &Command, answer: &Response) {
+    /// Updates the state from the daemon's response to a command.
+    pub fn learn(&mut self, command: &Command, response: &Response) {
         let name = command.get(Attribute::Name).map(str::to_owned);
         match (command.verb, name) {
-            // Only the development line knows the command, whatever it answers.
-            (Verb::StrgpPiStats, _) => self.development_head = Some(answer.code != NOT_IMPLEMENTED),
-            (Verb::StrgpStatus, None) if answer.is_ok() => {
-                if let Ok(policies) = answer.json::<Vec<ObservedPolicy>>() {
+            // Only the development branch implements this command, so any other result code identifies it.
+            (Verb::StrgpPiStats, _) => self.is_development_branch = Some(response.code != NOT_IMPLEMENTED),
+            (Verb::StrgpStatus, None) if response.is_ok() => {
+                if let Ok(policies) = response.json::<Vec<ObservedPolicy>>() {
                     let present = policies.into_iter().map(|policy| policy.name.to_string()).collect();
-                    self.policies = Policies { present, absent: BTreeSet::new(), complete: true };
+                    self.policies = Policies { present, absent: BTreeSet::new(), is_complete: true };
                 }
             }
-            (Verb::StrgpStatus, Some(name)) if answer.is_ok() => self.policies.note(name, true),
-            (Verb::StrgpStatus | Verb::StrgpDel, Some(name)) if answer.code == NO_SUCH_POLICY => {
-                self.policies.note(name, false);
+            (Verb::StrgpStatus, Some(name)) if response.is_ok() => self.policies.record(name, true),
+            (Verb::StrgpStatus | Verb::StrgpDel, Some(name)) if response.code == NO_SUCH_POLICY => {
+                self.policies.record(name, false);
             }
-            (Verb::StrgpAdd, Some(name)) if answer.is_ok() => self.policies.note(name, true),
-            (Verb::StrgpDel, Some(name)) if answer.is_ok() => self.policies.note(name, false),
-            // The policy existed after all, and may be deleted now.
+            (Verb::StrgpAdd, Some(name)) if response.is_ok() => self.policies.record(name, true),
+            (Verb::StrgpDel, Some(name)) if response.is_ok() => self.policies.record(name, false),
+            // The policy may have existed after all, in which case ldmsd may have deleted it.
             (Verb::StrgpAdd, Some(_)) => self.policies = Policies::default(),
             _ => {}
         }
     }
 
-    /// Whether commands may be sent, one after the other.
+    /// Checks whether the commands can safely be sent in this order.
     ///
     /// # Errors
-    /// The first command that may not be sent.
+    /// Returns the hazard of the first command that must not be sent.
     pub fn check<'a>(&self, commands: impl IntoIterator<Item = &'a Command>) -> Result<(), HazardAt> {
         let mut policies = self.policies.clone();
         let mut matches: BTreeMap<&str, usize> = BTreeMap::new();
@@ -195,17 +195,17 @@ impl Known {
             let hazard = match command.verb {
                 Verb::StrgpAdd => {
                     let hazard = policies.hazard_of_adding(name);
-                    policies.note(name.to_owned(), true);
+                    policies.record(name.to_owned(), true);
                     hazard
                 }
                 Verb::StrgpDel => {
-                    policies.note(name.to_owned(), false);
+                    policies.record(name.to_owned(), false);
                     None
                 }
                 Verb::UpdtrMatchAdd => {
                     let count = matches.entry(name).or_default();
                     *count += 1;
-                    (*count > MOST_MATCHES).then(|| Hazard::LongMatchList { updater: name.to_owned() })
+                    (*count > MAX_MATCHES).then(|| Hazard::LongMatchList { updater: name.to_owned() })
                 }
                 _ => self.hazard_of(command),
             };
@@ -216,7 +216,7 @@ impl Known {
         Ok(())
     }
 
-    /// The hazard of a command that does not depend on the other commands of a batch.
+    /// Returns the hazard of a command that does not depend on the other commands of a batch.
     fn hazard_of(&self, command: &Command) -> Option<Hazard> {
         let is_v44 = self.numbering == Numbering::V44;
         match command.verb {
@@ -231,16 +231,18 @@ impl Known {
                 }
                 offset.map(|offset| Hazard::NegativeOffset { offset: offset.to_owned() })
             }
-            Verb::UpdtrAdd if command.get(Attribute::Push).is_some() => match self.development_head {
+            Verb::UpdtrAdd if command.get(Attribute::Push).is_some() => match self.is_development_branch {
                 Some(false) => None,
                 Some(true) => Some(Hazard::Push),
-                None => Some(Hazard::PushToUnknownLine),
+                None => Some(Hazard::PushToUnknownVersion),
             },
             Verb::PrdcrUnsubscribe if !is_v44 && command.get(Attribute::Stream).is_some() => Some(Hazard::Unsubscribe),
             Verb::XprtStats if !is_v44 => Some(Hazard::TransportStatistics),
             Verb::PrdcrSetStatus if command.get(Attribute::Producer).is_some() => Some(Hazard::SetsOfProducer),
             Verb::StoreTimeStats if command.get(Attribute::Name).is_some() => Some(Hazard::StatisticsOfPolicy),
-            Verb::StoreTimeStats if !is_v44 && self.development_head != Some(true) => Some(Hazard::StoreStatistics),
+            Verb::StoreTimeStats if !is_v44 && self.is_development_branch != Some(true) => {
+                Some(Hazard::StoreStatistics)
+            }
             Verb::StreamNew => Some(Hazard::NoAnswer(command.verb)),
             _ => None,
         }
@@ -248,7 +250,7 @@ impl Known {
 }
 
 impl Policies {
-    fn note(&mut self, name: String, exists: bool) {
+    fn record(&mut self, name: String, exists: bool) {
         let (to, from) =
             if exists { (&mut self.present, &mut self.absent) } else { (&mut self.absent, &mut self.present) };
         from.remove(&name);
@@ -259,7 +261,7 @@ impl Policies {
         let policy = name.to_owned();
         if self.present.contains(name) {
             Some(Hazard::PolicyExists { policy })
-        } else if self.complete || self.absent.contains(name) {
+        } else if self.is_complete || self.absent.contains(name) {
             None
         } else {
             Some(Hazard::PolicyUnknown { policy })
@@ -269,7 +271,7 @@ impl Policies {
 
 fn long_expression(command: &Command) -> Option<Hazard> {
     let alternatives = command.get(Attribute::Regex)?.bytes().filter(|byte| *byte == b'|').count() + 1;
-    (alternatives > MOST_ALTERNATIVES).then_some(Hazard::LongExpression { verb: command.verb, alternatives })
+    (alternatives > MAX_ALTERNATIVES).then_some(Hazard::LongExpression { verb: command.verb, alternatives })
 }
 
 #[cfg(test)]
@@ -285,16 +287,16 @@ mod tests {
         lines.iter().map(|line| command(line)).collect()
     }
 
-    fn hazard(known: &Known, line: &str) -> Option<Hazard> {
-        known.check([&command(line)]).err().map(|at| at.hazard)
+    fn hazard(context: &Known, line: &str) -> Option<Hazard> {
+        context.check([&command(line)]).err().map(|at| at.hazard)
     }
 
-    fn answer(code: i32, json: &str) -> Response {
+    fn response(code: i32, json: &str) -> Response {
         Response { msg_no: 1, code, attributes: vec![WireAttribute::json(json)] }
     }
 
     #[test]
-    fn only_the_line_that_suffers_is_spared() {
+    fn commands_are_withheld_only_from_affected_versions() {
         let (v44, v45) = (Known::new(Numbering::V44), Known::new(Numbering::V45));
         assert_eq!(hazard(&v44, "set_stats"), Some(Hazard::SetStats));
         assert_eq!(hazard(&v44, "set_stats summary=true"), None);
@@ -308,30 +310,33 @@ mod tests {
             assert_eq!(hazard(&v44, line), None);
         }
         assert_eq!(hazard(&v45, "prdcr_unsubscribe regex=.* message_tag=t"), None);
-        for known in [&v44, &v45] {
-            assert_eq!(hazard(known, "store_time_stats name=p"), Some(Hazard::StatisticsOfPolicy));
-            assert_eq!(hazard(known, "stream_new name=s"), Some(Hazard::NoAnswer(Verb::StreamNew)));
-            assert_eq!(hazard(known, "prdcr_status"), None);
-            assert_eq!(hazard(known, "prdcr_set_status producer=n1 instance=n1/meminfo"), Some(Hazard::SetsOfProducer));
-            assert_eq!(hazard(known, "prdcr_set_status instance=n1/meminfo"), None);
+        for context in [&v44, &v45] {
+            assert_eq!(hazard(context, "store_time_stats name=p"), Some(Hazard::StatisticsOfPolicy));
+            assert_eq!(hazard(context, "stream_new name=s"), Some(Hazard::NoAnswer(Verb::StreamNew)));
+            assert_eq!(hazard(context, "prdcr_status"), None);
+            assert_eq!(
+                hazard(context, "prdcr_set_status producer=n1 instance=n1/meminfo"),
+                Some(Hazard::SetsOfProducer)
+            );
+            assert_eq!(hazard(context, "prdcr_set_status instance=n1/meminfo"), None);
         }
     }
 
     #[test]
-    fn a_sampler_is_never_started_without_an_interval() {
-        let known = Known::new(Numbering::V45);
+    fn sampler_is_never_started_without_an_interval() {
+        let context = Known::new(Numbering::V45);
         for interval in ["0", "0s", "0.0ms", "-1"] {
             let expected = Hazard::NoInterval { interval: interval.to_owned() };
-            assert_eq!(hazard(&known, &format!("start name=m interval={interval}")), Some(expected));
+            assert_eq!(hazard(&context, &format!("start name=m interval={interval}")), Some(expected));
         }
-        // A text that only the daemon can read is the daemon's to refuse.
+        // An interval that maestro cannot parse is left for the daemon to validate.
         for interval in ["1", "1s", "${INTERVAL}", "soon"] {
-            assert_eq!(hazard(&known, &format!("start name=m interval={interval}")), None);
+            assert_eq!(hazard(&context, &format!("start name=m interval={interval}")), None);
         }
     }
 
     #[test]
-    fn a_sampler_of_4_4_is_never_started_with_a_negative_offset() {
+    fn sampler_of_4_4_is_never_started_with_a_negative_offset() {
         let start = "start name=m interval=1s offset=-200ms";
         let expected = Hazard::NegativeOffset { offset: "-200ms".into() };
         assert_eq!(hazard(&Known::new(Numbering::V44), start), Some(expected));
@@ -340,68 +345,68 @@ mod tests {
     }
 
     #[test]
-    fn push_updaters_go_to_those_only_that_are_known_to_bear_them() {
+    fn push_updaters_are_sent_only_to_versions_known_to_be_safe() {
         let push = "updtr_add name=u interval=1s push=true";
         assert_eq!(hazard(&Known::new(Numbering::V44), push), None);
-        let mut known = Known::new(Numbering::V45);
-        assert_eq!(hazard(&known, push), Some(Hazard::PushToUnknownLine));
-        assert_eq!(hazard(&known, "updtr_add name=u interval=1s"), None);
-        let question = command("strgp_pi_stats name=-");
-        assert!(known.questions().contains(&question));
-        known.learn(&question, &answer(38, ""));
-        assert_eq!(hazard(&known, push), None);
-        known.learn(&question, &answer(2, ""));
-        assert_eq!(hazard(&known, push), Some(Hazard::Push));
-        assert_eq!(hazard(&known, "store_time_stats"), None);
+        let mut context = Known::new(Numbering::V45);
+        assert_eq!(hazard(&context, push), Some(Hazard::PushToUnknownVersion));
+        assert_eq!(hazard(&context, "updtr_add name=u interval=1s"), None);
+        let query = command("strgp_pi_stats name=-");
+        assert!(context.questions().contains(&query));
+        context.learn(&query, &response(38, ""));
+        assert_eq!(hazard(&context, push), None);
+        context.learn(&query, &response(2, ""));
+        assert_eq!(hazard(&context, push), Some(Hazard::Push));
+        assert_eq!(hazard(&context, "store_time_stats"), None);
     }
 
     #[test]
-    fn a_policy_is_added_only_where_it_is_known_not_to_exist() {
+    fn policy_is_added_only_where_it_is_known_not_to_exist() {
         let add = "strgp_add name=p plugin=store_csv schema=s";
         let exists = Some(Hazard::PolicyExists { policy: "p".into() });
         let unknown = Some(Hazard::PolicyUnknown { policy: "p".into() });
-        let mut known = Known::new(Numbering::V44);
-        assert_eq!(hazard(&known, add), unknown);
-        known.learn(&command("strgp_status"), &answer(0, r#"[{"name":"p","state":"STOPPED"}]"#));
-        assert_eq!(hazard(&known, add), exists);
-        assert_eq!(hazard(&known, "strgp_add name=q plugin=store_csv schema=s"), None);
-        known.learn(&command("strgp_del name=p"), &answer(16, ""));
-        assert_eq!(hazard(&known, add), exists, "a refused deletion deletes nothing");
-        known.learn(&command("strgp_del name=p"), &answer(0, ""));
-        assert_eq!(hazard(&known, add), None);
-        known.learn(&command(add), &answer(0, ""));
-        assert_eq!(hazard(&known, add), exists);
-        known.learn(&command(add), &answer(17, ""));
-        assert_eq!(hazard(&known, add), unknown, "the second addition may have deleted it");
-        known.learn(&command("strgp_status name=p"), &answer(2, ""));
-        assert_eq!(hazard(&known, add), None);
+        let mut context = Known::new(Numbering::V44);
+        assert_eq!(hazard(&context, add), unknown);
+        context.learn(&command("strgp_status"), &response(0, r#"[{"name":"p","state":"STOPPED"}]"#));
+        assert_eq!(hazard(&context, add), exists);
+        assert_eq!(hazard(&context, "strgp_add name=q plugin=store_csv schema=s"), None);
+        context.learn(&command("strgp_del name=p"), &response(16, ""));
+        assert_eq!(hazard(&context, add), exists, "a refused deletion deletes nothing");
+        context.learn(&command("strgp_del name=p"), &response(0, ""));
+        assert_eq!(hazard(&context, add), None);
+        context.learn(&command(add), &response(0, ""));
+        assert_eq!(hazard(&context, add), exists);
+        context.learn(&command(add), &response(17, ""));
+        assert_eq!(hazard(&context, add), unknown, "the second addition may have deleted it");
+        context.learn(&command("strgp_status name=p"), &response(2, ""));
+        assert_eq!(hazard(&context, add), None);
     }
 
     #[test]
-    fn what_a_batch_does_itself_counts() {
-        let mut known = Known::new(Numbering::V44);
-        known.learn(&command("strgp_status"), &answer(0, r#"[{"name":"p"}]"#));
+    fn earlier_commands_of_a_batch_are_taken_into_account() {
+        let mut context = Known::new(Numbering::V44);
+        context.learn(&command("strgp_status"), &response(0, r#"[{"name":"p"}]"#));
         let add = "strgp_add name=p plugin=store_csv schema=s";
         let renewed = commands(&["strgp_stop name=p", "strgp_del name=p", add, "strgp_start name=p"]);
-        assert_eq!(known.check(&renewed), Ok(()));
+        assert_eq!(context.check(&renewed), Ok(()));
         let twice = commands(&["strgp_del name=p", add, add]);
         let hazard = Hazard::PolicyExists { policy: "p".into() };
-        assert_eq!(known.check(&twice), Err(HazardAt { index: 2, hazard }));
+        assert_eq!(context.check(&twice), Err(HazardAt { index: 2, hazard }));
     }
 
     #[test]
     fn expressions_and_match_lists_stay_short() {
-        let known = Known::new(Numbering::V45);
+        let context = Known::new(Numbering::V45);
         let names = |count: usize| (0..count).map(|number| format!("n{number}")).collect::<Vec<_>>().join("|");
-        assert_eq!(hazard(&known, &format!("prdcr_start_regex regex=^({})$", names(2_000))), None);
+        assert_eq!(hazard(&context, &format!("prdcr_start_regex regex=^({})$", names(2_000))), None);
         let expected = Hazard::LongExpression { verb: Verb::PrdcrStartRegex, alternatives: 2_001 };
-        assert_eq!(hazard(&known, &format!("prdcr_start_regex regex=^({})$", names(2_001))), Some(expected));
+        assert_eq!(hazard(&context, &format!("prdcr_start_regex regex=^({})$", names(2_001))), Some(expected));
 
         let of = |updater: &str, count: usize| {
             vec![command(&format!("updtr_match_add name={updater} regex=x match=inst")); count]
         };
-        assert_eq!(known.check(&[of("u", 5_000), of("v", 5_000)].concat()), Ok(()));
+        assert_eq!(context.check(&[of("u", 5_000), of("v", 5_000)].concat()), Ok(()));
         let hazard = Hazard::LongMatchList { updater: "v".into() };
-        assert_eq!(known.check(&[of("u", 5_000), of("v", 5_001)].concat()), Err(HazardAt { index: 10_000, hazard }));
+        assert_eq!(context.check(&[of("u", 5_000), of("v", 5_001)].concat()), Err(HazardAt { index: 10_000, hazard }));
     }
 }

@@ -1,23 +1,23 @@
-//! Writes commands as lines of an ldmsd v4 configuration file, and refuses what such a line cannot hold.
+//! Writes commands as lines of an ldmsd v4 configuration file, and rejects values that such a line cannot represent.
 //!
-//! On the wire an attribute carries any text. In a file, blanks separate the attributes and nothing can be escaped. An
-//! ldmsd exits when it cannot read a line of the file that it is started with, so a value that ldmsd would read
-//! differently must never be written. This was seen on 4.4, 4.5 and the development line 4.5.1, with one difference:
-//! the development line removes quotes, the others keep them.
+//! On the wire, an attribute carries any text. In a file, spaces separate the attributes and nothing can be escaped.
+//! ldmsd exits if it cannot parse a line of its startup file, so a value that ldmsd would read differently must never
+//! be written. This was observed on 4.4, 4.5 and the development branch (4.5.1), with one difference: the development
+//! branch removes quotes, and the releases keep them.
 
 use super::attribute::Attribute;
 use super::command::Command;
 use super::verb::Verb;
 
 /// ldmsd drops the last byte of a line whose length is a multiple of this many bytes.
-const UNLUCKY_LENGTH_BYTES: usize = 8192;
+const TRUNCATED_LENGTH_BYTES: usize = 8192;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LineError {
-    /// Blanks separate attributes.
+    /// Spaces separate attributes.
     #[error("`{0}` contains whitespace")]
     Blank(String),
-    /// A newline ends the line; what ldmsd makes of other control characters is not defined.
+    /// A newline ends the line. ldmsd's handling of other control characters is undefined.
     #[error("{0:?} contains a control character")]
     ControlCharacter(String),
     /// Some versions of ldmsd remove quotes, others do not.
@@ -29,7 +29,7 @@ pub enum LineError {
     /// A backslash at the end joins the next line to this one.
     #[error("`{0}` ends with a backslash, which ldmsd reads as a line continuation")]
     Backslash(String),
-    /// ldmsd takes every plugin option that begins with `name` for the name of the instance.
+    /// ldmsd treats every plugin option that begins with `name` as the name of the instance.
     #[error("`{0}` begins with `name`, so ldmsd would mistake the option for the name of the plugin instance")]
     LikeName(String),
 }
@@ -39,7 +39,7 @@ impl Command {
     /// and must not be used.
     ///
     /// # Errors
-    /// ldmsd would not read a value as it is.
+    /// Fails if ldmsd would misread a value.
     pub fn append_line(&self, file: &mut String) -> Result<(), LineError> {
         let begin = file.len();
         file.push_str(self.verb.word());
@@ -55,14 +55,14 @@ impl Command {
             let last = line.rsplit(' ').next().unwrap_or_default();
             return Err(LineError::Backslash(last.to_owned()));
         }
-        if line.len().is_multiple_of(UNLUCKY_LENGTH_BYTES) {
+        if line.len().is_multiple_of(TRUNCATED_LENGTH_BYTES) {
             file.insert(words, ' ');
         }
         file.push('\n');
         Ok(())
     }
 
-    /// Appends free options. Newlines and tabs separate them as blanks do, here and on the wire.
+    /// Appends free-form options. Newlines and tabs separate options like spaces, both here and on the wire.
     fn append_options(&self, options: &str, file: &mut String) -> Result<(), LineError> {
         for word in options.split([' ', '\t', '\n']).filter(|word| !word.is_empty()) {
             check_value(word.split_once('=').map_or("", |(_, value)| value), word)?;
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_file_cannot_hold_is_refused() {
+    fn values_that_a_file_cannot_represent_are_rejected() {
         let regex = |value: &str| line(&Command::new(Verb::UpdtrMatchAdd).with(Attribute::Regex, value));
         assert_eq!(regex("a b"), Err(LineError::Blank("regex=a b".into())));
         assert_eq!(regex("a\tb"), Err(LineError::ControlCharacter("regex=a\tb".into())));
@@ -139,22 +139,22 @@ mod tests {
 
     #[test]
     fn no_line_has_the_length_at_which_ldmsd_drops_a_byte() {
-        for length in UNLUCKY_LENGTH_BYTES - 2..UNLUCKY_LENGTH_BYTES + 2 {
+        for length in TRUNCATED_LENGTH_BYTES - 2..TRUNCATED_LENGTH_BYTES + 2 {
             let name = "x".repeat(length - "strgp_start name=".len());
             let line = line(&Command::new(Verb::StrgpStart).with(Attribute::Name, &name)).unwrap();
             let words: Vec<&str> = line.split_whitespace().collect();
             assert_eq!(words, ["strgp_start", &format!("name={name}")]);
-            assert_ne!(line.trim_end_matches('\n').len(), UNLUCKY_LENGTH_BYTES);
+            assert_ne!(line.trim_end_matches('\n').len(), TRUNCATED_LENGTH_BYTES);
         }
     }
 
     proptest! {
         #[test]
-        fn what_is_accepted_reads_back(value in "[a-b=#\"\\\\ \t\n$é]{0,6}") {
+        fn accepted_values_round_trip(value in "[a-b=#\"\\\\ \t\n$é]{0,6}") {
             let command = Command::new(Verb::PrdcrAdd).with(Attribute::Name, "p").with(Attribute::Host, &value);
             if let Ok(line) = line(&command) {
-                // ldmsd reads up to the newline, takes a `#` after white space for a comment, and splits words at
-                // blanks and tabs.
+                // ldmsd reads up to the newline, treats a `#` after whitespace as a comment, and splits words at spaces
+                // and tabs.
                 prop_assert_eq!(line.find('\n'), Some(line.len() - 1));
                 prop_assert!(!line.contains(" #") && !line.ends_with("\\\n"));
                 let words: Vec<&str> = line.trim_end().split([' ', '\t']).collect();

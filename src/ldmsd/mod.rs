@@ -1,7 +1,7 @@
-//! Talks to an ldmsd: the wire protocol, authentication, commands and status replies.
+//! Communicates with an ldmsd: the wire protocol, authentication, commands and status replies.
 //!
-//! Nothing here knows of clusters or placement. The codec turns bytes into messages and back without touching a socket,
-//! so that recorded conversations can be replayed through it.
+//! This module does not depend on clusters or placement. The codec encodes and decodes messages without a socket, so
+//! that recorded conversations can be replayed through it.
 
 pub mod attribute;
 pub mod auth;

@@ -1,7 +1,7 @@
-//! The state of one ldmsd, reduced to what decisions need.
+//! The observed state of one ldmsd, reduced to what the controller needs for its decisions.
 //!
-//! It is read from status replies ([`crate::ldmsd::protocol::status_replies`]). Permission bits, plugin configurations
-//! and subscriptions are missing, because daemons do not report them.
+//! The state is parsed from status replies ([`crate::ldmsd::protocol::status_replies`]). Permission bits, plugin
+//! configurations and subscriptions are missing, because daemons do not report them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use litemap::LiteMap;
 use serde::{Deserialize, Deserializer};
 
-use super::status::field::{flag, given, is_running, number, number_or_zero};
+use super::status::field::{flag, is_running, number, number_or_zero, optional_text};
 pub use super::status::{SetAccess, SetState, UpdateHint};
 use super::status::{SetInfo, SetOrigin};
 use crate::notation::shared::Dense;
@@ -17,24 +17,24 @@ use crate::notation::{Name, UpdaterMode};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observation {
-    /// Whether the daemon is of the development line after 4.5, which dies of the first set that is pushed to it.
+    /// Whether the daemon is of the development branch after 4.5, which crashes on the first set that is pushed to it.
     pub development_line: bool,
-    /// As the daemon tells it; empty for one of the line 4.4.
+    /// The version that the daemon reports; empty for LDMS 4.4.
     pub version: String,
-    /// Including those that advertised themselves.
+    /// All producers, including those that advertised themselves.
     pub producers: BTreeMap<Name, ObservedProducer>,
     pub listeners: BTreeMap<Name, ObservedListener>,
     pub updaters: BTreeMap<Name, ObservedUpdater>,
     pub policies: BTreeMap<Name, ObservedPolicy>,
-    /// By the name of the instance.
+    /// The loaded plugins, by instance name.
     pub plugins: LiteMap<Name, ObservedPlugin>,
-    /// The metric sets that the daemon itself publishes, by name. Only known of daemons that sample.
+    /// The metric sets that the daemon itself publishes, by name. Known only for daemons that sample.
     pub published: LiteMap<String, PublishedSet>,
-    /// Only known of daemons whose configuration says something about it.
+    /// The startup settings. Known only for daemons whose configuration specifies any of them.
     pub at_start: AtStart,
 }
 
-/// What a daemon has had since its start, as far as it tells.
+/// The settings that were fixed when a daemon started, as far as the daemon reports them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct AtStart {
     /// The memory for metric sets.
@@ -43,7 +43,7 @@ pub struct AtStart {
     pub storage_threads: Option<usize>,
 }
 
-/// A producer of a daemon: an entry of `prdcr_status`. An advertiser is one, too.
+/// A producer of a daemon: an entry of `prdcr_status`. Advertisers are listed as producers too.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct ObservedProducer {
     pub name: Name,
@@ -56,16 +56,16 @@ pub struct ObservedProducer {
     #[serde(rename = "transport", default)]
     pub xprt: String,
     /// The authentication domain, `DEFAULT` where none was given; 4.4 does not report it.
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "optional_text")]
     pub auth: Option<String>,
     /// The number of connections of the rail; 4.4 does not report it.
     #[serde(default, deserialize_with = "number")]
     pub rail: Option<u32>,
     /// The receive quota as the daemon writes it (`-1`, `1MB`); 4.4 does not report it.
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "optional_text")]
     pub quota: Option<String>,
     /// The receive rate limit, written like the quota; 4.4 does not report it.
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "optional_text")]
     pub rx_rate: Option<String>,
     #[serde(default, deserialize_with = "number")]
     pub reconnect_us: Option<u64>,
@@ -80,20 +80,20 @@ pub struct ObservedProducer {
 }
 
 impl ObservedProducer {
-    /// Made by a producer listener, for a daemon that advertised itself.
+    /// Returns whether a producer listener created this producer for a daemon that advertised itself.
     pub fn is_advertised(&self) -> bool {
         self.kind.starts_with("advertised")
     }
 
-    /// Connected, with at least one set, and all sets ready to be updated.
+    /// Returns whether the producer is connected, has at least one set, and all its sets are ready to be updated.
     pub fn is_ready(&self) -> bool {
         self.state == ProducerState::Connected
             && !self.sets.is_empty()
             && self.sets.iter().all(|set| set.state.is_ready())
     }
 
-    /// The names of the sets that are ready to be updated. Some sets never become ready: sets that no updater covers,
-    /// and sets whose name the daemon already has from another producer.
+    /// Returns the names of the sets that are ready to be updated. Some sets never become ready: sets that no updater
+    /// covers, and sets whose name the daemon already has from another producer.
     pub fn ready_sets(&self) -> impl Iterator<Item = &str> {
         let connected = self.state == ProducerState::Connected;
         self.sets.iter().filter(move |set| connected && set.state.is_ready()).map(|set| set.instance.as_str())
@@ -104,7 +104,7 @@ impl ObservedProducer {
 pub struct ObservedProducerSet {
     #[serde(rename = "inst_name")]
     pub instance: String,
-    /// The name of its schema, which thousands of sets share. It may be empty before the set has been looked up.
+    /// The schema name, which thousands of sets share. It may be empty until the set has been looked up.
     #[serde(rename = "schema_name", default, deserialize_with = "shared")]
     pub schema: Arc<str>,
     #[serde(default)]
@@ -120,8 +120,8 @@ fn shared<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<str>, D::Err
 pub enum ProducerState {
     Stopped,
     Stopping,
-    /// Started, without a connection; the daemon tries again. Unknown states count as this: as started, but not as
-    /// collecting.
+    /// Started but not connected; the daemon keeps retrying. Unknown states map to this variant, so that they count as
+    /// started but not as collecting.
     #[default]
     Disconnected,
     Connecting,
@@ -144,7 +144,7 @@ impl From<String> for ProducerState {
 }
 
 impl ProducerState {
-    /// Whether the producer has been started and not been stopped.
+    /// Returns whether the producer has been started and not stopped since.
     pub fn is_started(self) -> bool {
         matches!(self, ProducerState::Disconnected | ProducerState::Connecting | ProducerState::Connected)
     }
@@ -157,11 +157,11 @@ pub struct ObservedListener {
     /// Whether producers may advertise themselves.
     #[serde(rename = "state", default, deserialize_with = "is_running")]
     pub running: bool,
-    /// A regular expression of the advertisers' host names.
-    #[serde(default, deserialize_with = "given")]
+    /// A regular expression that matches the advertisers' host names.
+    #[serde(default, deserialize_with = "optional_text")]
     pub regex: Option<String>,
     /// A CIDR block of the advertisers' addresses.
-    #[serde(rename = "IP range", default, deserialize_with = "given")]
+    #[serde(rename = "IP range", default, deserialize_with = "optional_text")]
     pub ip: Option<String>,
 }
 
@@ -171,16 +171,16 @@ pub struct ObservedListener {
 pub struct ObservedUpdater {
     pub name: Name,
     pub interval_us: i64,
-    /// `None` for an updater that is not tied to the clock. Zero also where none was given.
+    /// `None` for an updater that is not synchronized with the clock. An unspecified offset is reported as zero.
     pub offset_us: Option<i64>,
     pub mode: UpdaterMode,
     pub running: bool,
     pub producers: BTreeSet<Name>,
-    /// Its match list, which `updtr_match_list` tells: the field (`inst`, `schema`) and the regular expression.
+    /// The match list from `updtr_match_list`: pairs of a selector (`inst`, `schema`) and a regular expression.
     pub matches: Vec<(String, String)>,
 }
 
-/// An updater as the daemon writes it.
+/// An updater in the JSON format of `updtr_status`.
 #[derive(Deserialize)]
 struct UpdaterEntry {
     name: Name,
@@ -216,7 +216,7 @@ impl From<UpdaterEntry> for ObservedUpdater {
         ObservedUpdater {
             name: entry.name,
             interval_us: entry.interval_us,
-            offset_us: entry.offset_us.filter(|_| entry.sync),
+            offset_us: if entry.sync { entry.offset_us } else { None },
             mode,
             running: entry.running,
             producers: entry.producers.into_iter().map(|producer| producer.name).collect(),
@@ -225,11 +225,11 @@ impl From<UpdaterEntry> for ObservedUpdater {
     }
 }
 
-/// Which sets an updater covers: an entry of `updtr_match_list`.
+/// The sets that an updater covers: an entry of `updtr_match_list`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct UpdaterMatches {
     pub name: Name,
-    /// Without any, it covers all sets of its producers.
+    /// If the list is empty, the updater covers all sets of its producers.
     #[serde(rename = "match", default)]
     pub matches: Vec<UpdaterMatch>,
 }
@@ -246,21 +246,21 @@ pub struct UpdaterMatch {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct ObservedPolicy {
     pub name: Name,
-    /// The store plugin, not the instance of it.
+    /// The name of the store plugin, not of its instance.
     #[serde(default)]
     pub plugin: String,
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "optional_text")]
     pub container: Option<String>,
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "optional_text")]
     pub schema: Option<String>,
-    /// The regular expression of schemas whose sets are stored, in place of one schema.
-    #[serde(default, deserialize_with = "given")]
+    /// A regular expression that selects the schemas to store, instead of a single schema.
+    #[serde(default, deserialize_with = "optional_text")]
     pub regex: Option<String>,
     /// The path of the decomposition configuration.
-    #[serde(rename = "decomp", default, deserialize_with = "given")]
+    #[serde(rename = "decomp", default, deserialize_with = "optional_text")]
     pub decomposition: Option<String>,
-    /// How often the store is flushed; 0 where no interval was given, `None` where it could not be read.
-    #[serde(rename = "flush", default, deserialize_with = "us_of_seconds")]
+    /// The flush interval of the store; 0 if none was specified, `None` if it could not be parsed.
+    #[serde(rename = "flush", default, deserialize_with = "seconds_as_micros")]
     pub flush_us: Option<i64>,
     #[serde(rename = "state", default, deserialize_with = "is_running")]
     pub running: bool,
@@ -269,22 +269,22 @@ pub struct ObservedPolicy {
     pub producers: Vec<String>,
 }
 
-fn us_of_seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
+fn seconds_as_micros<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
     let seconds: Option<f64> = number(deserializer)?;
     #[expect(clippy::cast_possible_truncation, reason = "a flush interval is some seconds, and `as` saturates")]
     let us = seconds.map(|seconds| (seconds * 1e6).round() as i64);
     Ok(us)
 }
 
-/// A loaded plugin: an entry of `plugn_status`. The daemon does not say whether a sampler runs.
+/// A loaded plugin: an entry of `plugn_status`. The daemon does not report whether a sampler is running.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct ObservedPlugin {
     /// The name of the instance; on 4.4 the plugin's own name (`csv` for `store_csv`).
     pub name: Name,
     /// The library; 4.4 does not report it.
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "optional_text")]
     pub plugin: Option<String>,
-    /// The metric sets that it publishes, which `plugn_sets` and the directory tell.
+    /// The metric sets that the plugin publishes, according to `plugn_sets` and the directory.
     #[serde(skip)]
     pub sets: Vec<ObservedSet>,
 }
@@ -311,9 +311,9 @@ pub struct ObservedSet {
 /// The newest sample in the metric sets of a plugin.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NewestSample {
-    /// Its timestamp, by the clock of the daemon; 0 if the plugin has not sampled yet.
+    /// The timestamp of the sample, by the daemon's clock; 0 if the plugin has not sampled yet.
     pub time_us: u64,
-    /// The plugin began the sample at that time and has not ended it.
+    /// The plugin began the sample at `time_us` and has not finished it.
     pub is_unfinished: bool,
     /// How long the last finished sample took.
     pub duration_us: u64,
@@ -325,16 +325,16 @@ pub struct PublishedSet {
     pub schema: String,
     /// The size of one sample in bytes.
     pub data_size_bytes: u64,
-    /// How often it is sampled, where the sampler says so.
+    /// The sampling interval and offset, if the sampler provides them.
     pub hint: Option<UpdateHint>,
     pub has_lists: bool,
-    /// Stands for its list of metrics; `None` where the daemon does not tell it.
+    /// A fingerprint of the set's list of metrics; `None` if the daemon does not report one.
     pub metrics: Option<u64>,
     pub access: SetAccess,
 }
 
 impl Observation {
-    /// Whether `start` never waits for a hung plugin, and restarts a failed plugin without a `stop` before it
+    /// Returns whether `start` never waits for a hung plugin, and restarts a failed plugin without a preceding `stop`
     /// ([`crate::ldmsd::operations::blocking`]). That is true of the 4.5 releases.
     pub fn start_is_safe(&self) -> bool {
         // 4.4 reports no version. Builds from a source archive report UNKNOWN, so the version alone is not enough. The
@@ -342,7 +342,7 @@ impl Observation {
         !self.version.is_empty() && !self.development_line && !self.version.starts_with("4.5.1.")
     }
 
-    /// The sets of a directory that the daemon publishes itself.
+    /// Returns the sets in a directory that the daemon publishes itself.
     pub fn published_from(directory: &[SetInfo]) -> LiteMap<String, PublishedSet> {
         let own = directory.iter().filter(|set| set.origin != SetOrigin::Remote);
         own.map(|set| {
@@ -360,7 +360,7 @@ impl Observation {
         .dense()
     }
 
-    /// The newest sample of each plugin that has metric sets.
+    /// Returns the newest sample of each plugin that has metric sets.
     pub fn newest_from(plugins: &[PluginSets], directory: &[SetInfo]) -> LiteMap<Name, NewestSample> {
         let sets: HashMap<&str, &SetInfo> = directory.iter().map(|set| (&*set.name, set)).collect();
         let newest = |plugin: &PluginSets| {
@@ -376,7 +376,7 @@ impl Observation {
         plugins.iter().filter_map(newest).collect()
     }
 
-    /// Producers by name. The names of their schemas are shared.
+    /// Indexes producers by name, and interns the schema names of their sets.
     pub fn producers_from(mut entries: Vec<ObservedProducer>) -> BTreeMap<Name, ObservedProducer> {
         let mut schemas: HashSet<Arc<str>> = HashSet::new();
         for set in entries.iter_mut().flat_map(|entry| &mut entry.sets) {
@@ -393,7 +393,7 @@ impl Observation {
         entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
     }
 
-    /// Updaters by name, with their match lists.
+    /// Indexes updaters by name, and attaches their match lists.
     pub fn updaters_from(
         entries: Vec<ObservedUpdater>,
         matches: Vec<UpdaterMatches>,
@@ -412,7 +412,7 @@ impl Observation {
         entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
     }
 
-    /// Plugins by name, with what the directory tells of their sets.
+    /// Indexes plugins by name, and attaches the directory entries of their sets.
     pub fn plugins_from(
         entries: Vec<ObservedPlugin>,
         sets: Vec<PluginSets>,

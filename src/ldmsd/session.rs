@@ -1,7 +1,8 @@
-//! The client's side of a connection as a state machine: bytes in, bytes and events out, no socket.
+//! The client side of a connection as a state machine without I/O. It consumes bytes, and produces bytes and events.
 //!
-//! The session connects, authenticates, and then sends requests and directory queries, any number of them in flight. Of
-//! the other messages of a daemon it answers SET_DELETE and ignores the rest ([`crate::ldmsd::protocol::messages`]).
+//! The session connects, authenticates, and then sends requests and directory queries, any number of which may be in
+//! flight. It acknowledges SET_DELETE, and ignores all other unsolicited messages
+//! ([`crate::ldmsd::protocol::messages`]).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::SystemTime;
@@ -16,10 +17,10 @@ use super::codec::{
 use super::verb::Numbering;
 use crate::notation::excerpt;
 
-/// The most memory that the unfinished answers of a daemon may take: ten times the status of 30 000 producers.
+/// The memory limit for the incomplete answers of one daemon: ten times the status of 30,000 producers.
 const MAX_UNFINISHED_BYTES: usize = 64 << 20;
 
-/// How many messages a daemon may send until it has authenticated itself. The authentication takes two at most.
+/// The number of messages that a daemon may send before it has authenticated itself. Authentication takes at most two.
 const MAX_HANDSHAKE_MESSAGES: usize = 16;
 
 #[derive(Debug)]
@@ -27,10 +28,10 @@ pub struct SessionOptions {
     pub auth: Auth,
     /// The id of this process.
     pub pid: u32,
-    /// Random: a daemon refuses a connection if another one has the same address, process id and rail number
-    /// ([`crate::ldmsd::protocol::connect`]).
+    /// A random rail number. A daemon refuses a connection if another one has the same address, process ID and rail
+    /// number ([`crate::ldmsd::protocol::connect`]).
     pub rail_gn: u64,
-    /// Random and unpredictable: with its answer, the daemon proves that it knows the secret.
+    /// An unpredictable number. The daemon's reply to it proves that the daemon knows the secret.
     pub challenge: u64,
     /// The credential that [`AuthMethod::credential`](super::auth::AuthMethod::credential) made for this connection.
     pub credential: Option<Credential>,
@@ -41,15 +42,15 @@ pub enum Event {
     /// The connection is authenticated; requests may be sent.
     Connected(Peer),
     Response(Response),
-    /// The answer to a directory query, complete.
+    /// The complete answer to a directory query.
     Directory(DirectoryAnswer),
 }
 
-/// All that the daemon says of itself when it accepts a connection.
+/// What the daemon reports about itself when it accepts a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer {
     pub numbering: Numbering,
-    /// Its process id; a daemon of the 4.4 line does not report it.
+    /// The daemon's process ID, which LDMS 4.4 does not report.
     pub pid: Option<u32>,
 }
 
@@ -64,7 +65,7 @@ pub struct DirectoryAnswer {
     pub parts: Vec<Vec<u8>>,
 }
 
-/// Why a connection has ended. The texts are for the operator.
+/// The reason why a session has ended. The messages are intended for the operator.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SessionError {
     /// The daemon refused the connection.
@@ -85,7 +86,7 @@ pub enum SessionError {
     /// The daemon closed the connection during authentication: that is how it refuses a client.
     #[error(
         "the daemon closed the connection during authentication{} (authentication domain {domain}, plugin {plugin})",
-        suspicion(plugin)
+        likely_cause(plugin)
     )]
     ClosedDuringAuthentication { domain: String, plugin: &'static str },
     /// The daemon closed the connection.
@@ -94,22 +95,22 @@ pub enum SessionError {
     /// The daemon sent a message that is not allowed at this point.
     #[error("the daemon sent an unexpected message")]
     OutOfTurn,
-    /// The daemon sent something else than the zap transport.
+    /// The daemon violated the zap transport protocol.
     #[error(transparent)]
     Zap(#[from] ZapError),
-    /// The daemon sent something else than the LDMS transport.
+    /// The daemon violated the LDMS transport protocol.
     #[error(transparent)]
     Transport(#[from] TransportError),
-    /// The daemon sent something else than the request protocol.
+    /// The daemon violated the request protocol.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// The directory of the daemon is larger than anything reasonable.
+    /// The daemon's directory exceeds the memory limit.
     #[error("the daemon's list of metric sets is larger than {MAX_UNFINISHED_BYTES} bytes")]
     DirectoryTooLarge,
 }
 
-/// The probable reason why a daemon with this plugin has closed the connection. The daemon itself gives none.
-fn suspicion(plugin: &str) -> &'static str {
+/// Returns the likely reason why a daemon with this plugin closed the connection. The daemon itself gives none.
+fn likely_cause(plugin: &str) -> &'static str {
     match plugin {
         "ovis" => ", probably because its secret differs from maestro's",
         "munge" => ", probably because its munge key or its clock differs from maestro's",
@@ -117,7 +118,7 @@ fn suspicion(plugin: &str) -> &'static str {
     }
 }
 
-/// One connection, seen from the client.
+/// The client's protocol state for one connection.
 #[derive(Debug)]
 pub struct ClientSession {
     state: State,
@@ -130,7 +131,7 @@ pub struct ClientSession {
     directory_bytes: usize,
     output: Vec<u8>,
     events: VecDeque<Event>,
-    /// How many messages have come before the daemon had authenticated itself.
+    /// The number of messages received before the daemon authenticated itself.
     handshake_messages: usize,
     last_frame_xid: u32,
     last_msg_no: u32,
@@ -139,15 +140,15 @@ pub struct ClientSession {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// CONNECT is on its way.
+    /// Waiting for the daemon's reply to CONNECT.
     Connecting,
-    /// The daemon has accepted the connection; this side is not content with the daemon yet.
+    /// The daemon has accepted the connection, but authentication is not complete.
     Authenticating(Peer),
     Connected,
 }
 
 impl ClientSession {
-    /// A session whose output begins with CONNECT.
+    /// Creates a session and queues its CONNECT message.
     pub fn new(mut options: SessionOptions) -> ClientSession {
         let credential = options.credential.take();
         let method = &options.auth.method;
@@ -163,7 +164,7 @@ impl ClientSession {
             state: State::Connecting,
             options,
             handshake,
-            frames: FrameDecoder::from_stranger(),
+            frames: FrameDecoder::unauthenticated(),
             records: RecordAssembler::new(MAX_RECORD_BYTES, MAX_UNFINISHED_BYTES),
             directories: BTreeMap::new(),
             directory_bytes: 0,
@@ -178,55 +179,55 @@ impl ClientSession {
         session
     }
 
-    /// Takes bytes from the daemon. `now` is the time at which they arrived, which the daemon is told when it asks for
-    /// consent to delete a set.
+    /// Handles bytes from the daemon. `now` is their arrival time, which is sent back in the acknowledgement of a
+    /// SET_DELETE.
     ///
     /// # Errors
-    /// The connection has to be closed, and the session cannot be used any more.
+    /// After an error, the connection must be closed and the session cannot be used any more.
     pub fn receive(&mut self, bytes: &[u8], now: SystemTime) -> Result<(), SessionError> {
         self.frames.push(bytes);
-        self.proceed(now)
+        self.process_frames(now)
     }
 
-    /// Handles the messages that have arrived. Messages behind an unchecked credential wait until it has been checked.
-    fn proceed(&mut self, now: SystemTime) -> Result<(), SessionError> {
+    /// Handles the messages that have arrived. Messages that follow an unverified credential wait until it is verified.
+    fn process_frames(&mut self, now: SystemTime) -> Result<(), SessionError> {
         while self.handshake.unchecked_credential().is_none()
             && let Some(frame) = self.frames.next_frame()?
         {
             match frame.body {
-                FrameBody::Accepted(data) => self.accepted(&data)?,
-                FrameBody::Rejected(data) => return Err(self.rejected(&data)),
+                FrameBody::Accepted(data) => self.on_accepted(&data)?,
+                FrameBody::Rejected(data) => return Err(self.rejection_error(&data)),
                 FrameBody::SendRecv(_) if self.state == State::Connecting => return Err(SessionError::OutOfTurn),
-                FrameBody::SendRecv(data) => self.message(LdmsMessage::decode(&data)?, now)?,
+                FrameBody::SendRecv(data) => self.on_message(LdmsMessage::decode(&data)?, now)?,
                 FrameBody::Connect(_) | FrameBody::AckAccepted => return Err(SessionError::OutOfTurn),
             }
         }
         Ok(())
     }
 
-    /// The daemon's credential, while it is unchecked. The caller has to check it with the authentication method of the
-    /// connection, and to pass the outcome to [`ClientSession::credential_checked`].
+    /// Returns the daemon's credential while it is unverified. The caller must verify it with the connection's
+    /// authentication method, and pass the outcome to [`ClientSession::credential_checked`].
     pub fn unchecked_credential(&self) -> Option<&Credential> {
         self.handshake.unchecked_credential()
     }
 
-    /// Takes the outcome of checking the daemon's credential, and then handles the messages that arrived behind it.
-    /// `now` is the same as for [`ClientSession::receive`].
+    /// Records the outcome of verifying the daemon's credential, and then handles the messages that arrived after it.
+    /// `now` has the same meaning as in [`ClientSession::receive`].
     ///
     /// # Errors
-    /// The credential is not genuine or could not be checked, or a message behind it is wrong. The connection has to be
-    /// closed.
+    /// Fails if the credential is invalid or could not be verified, or if a later message is invalid. The connection
+    /// must then be closed.
     pub fn credential_checked(
         &mut self,
         outcome: Result<Credentials, AuthError>,
         now: SystemTime,
     ) -> Result<(), SessionError> {
         self.handshake.checked(outcome.map_err(|source| self.auth_failed(source))?);
-        self.connected_if_content();
-        self.proceed(now)
+        self.finish_handshake_if_complete();
+        self.process_frames(now)
     }
 
-    /// The meaning of the end of the byte stream at this point.
+    /// Returns the error that an end of the byte stream means in the current state.
     pub fn end_of_stream(&self) -> SessionError {
         match self.state {
             State::Connecting => SessionError::ClosedBeforeAccepted,
@@ -238,22 +239,22 @@ impl ClientSession {
         }
     }
 
-    /// How many bytes it holds of messages and answers that have not arrived whole.
+    /// Returns the number of bytes that are buffered for incomplete messages and answers.
     pub fn held_bytes(&self) -> usize {
         self.frames.held_bytes() + self.records.held_bytes() + self.directory_bytes
     }
 
-    /// The next event, in the order in which things happened.
+    /// Returns the oldest pending event.
     pub fn next_event(&mut self) -> Option<Event> {
         let event = self.events.pop_front();
         if event.is_none() {
-            // Most sessions are idle.
+            // Frees the capacity, because most sessions are idle.
             self.events.shrink_to_fit();
         }
         event
     }
 
-    /// The bytes to send to the daemon that have come up since the last call.
+    /// Takes the bytes that are queued for sending to the daemon.
     pub fn take_output(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.output)
     }
@@ -262,8 +263,8 @@ impl ClientSession {
         self.output.len()
     }
 
-    /// Sends a request under a message number that the session chooses, and returns the number. Call this only once
-    /// connected: a daemon does not answer earlier requests.
+    /// Queues a request with a new message number, and returns that number. Call this only after [`Event::Connected`],
+    /// because a daemon does not answer earlier requests.
     pub fn request(&mut self, mut request: Request) -> u32 {
         self.last_msg_no = match self.last_msg_no.wrapping_add(1) {
             UNIDENTIFIED => 1,
@@ -276,7 +277,7 @@ impl ClientSession {
         self.last_msg_no
     }
 
-    /// Asks for the directory of metric sets as it is now; returns the xid that the answer will have.
+    /// Queues a query for the current directory of metric sets, and returns the xid that the answer will have.
     pub fn directory(&mut self) -> u64 {
         self.last_directory_xid += 1;
         let xid = self.last_directory_xid;
@@ -285,7 +286,7 @@ impl ClientSession {
         xid
     }
 
-    fn accepted(&mut self, data: &[u8]) -> Result<(), SessionError> {
+    fn on_accepted(&mut self, data: &[u8]) -> Result<(), SessionError> {
         if self.state != State::Connecting {
             return Err(SessionError::OutOfTurn);
         }
@@ -296,11 +297,11 @@ impl ClientSession {
         if let Some(message) = self.handshake.start() {
             self.send(&LdmsMessage::Auth(message));
         }
-        self.connected_if_content();
+        self.finish_handshake_if_complete();
         Ok(())
     }
 
-    fn rejected(&self, data: &[u8]) -> SessionError {
+    fn rejection_error(&self, data: &[u8]) -> SessionError {
         if self.state != State::Connecting {
             return SessionError::OutOfTurn;
         }
@@ -309,19 +310,19 @@ impl ClientSession {
         SessionError::Rejected { reason, domain: auth.domain.clone(), plugin: auth.method.plugin() }
     }
 
-    fn message(&mut self, message: LdmsMessage, now: SystemTime) -> Result<(), SessionError> {
+    fn on_message(&mut self, message: LdmsMessage, now: SystemTime) -> Result<(), SessionError> {
         if self.state != State::Connected {
             self.handshake_messages += 1;
-            // Messages that need no answer are ignored, but not without end.
-            let belongs = matches!(message, LdmsMessage::Auth(_) | LdmsMessage::Other { .. });
-            if !belongs || self.handshake_messages > MAX_HANDSHAKE_MESSAGES {
+            // Unknown messages are tolerated during the handshake, but only up to a limit.
+            let is_allowed = matches!(message, LdmsMessage::Auth(_) | LdmsMessage::Other { .. });
+            if !is_allowed || self.handshake_messages > MAX_HANDSHAKE_MESSAGES {
                 return Err(SessionError::OutOfTurn);
             }
         }
         match message {
-            LdmsMessage::Auth(message) => self.authenticate(&message),
-            LdmsMessage::Send(record) => self.record(&record),
-            LdmsMessage::DirReply(directory) => self.directory_part(directory),
+            LdmsMessage::Auth(message) => self.on_auth_message(&message),
+            LdmsMessage::Send(record) => self.on_record(&record),
+            LdmsMessage::DirReply(directory) => self.on_directory_part(directory),
             LdmsMessage::SetDelete { xid, .. } => {
                 let since_1970 = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
                 let received = Some((since_1970.as_secs(), u64::from(since_1970.subsec_nanos())));
@@ -337,13 +338,13 @@ impl ClientSession {
         }
     }
 
-    fn authenticate(&mut self, message: &[u8]) -> Result<(), SessionError> {
+    fn on_auth_message(&mut self, message: &[u8]) -> Result<(), SessionError> {
         let reply = self.handshake.receive(message);
         let reply = reply.map_err(|source| self.auth_failed(source))?;
         if let Some(reply) = reply {
             self.send(&LdmsMessage::Auth(reply));
         }
-        self.connected_if_content();
+        self.finish_handshake_if_complete();
         Ok(())
     }
 
@@ -351,7 +352,7 @@ impl ClientSession {
         SessionError::Auth { domain: self.options.auth.domain.clone(), source }
     }
 
-    fn connected_if_content(&mut self) {
+    fn finish_handshake_if_complete(&mut self) {
         if let State::Authenticating(peer) = self.state
             && self.handshake.is_content()
         {
@@ -361,8 +362,8 @@ impl ClientSession {
         }
     }
 
-    fn record(&mut self, record: &[u8]) -> Result<(), SessionError> {
-        // Requests of the daemon are meant for other daemons, so they are ignored.
+    fn on_record(&mut self, record: &[u8]) -> Result<(), SessionError> {
+        // Requests from the daemon are intended for other daemons, so they are ignored.
         if let Some(message) = self.records.push(record)?
             && message.kind == MessageKind::Response
         {
@@ -371,7 +372,7 @@ impl ClientSession {
         Ok(())
     }
 
-    fn directory_part(&mut self, part: Directory) -> Result<(), SessionError> {
+    fn on_directory_part(&mut self, part: Directory) -> Result<(), SessionError> {
         let Some(parts) = self.directories.get_mut(&part.xid) else { return Ok(()) };
         self.directory_bytes += part.json.len();
         if self.directory_bytes > MAX_UNFINISHED_BYTES {
@@ -383,7 +384,7 @@ impl ClientSession {
         }
         let parts = self.directories.remove(&part.xid).unwrap_or_default();
         if self.directories.is_empty() {
-            // An empty map keeps room for some entries.
+            // An emptied map keeps an allocated node.
             self.directories = BTreeMap::new();
         }
         self.directory_bytes -= parts.iter().map(Vec::len).sum::<usize>();

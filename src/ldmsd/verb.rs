@@ -6,13 +6,13 @@
 
 use std::fmt;
 
-/// The family of command and attribute numbers that a daemon understands, learnt from the length of its connect
-/// message: 64 bytes mean 4.5 and later, 20 bytes mean 4.4 and earlier.
+/// The family of command and attribute numbers that a daemon understands. The length of the daemon's connect message
+/// identifies it: 64 bytes mean 4.5 and later, 20 bytes mean 4.4 and earlier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Numbering {
     /// LDMS 4.4 and earlier.
     V44,
-    /// LDMS 4.5 and later, the development line included.
+    /// LDMS 4.5 and later, including the development branch.
     V45,
 }
 
@@ -27,17 +27,17 @@ macro_rules! verbs {
             /// Every verb, in the order of its number.
             pub const ALL: &'static [Verb] = &[$(Verb::$variant,)*];
 
-            /// The word that a configuration file uses.
+            /// Returns the word that a configuration file uses.
             pub fn word(self) -> &'static str {
                 match self { $(Verb::$variant => $word,)* }
             }
 
-            /// The verb that a configuration file calls `word`, aliases included.
+            /// Returns the verb for a word of a configuration file, including aliases.
             pub fn from_word(word: &str) -> Option<Verb> {
                 match word { $($word $(| $alias)* => Some(Verb::$variant),)* _ => None }
             }
 
-            /// `None` where the numbering family has no such command.
+            /// Returns the number on the wire, or `None` if the numbering family has no such command.
             pub fn id(self, numbering: Numbering) -> Option<u32> {
                 match numbering {
                     Numbering::V45 => Some(match self { $(Verb::$variant => $v45,)* }),
@@ -187,7 +187,7 @@ verbs! {
 }
 
 impl Verb {
-    /// Whether the verb only asks, so that it never changes the daemon.
+    /// Returns whether the verb is a query, which never changes the daemon.
     pub fn only_asks(self) -> bool {
         matches!(
             self,

@@ -1,5 +1,5 @@
-//! `maestro --start-aggregators`: starts the aggregators of this machine without a configuration, which maestro then
-//! sends.
+//! Implements `maestro --start-aggregators`: starts the aggregators of this host without a configuration file. The
+//! controller then configures them over the network.
 
 use std::env;
 use std::fs;
@@ -17,14 +17,14 @@ use crate::facts::catalog::events::supervision::{LdmsdStartedElsewhere, LdmsdWit
 use crate::facts::catalog::host::AggregatorsNotStarted;
 use crate::facts::{ClusterEvent, Facts};
 
-/// How long to wait for a connection to the address of an aggregator.
-const ANSWER: Duration = Duration::from_secs(2);
+/// The timeout for checking whether a process already listens on an aggregator's address.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Starts the aggregators whose host is this machine, follows each new configuration, and restarts aggregators that
-/// end. Their log and pid files are in `directory`, an absolute path.
+/// Starts the aggregators of this host, updates that set with each new configuration, and restarts aggregators that
+/// exit. Their log and pid files are in `directory`, an absolute path.
 ///
-/// An aggregator is left alone if a program that maestro has not started already listens at its address. Dropping the
-/// future leaves all aggregators running.
+/// An aggregator is skipped if a process that maestro did not start already listens on its address. Dropping the future
+/// leaves all aggregators running.
 pub async fn keep_aggregators(
     mut clusters: watch::Receiver<Arc<Cluster>>,
     directory: PathBuf,
@@ -41,31 +41,31 @@ pub async fn keep_aggregators(
     }
     let cluster = Arc::clone(&clusters.borrow_and_update());
     let mut withheld = None;
-    let mut wanted = aggregators_here(&cluster, &machine, &directory, &program, &mut withheld).await;
-    if wanted.is_empty() {
+    let mut desired = local_aggregators(&cluster, &machine, &directory, &program, &mut withheld).await;
+    if desired.is_empty() {
         facts.emit(NothingToSupervise { host: machine.to_string() });
     }
     loop {
         facts.withdraw(AggregatorsNotStarted::CODE);
-        // The aggregators are never told to stop.
-        let kept = keep(wanted.clone(), watch::channel(0).1, &facts, || ());
-        tokio::pin!(kept);
+        // The sender is dropped, so no stop request ever arrives.
+        let supervision = keep(desired.clone(), watch::channel(0).1, &facts, || ());
+        tokio::pin!(supervision);
         loop {
             tokio::select! {
-                outcome = &mut kept, if !wanted.is_empty() => {
+                outcome = &mut supervision, if !desired.is_empty() => {
                     if let Err(error) = outcome {
                         facts.raise(not_started(&error));
                     }
-                    wanted.clear();
+                    desired.clear();
                 }
                 changed = clusters.changed() => {
                     if changed.is_err() {
                         return;
                     }
                     let cluster = Arc::clone(&clusters.borrow_and_update());
-                    let next = aggregators_here(&cluster, &machine, &directory, &program, &mut withheld).await;
-                    if next != wanted {
-                        wanted = next;
+                    let next = local_aggregators(&cluster, &machine, &directory, &program, &mut withheld).await;
+                    if next != desired {
+                        desired = next;
                         break;
                     }
                 }
@@ -74,8 +74,9 @@ pub async fn keep_aggregators(
     }
 }
 
-/// The aggregators to be started here. `withheld` is what was last told of variables that they do not get.
-async fn aggregators_here(
+/// Returns the aggregators to start on this host. `withheld` holds the last event about withheld environment variables,
+/// so that the same event is not logged again.
+async fn local_aggregators(
     cluster: &Cluster,
     machine: &ThisHost,
     directory: &Path,
@@ -85,31 +86,31 @@ async fn aggregators_here(
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
     let is_aggregator =
         |daemon: &&Daemon| cluster.groups.values().any(|group| group.aggregators.contains(&daemon.name));
-    // The hosts of all other daemons are not looked up.
+    // Filter first, so that the hosts of other daemons are not resolved.
     let residents = residents(cluster.daemons.values().filter(is_aggregator).collect(), machine).await;
-    let told = std::mem::replace(withheld, withheld_variables(residents.iter().copied()));
-    if let Some(withheld) = withheld.as_ref().filter(|withheld| told.as_ref() != Some(withheld)) {
+    let previous = std::mem::replace(withheld, withheld_variables(residents.iter().copied()));
+    if let Some(withheld) = withheld.as_ref().filter(|withheld| previous.as_ref() != Some(withheld)) {
         withheld.log();
     }
-    let mut wanted = Vec::new();
+    let mut desired = Vec::new();
     for daemon in residents {
         let Some(local) = LocalDaemon::bare(program, directory, daemon, host_name) else {
             ClusterEvent::from(LdmsdWithoutEndpoint { daemon: daemon.name.clone() }).log();
             continue;
         };
-        if local.earlier_process().is_none() && somebody_listens(daemon).await {
+        if local.adoptable_process().is_none() && has_listener(daemon).await {
             ClusterEvent::from(LdmsdStartedElsewhere { daemon: daemon.name.clone() }).log();
             continue;
         }
-        wanted.push(local);
+        desired.push(local);
     }
-    wanted
+    desired
 }
 
-async fn somebody_listens(daemon: &Daemon) -> bool {
+async fn has_listener(daemon: &Daemon) -> bool {
     let Some(endpoint) = daemon.control_endpoint() else { return false };
     let connecting = TcpStream::connect((daemon.host_of(endpoint), endpoint.port));
-    matches!(timeout(ANSWER, connecting).await, Ok(Ok(_)))
+    matches!(timeout(CONNECT_TIMEOUT, connecting).await, Ok(Ok(_)))
 }
 
 fn not_started(error: &anyhow::Error) -> AggregatorsNotStarted {

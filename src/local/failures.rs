@@ -1,27 +1,26 @@
-//! Decides how soon a daemon that has failed is started again, and what the operator is told of it.
+//! Decides when a failed daemon is restarted, and which failures are reported to the operator.
 
 use std::time::Duration;
 
 use crate::facts::catalog::events::supervision::{Exit, LdmsdExited};
 use crate::notation::{ExponentialBackoff, Name};
 
-/// How soon a daemon that has failed is started again.
 const RESTART_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(60) };
-/// After this many failures in a row, the operator is told that the daemon does not come up by itself.
-const FAILURES_TO_TELL: u32 = 3;
+/// The number of consecutive failures at which the failure is reported as persistent.
+const PERSISTENT_FAILURES: u32 = 3;
 
-/// The failures of a daemon since it was last well.
+/// The consecutive failures of a daemon since it last ran stably.
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     pub(super) count: u32,
-    /// How it ended the last time.
+    /// How the process last exited.
     last: Option<Exit>,
 }
 
 impl Failures {
-    /// Records a failure. Returns an event if the daemon has failed in another way than before, or has just reached
-    /// [`FAILURES_TO_TELL`].
+    /// Records a failure. Returns an event if the daemon exited differently than last time, or if the count has just
+    /// reached [`PERSISTENT_FAILURES`].
     pub(super) fn add(
         &mut self,
         daemon: &Name,
@@ -30,7 +29,7 @@ impl Failures {
         log_tail: Vec<String>,
     ) -> Option<LdmsdExited> {
         self.count += 1;
-        if self.last.replace(exit.clone()).as_ref() == Some(&exit) && self.count != FAILURES_TO_TELL {
+        if self.last.replace(exit.clone()).as_ref() == Some(&exit) && self.count != PERSISTENT_FAILURES {
             return None;
         }
         Some(LdmsdExited {
@@ -38,14 +37,14 @@ impl Failures {
             exit,
             uptime,
             failures: self.count,
-            is_persistent: self.count >= FAILURES_TO_TELL,
-            restart_delay: self.pause(),
+            is_persistent: self.count >= PERSISTENT_FAILURES,
+            restart_delay: self.restart_delay(),
             log_tail,
         })
     }
 
-    /// The time until the next start.
-    pub(super) fn pause(&self) -> Duration {
+    /// Returns the delay before the next start.
+    pub(super) fn restart_delay(&self) -> Duration {
         RESTART_BACKOFF.delay(self.count)
     }
 }
@@ -59,15 +58,15 @@ mod tests {
     }
 
     #[test]
-    fn the_pause_doubles_up_to_a_minute_and_the_same_failure_is_told_twice() {
+    fn delay_doubles_up_to_a_minute_and_repeated_failure_is_reported_twice() {
         let mut failures = Failures::default();
-        let each = [(); 8].map(|()| (fail(&mut failures, 2).is_some(), failures.pause().as_secs()));
-        assert_eq!(each.map(|(_, pause_s)| pause_s), [1, 2, 4, 8, 16, 32, 60, 60]);
-        assert_eq!(each.map(|(is_told, _)| is_told), [true, false, true, false, false, false, false, false]);
+        let results = [(); 8].map(|()| (fail(&mut failures, 2).is_some(), failures.restart_delay().as_secs()));
+        assert_eq!(results.map(|(_, delay_s)| delay_s), [1, 2, 4, 8, 16, 32, 60, 60]);
+        assert_eq!(results.map(|(is_reported, _)| is_reported), [true, false, true, false, false, false, false, false]);
     }
 
     #[test]
-    fn another_way_to_fail_is_told_at_once() {
+    fn different_exit_status_is_reported_immediately() {
         let mut failures = Failures::default();
         fail(&mut failures, 2);
         let event = fail(&mut failures, 7).unwrap();

@@ -1,4 +1,4 @@
-//! The files of a daemon: where they are, the end of its log, and how long that may become.
+//! Names the files of a supervised daemon, rotates its log, and reads the tail of the log.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use super::private_file;
 use crate::notation::Name;
 
-/// How much of the end of a log is read.
+/// The number of bytes that are read from the end of a log.
 const TAIL_BYTES: u64 = 8192;
-/// How many of its lines are shown, and how much of each.
+/// The number of log lines that are shown. Each is truncated to [`MAX_LINE_CHARACTERS`].
 const TAIL_LINES: usize = 5;
-const LINE_CHARACTERS: usize = 300;
+const MAX_LINE_CHARACTERS: usize = 300;
 
-/// Where the files of a daemon are.
+/// The paths of a daemon's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Paths {
     pub(super) conf: PathBuf,
@@ -29,26 +29,26 @@ impl Paths {
     }
 }
 
-/// Begins a log anew that is longer than `longest_bytes`, and keeps the former one as `NAME.log.1`. The daemon goes on
-/// writing into the same file, so that is copied and emptied. What it writes in between is lost.
+/// Rotates a log that is larger than `max_bytes` to `NAME.log.1`. The daemon keeps the file open, so the log is copied
+/// and then truncated. Anything that the daemon writes between those two steps is lost.
 ///
 /// # Errors
-/// The log cannot be copied, and stays as it is.
-pub(super) fn shorten_log(log: &Path, longest_bytes: u64) -> io::Result<()> {
-    if fs::metadata(log).map_or(0, |metadata| metadata.len()) <= longest_bytes {
+/// Fails if the log cannot be copied. The log is then left unchanged.
+pub(super) fn rotate_log(log: &Path, max_bytes: u64) -> io::Result<()> {
+    if fs::metadata(log).map_or(0, |metadata| metadata.len()) <= max_bytes {
         return Ok(());
     }
-    let mut present = private_file::open(log, OpenOptions::new().read(true).write(true))?;
-    let former = log.with_extension("log.1");
-    let mut copy = private_file::open(&former, OpenOptions::new().write(true).create(true).truncate(true))?;
-    io::copy(&mut present, &mut copy)?;
-    present.set_len(0)
+    let mut current = private_file::open(log, OpenOptions::new().read(true).write(true))?;
+    let rotated = log.with_extension("log.1");
+    let mut copy = private_file::open(&rotated, OpenOptions::new().write(true).create(true).truncate(true))?;
+    io::copy(&mut current, &mut copy)?;
+    current.set_len(0)
 }
 
-/// The last lines of a log, but none before byte `start`. Control characters are replaced, so that none reaches a
-/// terminal.
+/// Returns the last lines of a log, ignoring everything before byte `start`. Control characters are replaced, so that
+/// they cannot reach a terminal.
 pub(super) fn last_lines(path: &Path, start: u64) -> Vec<String> {
-    let text = read_end(path, start).unwrap_or_default();
+    let text = read_tail(path, start).unwrap_or_default();
     let mut lines: Vec<String> = text
         .lines()
         .rev()
@@ -56,17 +56,17 @@ pub(super) fn last_lines(path: &Path, start: u64) -> Vec<String> {
         .take(TAIL_LINES)
         .map(|line| {
             let visible = |character: char| if character.is_control() { ' ' } else { character };
-            line.trim().chars().take(LINE_CHARACTERS).map(visible).collect()
+            line.trim().chars().take(MAX_LINE_CHARACTERS).map(visible).collect()
         })
         .collect();
     lines.reverse();
     lines
 }
 
-fn read_end(path: &Path, start: u64) -> io::Result<String> {
+fn read_tail(path: &Path, start: u64) -> io::Result<String> {
     let mut file = fs::File::open(path)?;
     let length = file.metadata()?.len();
-    // A log that has become shorter was emptied in the meantime.
+    // A log that has shrunk was truncated in the meantime.
     let start = if start > length { 0 } else { start };
     let from = start.max(length.saturating_sub(TAIL_BYTES));
     file.seek(SeekFrom::Start(from))?;
@@ -74,7 +74,7 @@ fn read_end(path: &Path, start: u64) -> io::Result<String> {
     file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
     Ok(match (from > start, text.split_once('\n')) {
-        // The first line has lost its beginning.
+        // The first line is incomplete.
         (true, Some((_, whole))) => whole.to_owned(),
         _ => text.into_owned(),
     })
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_log_is_begun_anew_and_the_former_one_is_kept() {
+    fn long_log_is_rotated_and_its_copy_is_kept() {
         use std::io::Write as _;
         let directory = tempfile::tempdir().unwrap();
         let log = directory.path().join("agg-1.log");
@@ -103,14 +103,14 @@ mod tests {
             [("first\n", None), ("second\n", Some("first\nsecond\n")), ("third\n", Some("first\nsecond\n"))]
         {
             daemon.write_all(line.as_bytes()).unwrap();
-            shorten_log(&log, 10).unwrap();
+            rotate_log(&log, 10).unwrap();
             assert_eq!(fs::read_to_string(directory.path().join("agg-1.log.1")).ok().as_deref(), kept);
         }
         assert_eq!(fs::read_to_string(&log).unwrap(), "third\n");
     }
 
     #[test]
-    fn the_last_lines_are_those_since_the_start() {
+    fn last_lines_exclude_earlier_runs() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.log");
         assert!(last_lines(&path, 0).is_empty());

@@ -1,4 +1,4 @@
-//! The process of a daemon as plain data: the program, its arguments, its environment.
+//! Builds the command line and the environment of a daemon's process, and locates the ldmsd executable.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -14,10 +14,10 @@ use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::supervision::VariablesIgnored;
 use crate::notation::NameSet;
 
-/// How the process of a daemon is started.
+/// The program, arguments and environment with which a daemon is started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Launch {
-    /// The ldmsd, an absolute path.
+    /// The absolute path of ldmsd.
     pub program: PathBuf,
     pub arguments: Vec<OsString>,
     /// The variables that are added to the environment, or replaced in it.
@@ -25,15 +25,15 @@ pub struct Launch {
 }
 
 impl Launch {
-    /// Starts a daemon that takes its whole configuration from a file, with its options and the addresses where it
-    /// listens. These are not on the command line as well, because ldmsd refuses what it is told twice.
+    /// Returns the launch of a daemon that reads its whole configuration from a file, including its options and
+    /// listening addresses. These are not repeated on the command line, because ldmsd rejects duplicate settings.
     pub fn with_file(program: &Path, daemon: &Daemon, conf: &Path, log: &Path) -> Launch {
         let arguments = ["-F".into(), "-c".into(), conf.into(), "-l".into(), log.into()];
         Launch { program: program.into(), arguments: arguments.into(), environment: environment(daemon) }
     }
 
-    /// Starts a daemon that only listens, on the endpoint over which maestro configures it. `None` if it has no such
-    /// endpoint.
+    /// Returns the launch of a daemon that only listens on its control endpoint, over which maestro configures it.
+    /// Returns `None` if the daemon has no such endpoint.
     pub fn bare(program: &Path, daemon: &Daemon, log: &Path) -> Option<Launch> {
         let endpoint = daemon.control_endpoint()?;
         let mut listen = format!("{}:{}", endpoint.xprt, endpoint.port);
@@ -48,7 +48,7 @@ impl Launch {
             }
         }
         if let Some(memory) = ["memory", "set_memory"].iter().find_map(|key| daemon.options.get(*key)) {
-            // Where it is written as a command of a file, it is `size=2GB`.
+            // The value may use the syntax of the configuration file command, `size=2GB`.
             arguments.extend(["-m".into(), memory.strip_prefix("size=").unwrap_or(memory).into()]);
         }
         Some(Launch { program: program.into(), arguments, environment: environment(daemon) })
@@ -61,40 +61,44 @@ impl Launch {
     }
 }
 
-/// Variables by which the dynamic loader runs code in a program that did not ask for it. A daemon does not get them from
-/// the configuration: its process often belongs to root. `LD_LIBRARY_PATH` is none of them, because an LDMS that is
-/// not installed in the directories of the system finds its own libraries by it.
-const INJECTING: [&str; 2] = ["LD_AUDIT", "LD_PRELOAD"];
+/// Variables that make the dynamic loader inject code into a program. They are never passed on from the configuration,
+/// because the daemon often runs as root. `LD_LIBRARY_PATH` is allowed: an LDMS that is installed outside the system
+/// directories needs it to find its own libraries.
+const CODE_INJECTION_VARIABLES: [&str; 2] = ["LD_AUDIT", "LD_PRELOAD"];
 
-/// The variables of the configuration that the process needs from its start, for libraries and options that read the
-/// environment. Values that refer to other variables are left out, because the daemon expands them itself.
+/// Returns the configured variables that the process needs at startup, for libraries and options that read the
+/// environment. Values that refer to other variables are omitted, because the daemon expands them itself.
 fn environment(daemon: &Daemon) -> BTreeMap<String, String> {
     let literal = daemon.environment.iter().filter(|(_, value)| !value.contains("${"));
-    let harmless = literal.filter(|(variable, _)| !INJECTING.contains(&variable.as_str()));
+    let harmless = literal.filter(|(variable, _)| !CODE_INJECTION_VARIABLES.contains(&variable.as_str()));
     harmless.map(|(variable, value)| (variable.clone(), value.clone())).collect()
 }
 
-/// Tells of variables of the configuration that the processes of these daemons do not get; `None` if they get all.
+/// Returns an event that lists the configured variables which are withheld from these daemons, or `None` if there are
+/// none.
 pub fn withheld_variables<'d>(daemons: impl IntoIterator<Item = &'d Daemon>) -> Option<ClusterEvent> {
     let mut withheld: BTreeMap<&str, NameSet> = BTreeMap::new();
     for daemon in daemons {
-        for variable in INJECTING.into_iter().filter(|variable| daemon.environment.contains_key(*variable)) {
+        for variable in
+            CODE_INJECTION_VARIABLES.into_iter().filter(|variable| daemon.environment.contains_key(*variable))
+        {
             withheld.entry(variable).or_default().insert(daemon.name.clone());
         }
     }
     (!withheld.is_empty()).then(|| VariablesIgnored { daemons_by_variable: withheld }.into())
 }
 
-/// The ldmsd to be started, an absolute path: `given`, or the first in `search_path`, the value of `PATH`.
+/// Returns the absolute path of ldmsd: `explicit`, or the first match in `search_path`, the value of `PATH`.
 ///
 /// # Errors
-/// There is no ldmsd. The text says where it was looked for, and what to do.
-pub fn find_ldmsd(given: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result<PathBuf> {
-    let found = match given {
-        Some(given) => {
-            let metadata = fs::metadata(given).with_context(|| format!("cannot use {} as ldmsd", given.display()))?;
-            ensure!(is_program(&metadata), "cannot use {} as ldmsd: it is not an executable file", given.display());
-            given.to_owned()
+/// Fails if no ldmsd is found. The message lists the directories that were searched and suggests a fix.
+pub fn find_ldmsd(explicit: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result<PathBuf> {
+    let found = match explicit {
+        Some(explicit) => {
+            let metadata =
+                fs::metadata(explicit).with_context(|| format!("cannot use {} as ldmsd", explicit.display()))?;
+            ensure!(is_program(&metadata), "cannot use {} as ldmsd: it is not an executable file", explicit.display());
+            explicit.to_owned()
         }
         None => find_program(Path::new("ldmsd"), search_path.unwrap_or_default()).with_context(|| {
             format!(
@@ -107,7 +111,7 @@ pub fn find_ldmsd(given: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::
     std::path::absolute(found).context("cannot determine the working directory")
 }
 
-/// The program that a name alone, or a path, stands for.
+/// Returns the executable that `name` refers to. A name without a slash is searched for in `search_path`.
 pub fn find_program(name: &Path, search_path: &OsStr) -> Option<PathBuf> {
     let is_path = name.as_os_str().as_encoded_bytes().contains(&b'/');
     let directories = env::split_paths(search_path).filter(|directory| !is_path && !directory.as_os_str().is_empty());
@@ -155,7 +159,7 @@ daemons:
     }
 
     #[test]
-    fn without_a_file_the_command_line_says_how_maestro_reaches_the_daemon() {
+    fn bare_command_line_specifies_the_control_endpoint() {
         let bare = |name: &str| Launch::bare("/bin/ldmsd".as_ref(), &daemon(name), "/d/l".as_ref());
         assert_eq!(line(&bare("agg-2").unwrap()), "-F -l /d/l -x sock:10101:node-2 -a ovis -A conf=/etc/secret -m 2GB");
         assert_eq!(line(&bare("idle").unwrap()), "-F -l /d/l -x sock:10102 -m 1GB");
@@ -163,7 +167,7 @@ daemons:
     }
 
     #[test]
-    fn literal_variables_are_there_from_the_start() {
+    fn literal_variables_are_set_at_startup() {
         let launch = Launch::bare("/bin/ldmsd".as_ref(), &daemon("agg-1"), "/d/l".as_ref()).unwrap();
         let expected = BTreeMap::from([("LDMS_COMPONENT_ID".to_owned(), "7".to_owned())]);
         assert_eq!(launch.environment, expected);
@@ -172,7 +176,7 @@ daemons:
     }
 
     #[test]
-    fn what_runs_foreign_code_in_the_process_is_left_out_and_told() {
+    fn code_injection_variables_are_withheld_and_reported() {
         let mut agg = daemon("agg-1");
         assert_eq!(withheld_variables([&agg]), None);
         for variable in ["LD_PRELOAD", "LD_AUDIT", "LD_LIBRARY_PATH"] {
@@ -181,22 +185,22 @@ daemons:
         let other = Daemon { name: "agg-2".into(), ..agg.clone() };
         let launch = Launch::bare("/bin/ldmsd".as_ref(), &agg, "/d/l".as_ref()).unwrap();
         assert!(launch.environment.keys().eq(["LDMS_COMPONENT_ID", "LD_LIBRARY_PATH"]), "{:?}", launch.environment);
-        let told = withheld_variables([&agg, &other]).unwrap();
-        let ignored = &told.details.get::<VariablesIgnored>().unwrap().daemons_by_variable;
+        let event = withheld_variables([&agg, &other]).unwrap();
+        let ignored = &event.details.get::<VariablesIgnored>().unwrap().daemons_by_variable;
         assert!(ignored.keys().eq(&["LD_AUDIT", "LD_PRELOAD"]), "{ignored:?}");
         assert!(ignored.values().all(|daemons| daemons.folded() == "agg-[1-2]"), "{ignored:?}");
     }
 
     #[test]
-    fn the_first_executable_of_the_search_path_is_taken() {
+    fn first_executable_in_the_search_path_is_used() {
         let directory = tempfile::tempdir().unwrap();
         let [text, program] = ["a", "b"].map(|name| directory.path().join(name));
-        for (place, mode) in [(&text, 0o644), (&program, 0o755)] {
-            fs::create_dir(place).unwrap();
-            fs::write(place.join("ldmsd"), "").unwrap();
-            fs::set_permissions(place.join("ldmsd"), fs::Permissions::from_mode(mode)).unwrap();
+        for (path, mode) in [(&text, 0o644), (&program, 0o755)] {
+            fs::create_dir(path).unwrap();
+            fs::write(path.join("ldmsd"), "").unwrap();
+            fs::set_permissions(path.join("ldmsd"), fs::Permissions::from_mode(mode)).unwrap();
         }
-        let search = |places: &[&PathBuf]| find_ldmsd(None, Some(&env::join_paths(places).unwrap()));
+        let search = |paths: &[&PathBuf]| find_ldmsd(None, Some(&env::join_paths(paths).unwrap()));
         assert_eq!(search(&[&text, &program]).unwrap(), program.join("ldmsd"));
         let error = search(&[&text]).unwrap_err().to_string();
         assert!(error.contains(text.to_str().unwrap()) && error.contains("--ldmsd"), "{error}");

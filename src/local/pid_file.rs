@@ -1,4 +1,5 @@
-//! The pid file of a daemon: it names the daemon's process, and its lock shows that we keep the daemon.
+//! The pid file of a daemon. It identifies the daemon's process, and its lock shows that a maestro instance supervises
+//! the daemon.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
@@ -11,14 +12,14 @@ use anyhow::{anyhow, bail};
 
 use super::private_file;
 
-/// A process that was started just now has our files, with their locks, until it runs its own program.
-const INHERITED_FOR: Duration = Duration::from_secs(1);
+/// How long to wait for the lock. A newly forked child inherits open files, with their locks, until it calls `exec`.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A pid file that is locked as long as we keep the daemon, so that no other maestro keeps it too. Dropping this value
-/// removes the file, unless the file still names a process.
+/// A pid file that stays locked while this process supervises the daemon, which excludes other maestro instances.
+/// Dropping this value removes the file, unless the file still contains a pid.
 ///
-/// ldmsd is not asked to write the file: 4.4 writes none while it is in the foreground, and the other versions would
-/// replace the locked file.
+/// maestro writes the file instead of ldmsd: 4.4 writes none in the foreground, and the other versions would replace
+/// the locked file.
 #[derive(Debug)]
 pub(super) struct PidFile {
     path: PathBuf,
@@ -31,19 +32,19 @@ impl PidFile {
     /// Opens and locks the file, and reads the pid that an earlier run has left in it.
     ///
     /// # Errors
-    /// The file cannot be opened, or another maestro keeps the daemon.
-    pub(super) fn take(path: &Path) -> anyhow::Result<PidFile> {
+    /// Fails if the file cannot be opened, or if another maestro instance supervises the daemon.
+    pub(super) fn lock(path: &Path) -> anyhow::Result<PidFile> {
         let failed = |error| anyhow!("cannot write {}: {error}", path.display());
-        let begun = Instant::now();
+        let start = Instant::now();
         loop {
-            // Nothing is truncated before the lock is ours.
+            // The file must not be truncated before it is locked.
             let mut options = OpenOptions::new();
             let file = private_file::open(path, options.read(true).write(true).create(true).truncate(false));
             let file = file.map_err(failed)?;
             match file.try_lock() {
-                // Some file systems have no locks; there we go on without one.
+                // Some file systems do not support locks. Continue without a lock there.
                 Ok(()) | Err(TryLockError::Error(_)) => {}
-                Err(TryLockError::WouldBlock) if begun.elapsed() < INHERITED_FOR => {
+                Err(TryLockError::WouldBlock) if start.elapsed() < LOCK_TIMEOUT => {
                     thread::sleep(Duration::from_millis(10));
                     continue;
                 }
@@ -51,18 +52,18 @@ impl PidFile {
                     bail!("{} is locked by another maestro or maestro_ctrl process", path.display())
                 }
             }
-            // The maestro that had the file before may have removed it after we opened it and before we locked it.
+            // The previous owner may have removed the file between the open and the lock.
             let inode = file.metadata().map_err(failed)?.ino();
             if fs::symlink_metadata(path).is_ok_and(|metadata| metadata.ino() == inode) {
-                let pid = pid_in(&file);
+                let pid = read_pid(&file);
                 return Ok(PidFile { path: path.to_owned(), file, pid });
             }
         }
     }
 
-    /// The process that the file of an earlier run names.
+    /// Returns the pid that an earlier run left in the file, without locking the file.
     pub(super) fn read(path: &Path) -> Option<u32> {
-        pid_in(&private_file::open(path, OpenOptions::new().read(true)).ok()?)
+        read_pid(&private_file::open(path, OpenOptions::new().read(true)).ok()?)
     }
 
     /// Writes a pid, or empties the file.
@@ -80,13 +81,13 @@ impl PidFile {
 impl Drop for PidFile {
     fn drop(&mut self) {
         if self.pid.is_none() {
-            // This may fail, if the file system is gone; an empty file misleads nobody.
+            // This fails if the file system is gone, but a leftover empty file is harmless.
             let _ = fs::remove_file(&self.path);
         }
     }
 }
 
-fn pid_in(mut file: &File) -> Option<u32> {
+fn read_pid(mut file: &File) -> Option<u32> {
     let mut text = String::new();
     // If the content is not text, there is no pid.
     let _ = file.read_to_string(&mut text);
@@ -98,16 +99,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pid_outlives_the_one_who_wrote_it_until_the_process_is_gone() {
+    fn pid_file_outlives_its_writer_until_it_is_cleared() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.pid");
-        let mut file = PidFile::take(&path).unwrap();
+        let mut file = PidFile::lock(&path).unwrap();
         assert_eq!(file.pid, None);
         file.set(Some(12345)).unwrap();
         file.set(Some(77)).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "77\n");
         drop(file);
-        let mut file = PidFile::take(&path).unwrap();
+        let mut file = PidFile::lock(&path).unwrap();
         assert_eq!(file.pid, Some(77));
         file.set(None).unwrap();
         drop(file);
@@ -115,33 +116,33 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_that_a_process_has_until_it_runs_its_own_program_is_waited_for() {
+    fn lock_inherited_by_a_child_is_waited_for() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.pid");
-        let inherited = PidFile::take(&path).unwrap();
+        let inherited = PidFile::lock(&path).unwrap();
         let started = thread::spawn(move || {
             thread::sleep(Duration::from_millis(50));
             drop(inherited);
         });
-        PidFile::take(&path).unwrap();
+        PidFile::lock(&path).unwrap();
         started.join().unwrap();
     }
 
     #[test]
-    fn nobody_else_can_lock_the_file() {
+    fn other_users_cannot_lock_the_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.pid");
-        let _file = PidFile::take(&path).unwrap();
+        let _file = PidFile::lock(&path).unwrap();
         assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
     }
 
     #[test]
-    fn what_is_no_pid_is_none() {
+    fn invalid_content_yields_no_pid() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.pid");
         for text in [&b"-1"[..], b"12 13", b"\xff\xfe", b""] {
             fs::write(&path, text).unwrap();
-            assert_eq!(PidFile::take(&path).unwrap().pid, None, "{text:?}");
+            assert_eq!(PidFile::lock(&path).unwrap().pid, None, "{text:?}");
         }
     }
 }

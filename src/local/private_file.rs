@@ -1,4 +1,4 @@
-//! Files that only their owner may read or lock, also in a directory where other users may write.
+//! Opens and writes files that only their owner may read or lock, even in a directory that other users can write to.
 
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
 use std::io::{self, Read, Write};
@@ -7,33 +7,34 @@ use std::path::Path;
 
 use nix::unistd::geteuid;
 
-/// Opens a file of ours, and makes it if `options` say so. Rights of others at it are removed.
+/// Opens a file that the current user owns, creating it if `options` specify that. Removes the permissions of group and
+/// others.
 ///
 /// # Errors
-/// The file cannot be opened. Or something else is in its place that another user may have put there: a link, a file of
-/// that user. It stays untouched, and the text says what to do.
+/// Fails if the file cannot be opened, or if the path holds something that another user may have planted, such as a
+/// link or that user's file. Such a file is left untouched, and the message suggests a fix.
 pub(super) fn open(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
-    // Opening a pipe would wait for its other end.
+    // Without O_NONBLOCK, opening a FIFO would block until its other end is opened.
     let opened = options.mode(0o600).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
     let file = match opened {
         Ok(file) => file,
         Err(error) => {
-            // A link or a directory in the place of the file tells more than the system's error.
+            // The check explains an unexpected file type or owner better than the OS error does.
             if let Ok(metadata) = fs::symlink_metadata(path) {
-                check_ours(&metadata)?;
+                check_owned(&metadata)?;
             }
             return Err(error);
         }
     };
     let metadata = file.metadata()?;
-    check_ours(&metadata)?;
+    check_owned(&metadata)?;
     if metadata.mode() & 0o077 != 0 {
         file.set_permissions(Permissions::from_mode(0o600))?;
     }
     Ok(file)
 }
 
-fn check_ours(metadata: &Metadata) -> io::Result<()> {
+fn check_owned(metadata: &Metadata) -> io::Result<()> {
     let kind = metadata.file_type();
     let fault = if kind.is_symlink() {
         "it is a symbolic link, which is not followed".to_owned()
@@ -49,16 +50,16 @@ fn check_ours(metadata: &Metadata) -> io::Result<()> {
     Err(io::Error::other(format!("{fault}. Remove the file, or use a directory that other users cannot write to")))
 }
 
-/// Writes a file that only its owner can read, whole or not at all, and returns whether it did. A file of ours that
-/// already has the text stays as it is.
+/// Atomically writes a file that only its owner can read, and returns whether it was written. A file of the current
+/// user that already contains `text` is not rewritten.
 ///
 /// # Errors
-/// The file cannot be written.
+/// Fails if the file cannot be written.
 pub fn replace_private(path: &Path, text: &str) -> io::Result<bool> {
-    if open(path, OpenOptions::new().read(true)).and_then(|file| holds(&file, text)).unwrap_or(false) {
+    if open(path, OpenOptions::new().read(true)).and_then(|file| has_content(&file, text)).unwrap_or(false) {
         return Ok(false);
     }
-    // A new file follows no link, and has these rights from its first moment.
+    // `create_new` follows no symlink, and the file has these permissions from the start.
     let make = |new: &Path| OpenOptions::new().write(true).create_new(true).mode(0o600).open(new);
     let mut new = tempfile::Builder::new().make_in(path.parent().unwrap_or(path), make)?;
     new.as_file_mut().write_all(text.as_bytes())?;
@@ -66,7 +67,7 @@ pub fn replace_private(path: &Path, text: &str) -> io::Result<bool> {
     Ok(true)
 }
 
-fn holds(mut file: &File, text: &str) -> io::Result<bool> {
+fn has_content(mut file: &File, text: &str) -> io::Result<bool> {
     if file.metadata()?.len() != text.len() as u64 {
         return Ok(false);
     }
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_replaced_whole_and_readable_by_its_owner_only() {
+    fn file_is_replaced_atomically_and_readable_only_by_its_owner() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.conf");
         fs::write(&path, "old").unwrap();
@@ -104,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_cannot_be_replaced_leaves_nothing_behind() {
+    fn failed_replacement_leaves_no_temporary_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.conf");
         fs::create_dir(&path).unwrap();
@@ -113,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_is_replaced_and_its_target_stays() {
+    fn link_is_replaced_and_its_target_stays() {
         let directory = tempfile::tempdir().unwrap();
         let [path, target] = ["a.conf", "target"].map(|name| directory.path().join(name));
         fs::write(&target, "new").unwrap();
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_another_user_may_have_put_there_is_refused_untouched() {
+    fn planted_file_is_rejected_and_left_untouched() {
         let directory = tempfile::tempdir().unwrap();
         let [path, target, pipe] = ["a.log", "target", "pipe"].map(|name| directory.path().join(name));
         fs::write(&target, "precious").unwrap();
@@ -140,7 +141,7 @@ mod tests {
 
         fs::remove_file(&path).unwrap();
         fs::write(&path, "").unwrap();
-        // Only root can give a file away.
+        // Only root can change the owner of a file.
         if std::os::unix::fs::chown(&path, Some(65534), None).is_ok() {
             let error = append(&path).unwrap_err().to_string();
             assert!(error.contains("uid 65534"), "{error}");
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn rights_of_others_are_taken_away() {
+    fn permissions_of_other_users_are_removed() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.log");
         append(&path).unwrap();

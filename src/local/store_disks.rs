@@ -1,4 +1,5 @@
-//! Looks at the disks that the aggregators of this machine store on.
+//! Polls the disks that the aggregators of this host store to, and raises a condition for each fault that
+//! [`super::full_disk`] detects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,28 +15,28 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::full_disk::{Disk, Seen, Trouble};
+use super::full_disk::{Disk, DiskFault, DiskReading};
 use super::{ThisHost, hosts_here};
 use crate::cluster::{Cluster, StoreProperty};
 use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
 use crate::facts::{Code, Condition, Facts};
 use crate::notation::{Name, NameSet};
 
-const LOOK_PAUSE: Duration = Duration::from_secs(5);
-/// After this time without an answer, a disk hangs.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// The sizes of more files than this are not added up.
-const MOST_FILES: usize = 10_000;
-/// So many blocks ext4 keeps even from root.
-const KEPT_FROM_ROOT: u64 = 4096;
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// A disk counts as unresponsive if a poll takes longer than this.
+const POLL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The largest number of files whose sizes are summed.
+const MAX_FILES: usize = 10_000;
+/// The number of blocks that ext4 reserves even from root.
+const RESERVED_BLOCKS: u64 = 4096;
 
 /// The codes of all conditions about disks.
 const DISK_CODES: [Code; 5] =
     [StorePathMissing::CODE, DiskFull::CODE, DiskNearlyFull::CODE, DiskReadOnly::CODE, DiskUnresponsive::CODE];
 
-/// Who stores below a directory.
+/// The aggregators and stores that write below one directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Storing {
+struct StoreDirectory {
     aggregators: NameSet,
     /// The directories of the files, as far as their names are known.
     containers: BTreeSet<PathBuf>,
@@ -45,10 +46,10 @@ struct Storing {
     may_lock: bool,
 }
 
-/// States what is wrong with the disks that aggregators of this machine store on, for each new configuration. Ends with
-/// the sender of the configurations.
+/// Monitors the disks that local aggregators store to, and updates that set with each new configuration. Returns when
+/// the sender of `clusters` is dropped.
 ///
-/// A disk that hangs holds up only the looks at itself, each in a thread of its own.
+/// Each poll runs on its own thread, so a hung disk does not delay the polls of other disks.
 pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Facts) {
     let Ok(machine) = ThisHost::ask() else { return };
     let mut watched = None;
@@ -61,8 +62,8 @@ pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Fac
             for condition in facts.lasting().iter().filter(|condition| DISK_CODES.contains(&condition.code)) {
                 facts.withdraw(condition.id());
             }
-            for (path, storing) in &directories {
-                watching.spawn(watch_disk(path.clone(), storing.clone(), facts.clone()));
+            for (path, store) in &directories {
+                watching.spawn(watch_disk(path.clone(), store.clone(), facts.clone()));
             }
             watched = Some(directories);
         }
@@ -72,10 +73,10 @@ pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Fac
     }
 }
 
-/// The aggregators whose disks are known to take nothing.
+/// Returns the aggregators whose disks are known to be full or read-only.
 pub fn storing_nothing(facts: &Facts) -> NameSet {
-    let is_lost = |condition: &&Condition| [DiskFull::CODE, DiskReadOnly::CODE].contains(&condition.code);
-    facts.lasting().iter().filter(is_lost).flat_map(|fact| &fact.names).cloned().collect()
+    let loses_rows = |condition: &&Condition| [DiskFull::CODE, DiskReadOnly::CODE].contains(&condition.code);
+    facts.lasting().iter().filter(loses_rows).flat_map(|fact| &fact.names).cloned().collect()
 }
 
 fn storing_hosts(cluster: &Cluster) -> BTreeSet<&str> {
@@ -84,13 +85,13 @@ fn storing_hosts(cluster: &Cluster) -> BTreeSet<&str> {
     aggregators.map(|daemon| daemon.host.as_str()).collect()
 }
 
-/// The directories that store plugins on these hosts write below. Only ldmsd knows where a relative path begins,
-/// and the variables that `environment` does not define.
-fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf, Storing> {
-    let mut directories: BTreeMap<PathBuf, Storing> = BTreeMap::new();
+/// Returns the directories that the store plugins on `hosts` write to. Skips relative paths and paths with variables
+/// that `environment` does not define, because only ldmsd can resolve those.
+fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf, StoreDirectory> {
+    let mut directories: BTreeMap<PathBuf, StoreDirectory> = BTreeMap::new();
     for group in cluster.groups.values() {
-        let is_here = |name: &&Name| cluster.daemons.get(*name).is_some_and(|daemon| hosts.contains(&daemon.host));
-        let aggregators: Vec<&Name> = group.aggregators.iter().filter(is_here).collect();
+        let is_local = |name: &&Name| cluster.daemons.get(*name).is_some_and(|daemon| hosts.contains(&daemon.host));
+        let aggregators: Vec<&Name> = group.aggregators.iter().filter(is_local).collect();
         if aggregators.is_empty() {
             continue;
         }
@@ -99,84 +100,85 @@ fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf,
             for aggregator in aggregators.iter().filter_map(|name| cluster.daemons.get(*name)) {
                 let path = plugin.data_path().map(|path| aggregator.expand(path));
                 let Some(path) = path.filter(|path| path.starts_with('/') && !path.contains("${")) else { continue };
-                let storing = directories.entry(PathBuf::from(&path)).or_default();
-                storing.aggregators.insert(aggregator.name.clone());
-                storing.must_exist |= plugin.store_library().has(StoreProperty::NeedsExistingPath);
-                storing.may_lock |= plugin.store_library().has(StoreProperty::LocksContainer);
+                let store = directories.entry(PathBuf::from(&path)).or_default();
+                store.aggregators.insert(aggregator.name.clone());
+                store.must_exist |= plugin.store_library().has(StoreProperty::NeedsExistingPath);
+                store.may_lock |= plugin.store_library().has(StoreProperty::LocksContainer);
                 let container = policy.container.as_ref().filter(|container| !container.contains("${"));
-                storing.containers.extend(container.map(|container| format!("{path}/{container}").into()));
+                store.containers.extend(container.map(|container| format!("{path}/{container}").into()));
             }
         }
     }
     directories
 }
 
-/// States what is wrong with the disk of a directory. Never ends.
-async fn watch_disk(path: PathBuf, storing: Storing, facts: Facts) {
-    let condition = |trouble: Trouble| trouble.condition(&storing.aggregators, &path, storing.may_lock);
+/// Polls the disk of a directory, and raises and clears its conditions. Never returns.
+async fn watch_disk(path: PathBuf, store: StoreDirectory, facts: Facts) {
+    let condition = |fault: DiskFault| fault.condition(&store.aggregators, &path, store.may_lock);
     let start = Instant::now();
-    let (mut disk, mut known) = (Disk::default(), None);
-    let mut tell = |seen: Seen| {
-        let trouble = disk.look(start.elapsed(), seen);
-        let before = std::mem::replace(&mut known, trouble);
-        if before == trouble {
+    let mut disk = Disk::default();
+    let mut reported = None;
+    let mut report = |reading: DiskReading| {
+        let fault = disk.record(start.elapsed(), reading);
+        let previous = std::mem::replace(&mut reported, fault);
+        if previous == fault {
             return;
         }
-        if let Some(before) = before {
-            if trouble.is_none() && seen != Seen::Nothing {
-                facts.clear(condition(before).id());
+        if let Some(previous) = previous {
+            if fault.is_none() && reading != DiskReading::Inaccessible {
+                facts.clear(condition(previous).id());
             } else {
-                facts.withdraw(condition(before).id());
+                facts.withdraw(condition(previous).id());
             }
         }
-        if let Some(trouble) = trouble {
-            facts.raise(condition(trouble));
+        if let Some(fault) = fault {
+            facts.raise(condition(fault));
         }
     };
     loop {
-        let (path, storing) = (path.clone(), storing.clone());
-        let mut looking = spawn_blocking(move || look(&path, &storing));
-        let seen = match timeout(PATIENCE, &mut looking).await {
-            Ok(seen) => seen,
+        let (path, store) = (path.clone(), store.clone());
+        let mut polling = spawn_blocking(move || poll_disk(&path, &store));
+        let reading = match timeout(POLL_TIMEOUT, &mut polling).await {
+            Ok(reading) => reading,
             Err(_) => {
-                tell(Seen::NoAnswer);
-                looking.await
+                report(DiskReading::TimedOut);
+                polling.await
             }
         };
-        tell(seen.unwrap_or(Seen::Nothing));
-        sleep(LOOK_PAUSE).await;
+        report(reading.unwrap_or(DiskReading::Inaccessible));
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Looks at the disk of a directory, which may take for ever.
-fn look(path: &Path, Storing { containers, must_exist, .. }: &Storing) -> Seen {
+/// Takes one reading of the disk of a directory. May block indefinitely.
+fn poll_disk(path: &Path, StoreDirectory { containers, must_exist, .. }: &StoreDirectory) -> DiskReading {
     let mountinfo = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    let is_there =
+    let exists =
         |found: &std::io::Result<fs::Metadata>| !found.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    if *must_exist && !is_there(&fs::metadata(path)) && !is_hidden_by_systemd(path, &mountinfo) {
-        return Seen::Missing;
+    if *must_exist && !exists(&fs::metadata(path)) && !is_hidden_by_systemd(path, &mountinfo) {
+        return DiskReading::Missing;
     }
-    // Most stores create what is missing of the path.
-    let Some(Ok(nearest)) = path.ancestors().map(fs::metadata).find(is_there) else { return Seen::Nothing };
+    // Most stores create the missing parts of the path.
+    let Some(Ok(nearest)) = path.ancestors().map(fs::metadata).find(exists) else { return DiskReading::Inaccessible };
     if is_read_only(nearest.dev(), &mountinfo) {
-        return Seen::ReadOnly;
+        return DiskReading::ReadOnly;
     }
-    // A directory that is missing may be on another disk, which only ldmsd sees.
-    let Ok(disk) = statvfs(path) else { return Seen::Nothing };
+    // A missing directory may be on another disk that only ldmsd can see.
+    let Ok(disk) = statvfs(path) else { return DiskReading::Inaccessible };
     let directories = containers.iter().map(PathBuf::as_path).chain([path]);
-    let is_roots = directories.flat_map(fs::metadata).next().is_some_and(|directory| directory.uid() == 0);
-    let for_root = if is_roots { disk.blocks_free().saturating_sub(KEPT_FROM_ROOT) } else { 0 };
-    let left = disk.blocks_available().max(for_root).saturating_mul(disk.fragment_size());
-    Seen::Room { left, stored: if left == 0 { size_of_files(containers) } else { None } }
+    let is_owned_by_root = directories.flat_map(fs::metadata).next().is_some_and(|directory| directory.uid() == 0);
+    let for_root = if is_owned_by_root { disk.blocks_free().saturating_sub(RESERVED_BLOCKS) } else { 0 };
+    let free = disk.blocks_available().max(for_root).saturating_mul(disk.fragment_size());
+    DiskReading::Space { free, stored: if free == 0 { size_of_files(containers) } else { None } }
 }
 
-/// `None` if they cannot be seen, or are too many.
+/// Returns the total size of the files in `directories`, or `None` if they are inaccessible or too numerous.
 fn size_of_files(directories: &BTreeSet<PathBuf>) -> Option<u64> {
     let mut sizes = Vec::new();
     for directory in directories {
         for file in fs::read_dir(directory).ok()? {
             sizes.push(file.ok()?.metadata().ok()?.len());
-            if sizes.len() > MOST_FILES {
+            if sizes.len() > MAX_FILES {
                 return None;
             }
         }
@@ -194,12 +196,13 @@ fn is_hidden_by_systemd(path: &Path, mountinfo: &str) -> bool {
     })
 }
 
-/// Whether the file system of a device is read-only for everybody, by the `mountinfo` of this process. systemd shows
-/// maestro a read-only view of disks that others can write.
+/// Returns whether the file system on `device` is itself read-only, according to the `mountinfo` of this process. The
+/// mount options do not count, because systemd gives maestro a read-only view of disks that other processes can write
+/// to.
 fn is_read_only(device: u64, mountinfo: &str) -> bool {
     let device = format!("{}:{}", major(device), minor(device));
     mountinfo.lines().filter(|mount| mount.split(' ').nth(2) == Some(&device)).any(|mount| {
-        // The options of the file system come last, those of the mount before.
+        // The last field holds the superblock options. The per-mount options come earlier.
         mount.rsplit(' ').next().is_some_and(|options| options.split(',').any(|option| option == "ro"))
     })
 }
@@ -209,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_stored_here_is_looked_at_where_its_place_is_known() {
+    fn only_local_absolute_store_paths_are_monitored() {
         let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");
         let stored = |path: &str, host: &str| {
             let yaml =
@@ -218,19 +221,19 @@ mod tests {
             assert_eq!(storing_hosts(&cluster), BTreeSet::from(["10.0.0.31"]));
             directories(&cluster, &BTreeSet::from([host.to_owned()]))
         };
-        let storing = Storing {
+        let store = StoreDirectory {
             aggregators: [Name::from("top")].into_iter().collect(),
             containers: BTreeSet::from(["/data/csv/all".into()]),
-            ..Storing::default()
+            ..StoreDirectory::default()
         };
-        assert_eq!(stored("/data/csv", "10.0.0.31"), BTreeMap::from([("/data/csv".into(), storing)]));
+        assert_eq!(stored("/data/csv", "10.0.0.31"), BTreeMap::from([("/data/csv".into(), store)]));
         for (path, host) in [("/data/csv", "10.0.0.21"), ("\"${DATA}/csv\"", "10.0.0.31"), ("csv", "10.0.0.31")] {
             assert_eq!(stored(path, host), BTreeMap::new(), "{path} {host}");
         }
     }
 
     #[test]
-    fn a_view_that_only_maestro_has_does_not_make_a_disk_read_only() {
+    fn read_only_mount_of_a_writable_disk_is_not_a_fault() {
         let mountinfo = "67 47 7:0 / /data ro,relatime shared:1 - ext4 /dev/loop0 rw,errors=remount-ro\n\
                          68 47 7:1 / /old rw,relatime - ext4 /dev/loop1 ro,seclabel\n";
         let device = |minor| nix::sys::stat::makedev(7, minor);
@@ -238,25 +241,28 @@ mod tests {
     }
 
     #[test]
-    fn a_look_shows_the_room_and_a_missing_directory_nothing() {
+    fn poll_reports_free_space_only_for_an_existing_directory() {
         let directory = tempfile::tempdir().unwrap();
-        assert!(matches!(look(directory.path(), &Storing::default()), Seen::Room { left: 1.., stored: None }));
-        assert_eq!(look(&directory.path().join("missing"), &Storing::default()), Seen::Nothing);
+        assert!(matches!(
+            poll_disk(directory.path(), &StoreDirectory::default()),
+            DiskReading::Space { free: 1.., stored: None }
+        ));
+        assert_eq!(poll_disk(&directory.path().join("missing"), &StoreDirectory::default()), DiskReading::Inaccessible);
     }
 
     #[test]
     fn missing_directory_is_a_fault_only_for_sos_and_a_kafka_path_is_not_watched() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("missing");
-        let seen = |library: &str| {
+        let reading = |library: &str| {
             let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");
             let yaml = yaml.replace("/nowhere", &path.to_string_lossy()).replace("store_csv", library);
             let directories = directories(&crate::spec::sound(&yaml), &BTreeSet::from(["10.0.0.31".to_owned()]));
-            directories.get(&path).map(|storing| look(&path, storing))
+            directories.get(&path).map(|store| poll_disk(&path, store))
         };
         assert_eq!(
-            ["store_sos", "store_csv", "store_kafka"].map(seen),
-            [Some(Seen::Missing), Some(Seen::Nothing), None]
+            ["store_sos", "store_csv", "store_kafka"].map(reading),
+            [Some(DiskReading::Missing), Some(DiskReading::Inaccessible), None]
         );
     }
 
@@ -271,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn the_size_of_files_is_known_if_all_can_be_seen() {
+    fn file_sizes_are_summed_only_if_all_are_accessible() {
         let directory = tempfile::tempdir().unwrap();
         for (name, size) in [("meminfo", 5), ("loadavg", 7)] {
             fs::write(directory.path().join(name), vec![0; size]).unwrap();

@@ -1,12 +1,13 @@
 //! Authentication between the two ends of a connection ([`crate::ldmsd::protocol::authentication`]).
 //!
-//! A [`Handshake`] is one side's part: messages in, messages out, no sockets. All plugins are symmetric, so the same
-//! handshake serves the client and the server; the two differ only in when they are content with their peer ([`Role`]).
-//! No message says "approved": a side that is not content closes the connection.
+//! A [`Handshake`] is the state machine of one side. It exchanges messages and does no I/O. All plugins are symmetric,
+//! so the same handshake serves the client and the server. The two differ only in when they consider the peer
+//! authenticated ([`Role`]). No message signals success: a side that rejects its peer closes the connection.
 //!
-//! Only `munge` needs a service of this host, and calls to it may block. So the handshake is given its credential
-//! beforehand ([`AuthMethod::credential`], [`Handshake::introduce_with`]) and hands out the peer's credential to be
-//! checked ([`Handshake::unchecked_credential`], [`AuthMethod::check`], [`Handshake::checked`]).
+//! Only `munge` needs a local service, and calls to that service may block. The caller therefore obtains the
+//! handshake's own credential beforehand ([`AuthMethod::credential`], [`Handshake::introduce_with`]), and verifies the
+//! peer's credential on its behalf ([`Handshake::unchecked_credential`], [`AuthMethod::check`],
+//! [`Handshake::checked`]).
 
 mod munge;
 mod naive;
@@ -21,7 +22,7 @@ pub use munge::{Credential, Munge, MungeError};
 pub use naive::Credentials;
 pub use secret::{Secret, SecretError, SecretFileError};
 
-/// An authentication domain, with all that connecting to its daemons needs.
+/// An authentication domain, with everything that is needed to connect to its daemons.
 #[derive(Debug, Clone)]
 pub struct Auth {
     /// The name of the domain, for messages.
@@ -31,13 +32,13 @@ pub struct Auth {
 
 #[derive(Debug, Clone)]
 pub enum AuthMethod {
-    /// Not at all.
+    /// No authentication.
     None,
-    /// Each side states its user and group, and is believed.
+    /// Each side sends its user and group ID, which are not verified.
     Naive(Credentials),
     /// Each side proves that it knows a shared secret.
     Ovis(Secret),
-    /// Each side has the munged of its host vouch for it.
+    /// Each side sends a credential from its local munged.
     Munge(Munge),
 }
 
@@ -63,12 +64,12 @@ pub enum AuthConfigError {
 }
 
 impl AuthMethod {
-    /// The method that a plugin name and its options stand for: `uid` and `gid` for `naive`, `conf` (the path of the
-    /// secret file) for `ovis`, `socket` (the socket of munged) for `munge`. Without `conf`, the places where an ldmsd
-    /// looks for the secret file are tried. This reads the secret file, or loads libmunge.
+    /// Builds the method from a plugin name and its options: `uid` and `gid` for `naive`, `conf` (the path of the
+    /// secret file) for `ovis`, `socket` (the socket of munged) for `munge`. Without `conf`, ldmsd's default locations
+    /// of the secret file are tried. Reads the secret file or loads libmunge, as needed.
     ///
     /// # Errors
-    /// The plugin is unknown, or its options are of no use; the text is for the operator.
+    /// Fails if the plugin is unknown or its options are invalid. The message is intended for the operator.
     pub fn from_options(plugin: &str, options: &BTreeMap<String, String>) -> Result<AuthMethod, AuthConfigError> {
         match plugin {
             "none" => Ok(AuthMethod::None),
@@ -91,7 +92,7 @@ impl AuthMethod {
         }
     }
 
-    /// The name of the plugin, which the two sides compare when they connect.
+    /// Returns the name of the plugin, which the two sides compare when they connect.
     pub fn plugin(&self) -> &'static str {
         match self {
             AuthMethod::None => "none",
@@ -101,8 +102,7 @@ impl AuthMethod {
         }
     }
 
-    /// One side's part of the authentication of a new connection. `challenge` must be unpredictable; only `ovis` uses
-    /// it.
+    /// Creates one side's handshake for a new connection. `challenge` must be unpredictable; only `ovis` uses it.
     pub fn handshake(&self, role: Role, challenge: u64) -> Handshake {
         Handshake(match self {
             AuthMethod::None => Plugin::None,
@@ -112,16 +112,16 @@ impl AuthMethod {
         })
     }
 
-    /// Whether a handshake needs [`AuthMethod::credential`] and [`AuthMethod::check`], which may block.
+    /// Returns whether a handshake needs [`AuthMethod::credential`] and [`AuthMethod::check`], which may block.
     pub fn needs_service(&self) -> bool {
         matches!(self, AuthMethod::Munge(_))
     }
 
-    /// The credential with which this side introduces itself on a connection whose own end is `local`; `None` for
-    /// plugins that need no credential. May block.
+    /// Creates this side's credential for a connection with the local address `local`. Returns `None` for plugins that
+    /// need no credential. May block.
     ///
     /// # Errors
-    /// The service of this host that makes credentials is not available.
+    /// Fails if munged is unavailable.
     pub fn credential(&self, local: SocketAddr) -> Result<Option<Credential>, AuthError> {
         match self {
             AuthMethod::Munge(munge) => Ok(Some(munge.credential(local)?)),
@@ -129,10 +129,10 @@ impl AuthMethod {
         }
     }
 
-    /// The user and group that made a peer's credential. May block.
+    /// Verifies a peer's credential, and returns the user and group that created it. May block.
     ///
     /// # Errors
-    /// The credential is not genuine, or the service of this host that checks credentials is not available.
+    /// Fails if the credential is invalid, or if munged is unavailable.
     pub fn check(&self, credential: &Credential) -> Result<Credentials, AuthError> {
         match self {
             AuthMethod::Munge(munge) => Ok(munge.check(credential)?),
@@ -146,27 +146,29 @@ impl AuthMethod {
 /// The end of the connection that a handshake serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// The client is content when the server has proved itself, and the client has answered the server's challenge.
+    /// The client's handshake is complete when the server has authenticated itself and the client has answered the
+    /// server's challenge.
     Client,
-    /// The server is content when the client has proved itself. The client need not challenge the server.
+    /// The server's handshake is complete when the client has authenticated itself. The client need not challenge the
+    /// server.
     Server,
 }
 
-/// After any of these, the connection has to be closed.
+/// An authentication failure. The connection must be closed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AuthError {
     /// The answer to the challenge was wrong.
     #[error("the daemon did not prove that it knows the secret")]
     WrongSecret,
-    /// A message that the plugin does not know.
+    /// The peer sent a message that is invalid for the plugin.
     #[error("the daemon sent an invalid message for authentication plugin {plugin}")]
     Malformed { plugin: &'static str },
-    /// MUNGE does not vouch for the peer, or not for this side.
+    /// MUNGE cannot create this side's credential or verify the peer's.
     #[error(transparent)]
     Munge(#[from] MungeError),
 }
 
-/// One side's part of the authentication of one connection.
+/// One side's state in the authentication of a connection.
 #[derive(Debug)]
 pub struct Handshake(Plugin);
 
@@ -179,27 +181,27 @@ enum Plugin {
 }
 
 impl Handshake {
-    /// Gives the handshake the credential that [`AuthMethod::credential`] has made.
+    /// Sets this side's credential, as returned by [`AuthMethod::credential`].
     pub fn introduce_with(&mut self, credential: Credential) {
         if let Plugin::Munge(exchange) = &mut self.0 {
             exchange.introduce_with(credential);
         }
     }
 
-    /// The message to send as soon as the connection is accepted, without waiting for the peer.
+    /// Returns the message to send as soon as the connection is accepted, without waiting for the peer.
     pub fn start(&self) -> Option<Vec<u8>> {
         match &self.0 {
             Plugin::None => None,
-            Plugin::Naive(naive) => Some(naive.introduction()),
+            Plugin::Naive(naive) => Some(naive.first_message()),
             Plugin::Ovis(ovis) => Some(ovis.challenge()),
-            Plugin::Munge(exchange) => exchange.introduction(),
+            Plugin::Munge(exchange) => exchange.first_message(),
         }
     }
 
-    /// Takes a message of the peer, and returns the message to send in reply, if any.
+    /// Handles a message from the peer, and returns the reply to send, if any.
     ///
     /// # Errors
-    /// The peer has failed to authenticate.
+    /// Fails if the message is malformed or the peer's proof is wrong.
     pub fn receive(&mut self, message: &[u8]) -> Result<Option<Vec<u8>>, AuthError> {
         match &mut self.0 {
             Plugin::None => Err(AuthError::Malformed { plugin: "none" }),
@@ -209,7 +211,7 @@ impl Handshake {
         }
     }
 
-    /// The peer's credential, if it still has to be checked before this side can be content.
+    /// Returns the peer's credential if it still has to be verified before the handshake can complete.
     pub fn unchecked_credential(&self) -> Option<&Credential> {
         match &self.0 {
             Plugin::Munge(exchange) => exchange.unchecked(),
@@ -217,14 +219,14 @@ impl Handshake {
         }
     }
 
-    /// Notes that the peer's credential is genuine, and who made it.
+    /// Records that the peer's credential is valid and was created by `peer`.
     pub fn checked(&mut self, peer: Credentials) {
         if let Plugin::Munge(exchange) = &mut self.0 {
             exchange.checked(peer);
         }
     }
 
-    /// Whether this side is content with its peer.
+    /// Returns whether this side's handshake has completed successfully.
     pub fn is_content(&self) -> bool {
         match &self.0 {
             Plugin::None => true,
@@ -234,7 +236,7 @@ impl Handshake {
         }
     }
 
-    /// The user and group of the peer, for permission checks; meaningful once this side is content.
+    /// Returns the user and group of the peer, for permission checks. Meaningful only once the handshake is complete.
     pub fn peer(&self) -> Credentials {
         let nobody = Credentials { uid: Credentials::NOBODY, gid: Credentials::NOBODY };
         match &self.0 {
@@ -251,8 +253,8 @@ mod tests {
 
     use super::*;
 
-    /// Lets two handshakes talk until both are silent.
-    fn converse(client: &mut Handshake, server: &mut Handshake) -> Result<(), AuthError> {
+    /// Exchanges messages between two handshakes until neither has any left to send.
+    fn exchange(client: &mut Handshake, server: &mut Handshake) -> Result<(), AuthError> {
         let mut to_server: VecDeque<Vec<u8>> = client.start().into_iter().collect();
         let mut to_client: VecDeque<Vec<u8>> = server.start().into_iter().collect();
         while !(to_server.is_empty() && to_client.is_empty()) {
@@ -271,30 +273,30 @@ mod tests {
     }
 
     #[test]
-    fn both_sides_are_content_when_they_share_the_secret() {
+    fn both_sides_complete_when_they_share_the_secret() {
         let naive = AuthMethod::Naive(Credentials { uid: 1000, gid: 100 });
         for method in [AuthMethod::None, naive, ovis("correct-horse")] {
             let mut client = method.handshake(Role::Client, 1);
             let mut server = method.handshake(Role::Server, u64::MAX);
-            converse(&mut client, &mut server).unwrap();
+            exchange(&mut client, &mut server).unwrap();
             assert!(client.is_content() && server.is_content(), "{}", method.plugin());
         }
     }
 
     #[test]
-    fn a_peer_with_another_secret_is_found_out() {
+    fn peer_with_a_different_secret_is_rejected() {
         let mut client = ovis("correct-horse").handshake(Role::Client, 1);
         let mut server = ovis("battery-staple").handshake(Role::Server, 2);
-        assert_eq!(converse(&mut client, &mut server), Err(AuthError::WrongSecret));
+        assert_eq!(exchange(&mut client, &mut server), Err(AuthError::WrongSecret));
         assert!(!client.is_content() && !server.is_content());
     }
 
     #[test]
-    fn a_naive_peer_is_who_it_says() {
+    fn naive_peer_is_trusted_with_the_ids_it_sends() {
         let client = AuthMethod::Naive(Credentials { uid: 1000, gid: 100 });
         let server = AuthMethod::Naive(Credentials { uid: 0, gid: 0 });
         let (mut client, mut server) = (client.handshake(Role::Client, 1), server.handshake(Role::Server, 2));
-        converse(&mut client, &mut server).unwrap();
+        exchange(&mut client, &mut server).unwrap();
         assert_eq!(server.peer(), Credentials { uid: 1000, gid: 100 });
         assert_eq!(client.peer(), Credentials { uid: 0, gid: 0 });
     }
@@ -309,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plugin_that_is_not_spoken_is_named() {
+    fn unsupported_plugin_is_named_in_the_error() {
         let error = AuthMethod::from_options("kerberos", &BTreeMap::new()).unwrap_err();
         assert!(error.to_string().contains("`kerberos`"), "{error}");
     }

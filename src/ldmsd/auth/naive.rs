@@ -1,17 +1,18 @@
-//! The plugin `naive`: each side states its ids ([`crate::ldmsd::protocol::authentication`]).
+//! The `naive` plugin: each side sends its user and group ID, which are not verified
+//! ([`crate::ldmsd::protocol::authentication`]).
 
 use super::AuthError;
 
-/// A user and its group on the peer's side.
+/// The user and group ID of one side of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Credentials {
-    /// 0 may do everything.
+    /// User 0 has all permissions.
     pub uid: u32,
     pub gid: u32,
 }
 
 impl Credentials {
-    /// The id that LDMS states when none is configured. A daemon takes it for its own user, who may do everything.
+    /// The ID that LDMS sends if none is configured. A daemon treats it as its own user, who has all permissions.
     pub const NOBODY: u32 = 65534;
 }
 
@@ -26,7 +27,7 @@ impl Naive {
         Naive { own, peer: None }
     }
 
-    pub(super) fn introduction(&self) -> Vec<u8> {
+    pub(super) fn first_message(&self) -> Vec<u8> {
         [self.own.uid.to_be_bytes(), self.own.gid.to_be_bytes()].concat()
     }
 

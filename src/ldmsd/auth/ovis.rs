@@ -26,28 +26,31 @@ impl Ovis {
     }
 
     pub(super) fn challenge(&self) -> Vec<u8> {
-        // The type is in native order; on the usual platforms that is little-endian.
+        // The message type is in native byte order, which is little-endian on the usual platforms.
         let mut message = CHALLENGE.to_le_bytes().to_vec();
         message.extend(self.challenge.to_be_bytes());
         message
     }
 
-    /// Takes a message of the peer. The peer's challenge and its answer may arrive in either order.
+    /// Handles a message from the peer, and returns the reply, if any. The peer's challenge and its proof may arrive in
+    /// either order.
     pub(super) fn receive(&mut self, message: &[u8]) -> Result<Option<Vec<u8>>, AuthError> {
         const MALFORMED: AuthError = AuthError::Malformed { plugin: "ovis" };
         let (message_type, content) = message.split_first_chunk().ok_or(MALFORMED)?;
-        let is = |wanted: u32| *message_type == wanted.to_le_bytes() || *message_type == wanted.to_be_bytes();
-        if is(CHALLENGE) {
+        let has_type =
+            |expected: u32| *message_type == expected.to_le_bytes() || *message_type == expected.to_be_bytes();
+        if has_type(CHALLENGE) {
             let challenge = u64::from_be_bytes(content.try_into().map_err(|_| MALFORMED)?);
             if challenge == self.challenge {
-                // Answering our own challenge would hand the peer the proof that we want from it.
+                // Answering our own challenge would give the peer the proof that it has to provide (a reflection
+                // attack).
                 return Err(AuthError::WrongSecret);
             }
             self.answered = true;
             Ok(Some(reply(challenge, &self.secret)))
-        } else if is(REPLY) {
+        } else if has_type(REPLY) {
             let (nul, proof) = content.split_last().ok_or(MALFORMED)?;
-            if *nul != 0 || !are_equal(proof, proof_of(self.challenge, &self.secret).as_bytes()) {
+            if *nul != 0 || !constant_time_eq(proof, proof_of(self.challenge, &self.secret).as_bytes()) {
                 return Err(AuthError::WrongSecret);
             }
             self.peer_proved = true;
@@ -69,7 +72,7 @@ fn reply(challenge: u64, secret: &Secret) -> Vec<u8> {
     message
 }
 
-/// SHA-224 over the challenge in decimal and the secret, in lower-case hexadecimal.
+/// Returns the SHA-224 hash of the challenge in decimal followed by the secret, in lowercase hexadecimal.
 fn proof_of(challenge: u64, secret: &Secret) -> String {
     let mut hash = Sha224::new();
     hash.update(challenge.to_string());
@@ -77,8 +80,8 @@ fn proof_of(challenge: u64, secret: &Secret) -> String {
     hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Compares in a time that does not depend on how many bytes are right, so that measuring the time reveals nothing.
-fn are_equal(proof: &[u8], expected: &[u8]) -> bool {
+/// Compares in constant time, so that timing does not reveal how many bytes are correct.
+fn constant_time_eq(proof: &[u8], expected: &[u8]) -> bool {
     let differences = proof.iter().zip(expected).fold(0, |differences, (a, b)| differences | (a ^ b));
     proof.len() == expected.len() && std::hint::black_box(differences) == 0
 }
@@ -92,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn proofs_are_those_of_ldms() {
+    fn proofs_match_those_of_ldms() {
         let proofs = [
             (1, "secretword", "b041c93f97221888680d6ed43ee8813d7c9c558bf7196882eaccac62"),
             (
@@ -117,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_is_content_only_when_it_has_answered_too() {
+    fn client_completes_only_after_answering_the_challenge() {
         let right = reply(5, &secret("secretword"));
         let challenge = Ovis::new(Role::Server, secret("secretword"), 6).challenge();
 
@@ -133,14 +136,14 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_throws_our_challenge_back_gets_no_answer() {
+    fn reflected_challenge_is_rejected() {
         let mut client = Ovis::new(Role::Client, secret("secretword"), 5);
         let reflected = client.challenge();
         assert_eq!(client.receive(&reflected), Err(AuthError::WrongSecret));
     }
 
     #[test]
-    fn a_reply_must_be_exact() {
+    fn reply_must_be_exact() {
         let right = reply(5, &secret("secretword"));
         let mut wrong = right.clone();
         wrong[10] ^= 1;

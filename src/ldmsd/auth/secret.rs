@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use crate::notation::input::{self, SizeLimit};
 use crate::notation::printable::shell_quoted;
 
-const LEAST_BYTES: usize = 8;
-const MOST_BYTES: usize = 513;
+const MIN_BYTES: usize = 8;
+const MAX_BYTES: usize = 513;
 
-/// A shared secret. It is never shown: `Debug` conceals it, and there is no `Display`.
+/// A shared secret. It is never printed: `Debug` redacts it, and there is no `Display`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(Vec<u8>);
 
@@ -22,7 +22,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Why a text holds no usable secret.
+/// The reason why a file's content has no usable secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SecretError {
     /// No line begins with `secretword=`.
@@ -32,7 +32,7 @@ pub enum SecretError {
     #[error("the word after `secretword=` is missing")]
     Empty,
     /// The word is too short or too long.
-    #[error("the secret word has {0} bytes; LDMS requires between {LEAST_BYTES} and {MOST_BYTES}")]
+    #[error("the secret word has {0} bytes; LDMS requires between {MIN_BYTES} and {MAX_BYTES}")]
     Length(usize),
 }
 
@@ -44,7 +44,7 @@ pub enum SecretFileError {
     /// The path is not absolute. LDMS refuses such a path.
     #[error("the secret file {} must be given as an absolute path", path.display())]
     Relative { path: PathBuf },
-    /// Others may read the file. LDMS refuses such a file.
+    /// Other users have access to the file. LDMS refuses such a file.
     #[error(
         "the secret file {} is accessible to other users (mode {mode:03o}). Run: chmod 600 {}",
         path.display(),
@@ -54,7 +54,7 @@ pub enum SecretFileError {
     /// The file holds no usable secret.
     #[error("the secret file {} is invalid: {source}", path.display())]
     Content { path: PathBuf, source: SecretError },
-    /// No file was named, and there is none where LDMS looks.
+    /// No file was specified, and none exists at the default locations of LDMS.
     #[error(
         "no secret file was found at the default locations ({}). Set `conf` in the authentication domain",
         list(.0)
@@ -67,7 +67,7 @@ impl Secret {
     /// `secretword=`. What follows the word is a comment.
     ///
     /// # Errors
-    /// There is none, or its length is not what LDMS accepts.
+    /// Fails if there is no secret, or if LDMS would not accept its length.
     pub fn parse(contents: &[u8]) -> Result<Secret, SecretError> {
         let line = contents
             .split(|byte| *byte == b'\n')
@@ -77,7 +77,7 @@ impl Secret {
             .split(|byte| matches!(byte, b'#' | b' ' | b'\t'))
             .find(|word| !word.is_empty())
             .ok_or(SecretError::Empty)?;
-        if !(LEAST_BYTES..=MOST_BYTES).contains(&word.len()) {
+        if !(MIN_BYTES..=MAX_BYTES).contains(&word.len()) {
             return Err(SecretError::Length(word.len()));
         }
         Ok(Secret(word.to_vec()))
@@ -86,7 +86,7 @@ impl Secret {
     /// Reads a secret file.
     ///
     /// # Errors
-    /// The path is not absolute, the file cannot be read, others may read it, or it holds no secret.
+    /// Fails if the path is not absolute, the file cannot be read, other users have access to it, or it has no secret.
     pub fn read(path: &Path) -> Result<Secret, SecretFileError> {
         if !path.is_absolute() {
             return Err(SecretFileError::Relative { path: path.to_owned() });
@@ -101,28 +101,28 @@ impl Secret {
         Secret::parse(&contents).map_err(|source| SecretFileError::Content { path: path.to_owned(), source })
     }
 
-    /// Reads the secret file from where an ldmsd looks when no file is named.
+    /// Reads the secret file from the locations that ldmsd searches if no file is specified.
     ///
     /// If the environment variable `LDMS_AUTH_FILE` is set, only the file that it names is tried. Otherwise the first
-    /// existing file in the home directory or in `/etc` is read. (An ldmsd also looks below the directory of its
-    /// installation, which is not known here.)
+    /// existing file in the home directory or in `/etc` is read. ldmsd also searches its installation directory, which
+    /// maestro does not know.
     ///
     /// # Errors
-    /// As for [`Secret::read`], or there is no such file.
+    /// Fails like [`Secret::read`], or if no file exists.
     pub fn read_default() -> Result<Secret, SecretFileError> {
         if let Some(path) = std::env::var_os("LDMS_AUTH_FILE") {
             return Secret::read(path.as_ref());
         }
-        let mut places = Vec::new();
-        places.extend(std::env::home_dir().map(|home| home.join(".ldmsauth.conf")));
-        places.extend(["/etc/ldmsd/ldmsauth.conf", "/etc/ldmsauth.conf"].map(PathBuf::from));
-        match places.iter().find(|path| path.exists()) {
+        let mut candidates = Vec::new();
+        candidates.extend(std::env::home_dir().map(|home| home.join(".ldmsauth.conf")));
+        candidates.extend(["/etc/ldmsd/ldmsauth.conf", "/etc/ldmsauth.conf"].map(PathBuf::from));
+        match candidates.iter().find(|path| path.exists()) {
             Some(path) => Secret::read(path),
-            None => Err(SecretFileError::NoneFound(places)),
+            None => Err(SecretFileError::NoneFound(candidates)),
         }
     }
 
-    /// The secret itself, to compute a proof with.
+    /// Returns the bytes of the secret, for computing a proof.
     pub(super) fn expose(&self) -> &[u8] {
         &self.0
     }
@@ -139,7 +139,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn the_first_word_of_the_first_secretword_line_counts() {
+    fn first_word_of_the_first_secretword_line_counts() {
         let word = |text: &str| Secret::parse(text.as_bytes()).map(|secret| String::from_utf8(secret.0).unwrap());
         assert_eq!(
             word("# secretword=commented\n\nsecretword=first-one\nsecretword=second-one\n").unwrap(),
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_not_shown() {
+    fn secret_is_redacted_in_debug_output() {
         let secret = Secret::parse(b"secretword=correct-horse").unwrap();
         let method = super::super::AuthMethod::Ovis(secret);
         let handshake = method.handshake(super::super::Role::Client, 1);
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_others_may_read_is_refused_as_ldms_does() {
+    fn file_that_others_may_read_is_refused_as_ldms_does() {
         let path = std::env::temp_dir().join(format!("maestro-secret-{}", std::process::id()));
         fs::write(&path, "secretword=correct-horse\n").unwrap();
         let read_with_mode = |mode| {

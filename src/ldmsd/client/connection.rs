@@ -1,4 +1,4 @@
-//! Moves bytes between the socket and the session, and finds out which question an answer belongs to.
+//! Moves bytes between the socket and the session, and matches each answer to its query.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -15,9 +15,9 @@ use tokio::net::TcpStream;
 use tokio::task::{consume_budget, unconstrained};
 
 use super::CloseReason;
-use super::memory::{FREE_BYTES, MEMORY, Share};
+use super::memory::{MEMORY_BUDGET, Reservation, UNMETERED_BYTES};
 use super::service::check;
-use super::socket::acknowledge_at_once;
+use super::socket::enable_quickack;
 use crate::ldmsd::auth::AuthMethod;
 use crate::ldmsd::codec::Request;
 use crate::ldmsd::session::{ClientSession, Event, Peer, SessionError};
@@ -25,35 +25,35 @@ use crate::ldmsd::session::{ClientSession, Event, Peer, SessionError};
 #[cfg(test)]
 mod tests;
 
-/// How many requests may be unanswered at a time: enough to keep a daemon busy, few enough that an urgent request does
+/// The maximum number of requests in flight: enough to keep a daemon busy, but few enough that an urgent request does
 /// not wait long behind a burst.
-const WINDOW: usize = 256;
+const MAX_IN_FLIGHT: usize = 256;
 
-/// How many bytes may wait to be sent before further requests have to wait, and before nothing more is read.
-const UNSENT_BYTES: usize = 1 << 20;
+/// The number of unsent bytes at which further requests are held back and reading stops.
+const MAX_UNSENT_BYTES: usize = 1 << 20;
 
 const READ_BYTES: usize = 32 << 10;
 
-/// How often the socket is read in a row before other tasks run and the answers are handed out.
-const READS_IN_A_ROW: usize = 16;
+/// The number of consecutive socket reads before other tasks may run and answers are delivered.
+const MAX_CONSECUTIVE_READS: usize = 16;
 
 #[derive(Debug)]
-pub(super) enum Question {
+pub(super) enum Query {
     Request(Request),
     Directory,
 }
 
-/// A question that the daemon has been sent.
+/// A query that has been sent to the daemon.
 #[derive(Debug)]
-struct Asked {
-    number: Number,
-    /// The answer of the daemon, from its arrival until somebody takes it.
+struct SentQuery {
+    id: QueryId,
+    /// The daemon's answer, from its arrival until it is delivered.
     answer: Option<Event>,
 }
 
-/// The number under which the daemon answers.
+/// The ID that matches an answer to its query: a message number or a directory xid.
 #[derive(Debug, PartialEq, Eq)]
-enum Number {
+enum QueryId {
     Request(u32),
     Directory(u64),
 }
@@ -63,17 +63,17 @@ pub(super) struct Connection {
     stream: TcpStream,
     session: ClientSession,
     unsent: Vec<u8>,
-    /// How much of `unsent` has been sent.
+    /// The number of bytes of `unsent` that have been written.
     sent: usize,
-    /// A write has failed, so nothing more is written. The next read tells the reason.
+    /// A write has failed, so nothing more is written. The next read reports the reason.
     write_failed: bool,
-    /// Questions that wait until others have been answered.
-    waiting: VecDeque<Question>,
-    asked: VecDeque<Asked>,
-    /// How many of the questions in `asked`, from the first on, nobody awaits the answers to.
-    given_up: usize,
-    /// The memory for answers that have not arrived whole.
-    memory: Share,
+    /// Queries that are held back until earlier ones have been answered.
+    queued: VecDeque<Query>,
+    in_flight: VecDeque<SentQuery>,
+    /// The number of queries at the front of `in_flight` whose answers are to be discarded.
+    abandoned: usize,
+    /// This connection's share of the memory budget for incomplete answers.
+    memory: Reservation,
 }
 
 impl Connection {
@@ -84,46 +84,47 @@ impl Connection {
             unsent: Vec::new(),
             sent: 0,
             write_failed: false,
-            waiting: VecDeque::new(),
-            asked: VecDeque::new(),
-            given_up: 0,
-            memory: Share::default(),
+            queued: VecDeque::new(),
+            in_flight: VecDeque::new(),
+            abandoned: 0,
+            memory: Reservation::default(),
         }
     }
 
-    /// Whether it does not read because there is no memory.
+    /// Returns whether reading is paused because the memory budget is exhausted.
     pub(super) fn is_held_up(&self) -> bool {
-        self.memory.lacks(self.session.held_bytes())
+        self.memory.is_too_small_for(self.session.held_bytes())
     }
 
-    /// Takes questions to send. Those that wait are dropped, and the answers to all others are given up.
-    pub(super) fn ask(&mut self, questions: impl Iterator<Item = Question>) {
-        self.given_up = self.asked.len();
-        self.waiting = questions.collect();
+    /// Queues queries for sending. Drops the queries that are still queued, and abandons those in flight.
+    pub(super) fn enqueue(&mut self, queries: impl Iterator<Item = Query>) {
+        self.abandoned = self.in_flight.len();
+        self.queued = queries.collect();
     }
 
     pub(super) fn awaits_answers(&self) -> bool {
-        self.asked.len() > self.given_up || !self.waiting.is_empty()
+        self.in_flight.len() > self.abandoned || !self.queued.is_empty()
     }
 
-    /// The answer to the first question, if it has come.
+    /// Returns the answer to the oldest query that was not abandoned, if it has arrived.
     pub(super) fn next_answer(&mut self) -> Option<Event> {
-        while let Some(answer) = self.asked.front_mut().and_then(|asked| asked.answer.take()) {
-            self.asked.pop_front();
-            if self.asked.is_empty() && self.waiting.is_empty() {
-                // Thousands of connections are idle, and need no room for questions.
-                (self.asked, self.waiting) = (VecDeque::new(), VecDeque::new());
+        while let Some(answer) = self.in_flight.front_mut().and_then(|query| query.answer.take()) {
+            self.in_flight.pop_front();
+            if self.in_flight.is_empty() && self.queued.is_empty() {
+                // Frees the capacity, because there may be thousands of idle connections.
+                self.in_flight = VecDeque::new();
+                self.queued = VecDeque::new();
             }
-            if self.given_up == 0 {
+            if self.abandoned == 0 {
                 return Some(answer);
             }
-            self.given_up -= 1;
+            self.abandoned -= 1;
         }
         None
     }
 
     pub(super) fn close(&self) {
-        // An error says that it is closed already.
+        // An error means that the socket is already closed.
         let _ = SockRef::from(&self.stream).shutdown(Shutdown::Both);
     }
 
@@ -140,42 +141,42 @@ impl Connection {
                 continue;
             }
             self.ready().await;
-            // No more than once: what comes behind a credential waits until the credential has been checked.
+            // Read only once: the data that follows a credential must wait until the credential has been verified.
             self.read(1)?;
-            acknowledge_at_once(&self.stream);
+            enable_quickack(&self.stream);
         }
     }
 
-    /// Sends what it can, and takes in what comes next. Nothing is lost where the future is dropped before it is ready.
+    /// Sends as much as possible, then waits for the socket and reads what has arrived. The method is cancel safe.
     ///
     /// # Errors
-    /// The connection has ended.
-    pub(super) async fn proceed(&mut self) -> Result<(), CloseReason> {
-        // Nothing more is read until there is memory for what is still to come: the daemon waits.
+    /// Fails if the connection is closed.
+    pub(super) async fn drive(&mut self) -> Result<(), CloseReason> {
+        // Reading pauses until memory is available, which applies backpressure to the daemon.
         if !self.memory.fits(self.session.held_bytes()) {
-            // On the heap, since few connections wait for memory at a time.
-            Box::pin(self.memory.resize(&MEMORY, self.session.held_bytes())).await;
+            // Boxed to keep this future small, since few connections wait for memory at a time.
+            Box::pin(self.memory.resize(&MEMORY_BUDGET, self.session.held_bytes())).await;
         }
-        while self.has_room()
-            && let Some(question) = self.waiting.pop_front()
+        while self.can_send_query()
+            && let Some(query) = self.queued.pop_front()
         {
-            let number = match question {
-                Question::Request(request) => Number::Request(self.session.request(request)),
-                Question::Directory => Number::Directory(self.session.directory()),
+            let id = match query {
+                Query::Request(request) => QueryId::Request(self.session.request(request)),
+                Query::Directory => QueryId::Directory(self.session.directory()),
             };
-            self.asked.push_back(Asked { number, answer: None });
+            self.in_flight.push_back(SentQuery { id, answer: None });
         }
         self.write();
-        // Other tasks run, too, while a large answer arrives.
+        // Lets other tasks run while a large answer arrives.
         consume_budget().await;
         self.ready().await;
-        let read = self.read(READS_IN_A_ROW);
+        let read = self.read(MAX_CONSECUTIVE_READS);
         self.assign_answers();
-        if self.asked.back().is_some_and(|last| last.answer.is_none()) {
-            acknowledge_at_once(&self.stream);
+        if self.in_flight.back().is_some_and(|last| last.answer.is_none()) {
+            enable_quickack(&self.stream);
         }
-        if read.is_ok() && self.asked.is_empty() && self.session.held_bytes() >= FREE_BYTES {
-            // Nobody has asked for this.
+        if read.is_ok() && self.in_flight.is_empty() && self.session.held_bytes() >= UNMETERED_BYTES {
+            // The daemon is sending a large message although no query is outstanding.
             return Err(SessionError::OutOfTurn.into());
         }
         read
@@ -189,22 +190,23 @@ impl Connection {
     async fn ready(&self) {
         let interest = match self.unsent_bytes() {
             0 => Interest::READABLE,
-            1..UNSENT_BYTES => Interest::READABLE | Interest::WRITABLE,
+            1..MAX_UNSENT_BYTES => Interest::READABLE | Interest::WRITABLE,
             _ => Interest::WRITABLE,
         };
-        // The error of a socket shows again when it is read.
+        // A socket error is reported again by the next read.
         let _ = self.stream.ready(interest).await;
     }
 
-    /// Hands what has arrived to the session.
+    /// Reads from the socket up to `times` times without blocking, and passes the data to the session.
     fn read(&mut self, times: usize) -> Result<(), CloseReason> {
         // On the stack: a buffer for each of thousands of idle connections would be a waste.
         let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
-        // Nobody is woken here: that is what `ready` is for.
+        // No waker is needed, because `ready` does the waiting.
         let mut context = Context::from_waker(Waker::noop());
         for _ in 0..times {
-            // Some messages are answered: a daemon that does not read the answers may send no more of them.
-            if self.unsent_bytes() >= UNSENT_BYTES {
+            // Some messages require a reply. If the daemon does not read the replies, reading stops so that they cannot
+            // pile up.
+            if self.unsent_bytes() >= MAX_UNSENT_BYTES {
                 return Ok(());
             }
             let mut buffer = ReadBuf::uninit(&mut buffer);
@@ -220,7 +222,7 @@ impl Connection {
                 }
                 Poll::Ready(Err(error)) => match error.kind() {
                     ErrorKind::Interrupted => {}
-                    // A daemon that closes while something is on its way to it resets the connection.
+                    // A daemon that closes its socket with data still in flight resets the connection.
                     ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
                         return Err(self.session.end_of_stream().into());
                     }
@@ -231,7 +233,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Sends as much as the socket takes.
+    /// Writes as much as the socket accepts without blocking.
     fn write(&mut self) {
         loop {
             if self.sent == self.unsent.len() {
@@ -250,21 +252,21 @@ impl Connection {
         }
     }
 
-    /// Puts the answers that have come to their questions. What nobody has asked for is dropped.
+    /// Matches the received answers to their queries. Unsolicited answers are dropped.
     fn assign_answers(&mut self) {
         while let Some(event) = self.session.next_event() {
-            let number = match &event {
-                Event::Response(response) => Number::Request(response.msg_no),
-                Event::Directory(directory) => Number::Directory(directory.xid),
+            let id = match &event {
+                Event::Response(response) => QueryId::Request(response.msg_no),
+                Event::Directory(directory) => QueryId::Directory(directory.xid),
                 Event::Connected(_) => continue,
             };
-            if let Some(asked) = self.asked.iter_mut().find(|asked| asked.number == number) {
-                asked.answer = Some(event);
+            if let Some(query) = self.in_flight.iter_mut().find(|query| query.id == id) {
+                query.answer = Some(event);
             }
         }
     }
 
-    fn has_room(&self) -> bool {
-        self.asked.len() < WINDOW && self.unsent_bytes() < UNSENT_BYTES
+    fn can_send_query(&self) -> bool {
+        self.in_flight.len() < MAX_IN_FLIGHT && self.unsent_bytes() < MAX_UNSENT_BYTES
     }
 }

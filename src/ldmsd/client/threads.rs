@@ -1,37 +1,37 @@
-//! Bounds how many threads are busy with calls that block. The C library looks up a name for half a minute if no name
-//! server answers, and munged may hang. All such calls share one pool of threads with those that read files, so that
-//! without a bound a few hundred slow names would stop everything else.
+//! Limits the number of threads that run blocking calls. A name lookup in the C library takes half a minute if no name
+//! server responds, and munged may hang. These calls share one thread pool with file I/O, so without a limit a few
+//! hundred slow lookups would stall everything else.
 
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, spawn_blocking};
 
-pub(super) static LOOKUPS: Threads = Threads::new(64, 160);
-pub(super) static MUNGED: Threads = Threads::new(32, 64);
+pub(super) static LOOKUPS: ThreadLimit = ThreadLimit::new(64, 160);
+pub(super) static MUNGED: ThreadLimit = ThreadLimit::new(32, 64);
 
-/// The threads for one kind of calls. Urgent calls have threads of their own, so that they never wait for others.
-pub(super) struct Threads {
+/// The thread limit for one kind of call. Urgent calls have a separate quota, so that they never wait for other calls.
+pub(super) struct ThreadLimit {
     urgent: Semaphore,
     others: Semaphore,
 }
 
-impl Threads {
-    const fn new(urgent: usize, others: usize) -> Threads {
-        Threads { urgent: Semaphore::const_new(urgent), others: Semaphore::const_new(others) }
+impl ThreadLimit {
+    const fn new(urgent: usize, others: usize) -> ThreadLimit {
+        ThreadLimit { urgent: Semaphore::const_new(urgent), others: Semaphore::const_new(others) }
     }
 
-    /// Makes a call when a thread is free for it.
+    /// Runs a blocking call as soon as the limit allows.
     ///
     /// # Errors
-    /// The call was cut short because the program is ending.
+    /// Fails if the call was cancelled because the program is shutting down.
     pub(super) async fn call<T: Send + 'static>(
         &'static self,
         is_urgent: bool,
         call: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
         let free = if is_urgent { &self.urgent } else { &self.others };
-        // Nobody closes the semaphore.
+        // The semaphore is never closed.
         let permit = free.acquire().await.ok();
-        // The call itself holds the permit: it keeps its thread busy even if nobody waits for it any more.
+        // The closure holds the permit, because the call occupies its thread even after the caller stops waiting.
         spawn_blocking(move || {
             let _permit = permit;
             call()
@@ -49,11 +49,12 @@ mod tests {
 
     use super::*;
 
-    /// A call that was given up still blocks its thread, so that the next one has to wait, but not an urgent one.
+    /// An abandoned call still blocks its thread. The next ordinary call has to wait, but an urgent call does not.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn calls_that_were_given_up_keep_their_threads_and_delay_no_urgent_call() {
-        static THREADS: Threads = Threads::new(1, 2);
-        let (ends, has_begun) = (mpsc::channel::<()>(), mpsc::channel());
+    async fn abandoned_calls_keep_their_threads_but_do_not_delay_urgent_calls() {
+        static THREADS: ThreadLimit = ThreadLimit::new(1, 2);
+        let ends = mpsc::channel::<()>();
+        let has_begun = mpsc::channel();
         let end = std::sync::Arc::new(std::sync::Mutex::new(ends.1));
         for _ in 0..2 {
             let (end, begun) = (std::sync::Arc::clone(&end), has_begun.0.clone());

@@ -1,6 +1,6 @@
 //! Reads and writes the big-endian fields of packed structures.
 
-/// Reads fields from the front of a byte slice; `None` where the slice is too short.
+/// Reads fields from the front of a byte slice. Each method returns `None` if the slice is too short.
 pub(super) struct Fields<'a> {
     rest: &'a [u8],
 }
@@ -30,7 +30,7 @@ impl<'a> Fields<'a> {
         self.array().map(i64::from_be_bytes)
     }
 
-    /// A length or count: a 32-bit number that fits a `usize` everywhere this program runs.
+    /// Reads a 32-bit length or count, which fits a `usize` on all supported platforms.
     pub(super) fn length(&mut self) -> Option<usize> {
         self.u32().and_then(|value| usize::try_from(value).ok())
     }
@@ -52,8 +52,8 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// A length as a field of 32 bits. All messages are far shorter ([`crate::ldmsd::protocol::layers`]). A longer length
-/// would become the largest one, upon which the peer closes the connection.
+/// Encodes a length as a 32-bit field. All messages are far shorter than the field allows
+/// ([`crate::ldmsd::protocol::layers`]). A larger length saturates, which makes the peer close the connection.
 pub(super) fn length_field(length: usize) -> [u8; 4] {
     u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes()
 }

@@ -1,5 +1,5 @@
-//! Turns bytes into messages and back; no sockets, no clock, no panics. The simulated daemons add what only a server
-//! does with requests and responses.
+//! Encodes and decodes messages. The codec uses no sockets and no clock, and never panics. The server-side handling of
+//! requests and responses is part of the simulated daemons.
 //!
 //! Each layer has one module, from the outside in ([`crate::ldmsd::protocol::layers`]):
 //!
@@ -7,11 +7,11 @@
 //! |---|---|---|
 //! | zap `sock` | [`zap`] | [`Frame`]: connection set-up, or a carrier of one LDMS message |
 //! | LDMS transport | [`transport`] | [`LdmsMessage`]: authentication, directory, or a carrier of one record |
-//! | ldmsd records | [`record`] | a message of the request protocol, cut into records |
+//! | ldmsd records | [`record`] | a message of the request protocol, split into records |
 //! | ldmsd requests | [`request`] | [`Request`] and [`Response`] with their attributes |
 //!
-//! Integers are big-endian. Fields that the other side only copies back (`xid`, `ctxt`) are read as big-endian too, so
-//! that writing them again restores the same bytes.
+//! Integers are big-endian. Fields that the peer only echoes (`xid`, `ctxt`) are read as big-endian too, so that
+//! writing them again restores the same bytes.
 
 mod field;
 pub mod record;

@@ -1,4 +1,4 @@
-//! Cuts messages of the request protocol into ldmsd records, and puts them together again
+//! Splits messages of the request protocol into ldmsd records, and reassembles them
 //! ([`crate::ldmsd::protocol::records`]).
 
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub struct Message {
 }
 
 impl Message {
-    /// The records of the message, none longer than `max_record_bytes` (header included).
+    /// Splits the message into records of at most `max_record_bytes`, including the header.
     pub fn records(&self, max_record_bytes: usize) -> Vec<Vec<u8>> {
         // Each record carries at least one byte of the body, however small the maximum is.
         let piece_bytes = max_record_bytes.clamp(HEADER_BYTES + 1, MAX_RECORD_BYTES) - HEADER_BYTES;
@@ -63,7 +63,7 @@ impl Message {
     }
 }
 
-/// Why a record is refused ([`crate::ldmsd::protocol::records`]).
+/// The reason why a record is rejected ([`crate::ldmsd::protocol::records`]).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// Too short for a record header.
@@ -78,21 +78,21 @@ pub enum RecordError {
     /// The declared length disagrees with that of the enclosing message.
     #[error("record of message {msg_no} declares {declared_bytes} bytes but has {actual_bytes}")]
     Length { msg_no: u32, declared_bytes: usize, actual_bytes: usize },
-    /// A later record of a message that never began.
+    /// A continuation record of a message that has no start record.
     #[error("The message no {msg_no} was not found.")]
     NotStarted { msg_no: u32 },
-    /// A second beginning of a message that has not ended.
+    /// A second start record for a message that is still incomplete.
     #[error("Duplicate message number {msg_no}:2received")]
     Duplicate { msg_no: u32 },
     /// The attribute list is malformed.
     #[error("LDMSD received a bad request.")]
     Attributes { msg_no: u32 },
-    /// The unfinished messages of this connection take too much memory.
+    /// The incomplete messages of this connection exceed the memory limit.
     #[error("incomplete messages exceed the limit of {limit_bytes} bytes")]
     TooMuch { limit_bytes: usize },
 }
 
-/// Puts messages together from records. The records of several messages may arrive interleaved.
+/// Reassembles messages from records. The records of several messages may arrive interleaved.
 #[derive(Debug)]
 pub struct RecordAssembler {
     max_record_bytes: usize,
@@ -102,23 +102,23 @@ pub struct RecordAssembler {
 }
 
 impl RecordAssembler {
-    /// An assembler that refuses records above `max_record_bytes` and holds at most `limit_bytes` of messages that have
-    /// not ended.
+    /// Creates an assembler that rejects records above `max_record_bytes` and buffers at most `limit_bytes` of
+    /// incomplete messages.
     pub fn new(max_record_bytes: usize, limit_bytes: usize) -> RecordAssembler {
         RecordAssembler { max_record_bytes, limit_bytes, held_bytes: 0, unfinished: BTreeMap::new() }
     }
 
-    /// How many bytes of unfinished messages it holds.
+    /// Returns the number of bytes that are buffered for incomplete messages.
     pub fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
-    /// Takes one record, and returns the message that it completes, if any. Records that are neither request nor
+    /// Adds a record, and returns the message that it completes, if any. Records that are neither a request nor a
     /// response are ignored.
     ///
     /// # Errors
-    /// The record is malformed, does not fit the unfinished messages, or would take too much memory. The unfinished
-    /// messages stay as they are.
+    /// Fails if the record is malformed, is out of sequence, or would exceed the memory limit. The incomplete messages
+    /// are left unchanged.
     pub fn push(&mut self, record: &[u8]) -> Result<Option<Message>, RecordError> {
         let header = Header::decode(record, self.max_record_bytes)?;
         let Some(kind) = header.kind else { return Ok(None) };
@@ -136,7 +136,7 @@ impl RecordAssembler {
         if begins && ends {
             return Ok(Some(Message { kind, msg_no, code: header.code, body: piece.to_vec() }));
         }
-        // A message that has just begun takes memory even without contents.
+        // A new message uses memory even if it is empty.
         let cost_bytes = piece.len() + if begins { HEADER_BYTES } else { 0 };
         if self.held_bytes + cost_bytes > self.limit_bytes {
             return Err(RecordError::TooMuch { limit_bytes: self.limit_bytes });
@@ -155,7 +155,7 @@ impl RecordAssembler {
 }
 
 struct Header {
-    /// `None` for a type that does not exist.
+    /// `None` for an unknown record type.
     kind: Option<MessageKind>,
     flags: u32,
     msg_no: u32,
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn interleaved_messages_are_told_apart() {
+    fn interleaved_messages_are_reassembled_separately() {
         let (a, b) = (message(1, b"first message"), message(2, b"the second"));
         let mut assembler = RecordAssembler::new(MAX_RECORD_BYTES, 1000);
         let mut finished = Vec::new();
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_given_back_when_messages_end() {
+    fn memory_is_released_when_messages_complete() {
         let mut assembler = RecordAssembler::new(MAX_RECORD_BYTES, 1000);
         let never_ends = message(0, b"ab").records(25);
         assembler.push(&never_ends[0]).unwrap();
@@ -236,7 +236,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn messages_survive_cutting_into_records(
+        fn messages_round_trip_through_records(
             body in proptest::collection::vec(any::<u8>(), 0..500),
             max_record_bytes in 0_usize..300,
             msg_no in any::<u32>(),

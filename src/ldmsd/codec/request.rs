@@ -1,4 +1,4 @@
-//! Requests and responses with their attributes ([`crate::ldmsd::protocol::requests`]).
+//! Encodes requests and decodes responses, with their attributes ([`crate::ldmsd::protocol::requests`]).
 
 use std::borrow::Cow;
 
@@ -10,9 +10,9 @@ use crate::ldmsd::verb::{Numbering, Verb};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WireAttribute {
-    /// Its number, in the numbering of the daemon.
+    /// The attribute's number, in the numbering of the daemon.
     pub id: u32,
-    /// In requests NUL-terminated text, or nothing for a keyword.
+    /// In a request, NUL-terminated text, or empty for a keyword.
     pub value: Vec<u8>,
 }
 
@@ -31,7 +31,7 @@ pub struct Request {
     pub msg_no: u32,
     /// The number of the command, in the numbering of the daemon.
     pub id: u32,
-    /// Where one is repeated, the first counts.
+    /// If an attribute is repeated, ldmsd uses the first.
     pub attributes: Vec<WireAttribute>,
 }
 
@@ -50,18 +50,18 @@ pub enum EncodeError {
 }
 
 impl Request {
-    /// The command as a request to a daemon of the given numbering.
+    /// Converts a command to a request for a daemon with the given numbering.
     ///
-    /// Attributes without a value are left out, since ldmsd takes them as absent; only the keyword `test` is sent
-    /// without one.
+    /// Attributes without a value are omitted, since ldmsd treats them as absent. Only the keyword `test` is sent
+    /// without a value.
     ///
-    /// A daemon of the 4.4 line lacks the attributes `rail`, `quota`, `rx_rate` and `exclusive_thread`. They are left
-    /// out for it, because the command does the same without them. Any other attribute that the daemon lacks is an
-    /// error. One numbering serves 4.5 and the development line, which has a few more attributes (`state`); a 4.5
-    /// daemon ignores those.
+    /// LDMS 4.4 lacks the attributes `rail`, `quota`, `rx_rate` and `exclusive_thread`. They are omitted for 4.4,
+    /// because the command has the same effect without them. Any other attribute that the daemon lacks is an error. The
+    /// development branch shares the numbering of 4.5 but has a few more attributes (`state`), which a 4.5 daemon
+    /// ignores.
     ///
     /// # Errors
-    /// The daemon has no such command or attribute, or a value contains a NUL.
+    /// Fails if the daemon does not support the command or an attribute, or if a value contains a NUL.
     pub fn from_command(command: &Command, numbering: Numbering, msg_no: u32) -> Result<Request, EncodeError> {
         let verb = command.verb;
         let id = verb.id(numbering).ok_or(EncodeError::Verb(verb))?;
@@ -91,12 +91,12 @@ impl Request {
     }
 }
 
-/// Attributes that mean something without a value.
+/// Returns whether an attribute is meaningful without a value.
 fn is_keyword(attribute: Attribute) -> bool {
     attribute == Attribute::Test
 }
 
-/// Attributes that only tune features of 4.5: a 4.4 daemon does the same without them.
+/// Returns whether an attribute only tunes a feature of 4.5, so that it can be omitted for a 4.4 daemon.
 fn is_tuning(attribute: Attribute) -> bool {
     use Attribute::{ExclusiveThread, Quota, Rail, RxRate, Xthread};
     matches!(attribute, Rail | Quota | RxRate | Xthread | ExclusiveThread)
@@ -108,34 +108,35 @@ pub struct Response {
     pub msg_no: u32,
     /// The result: 0, or an errno that some commands negate.
     pub code: i32,
-    /// Usually none or one.
+    /// Usually empty, or a single attribute.
     pub attributes: Vec<WireAttribute>,
 }
 
-/// Text of a daemon, which may hold bytes that are none. Most has none, which is checked much faster than it is mended.
-pub(in crate::ldmsd) fn text_of(bytes: &[u8]) -> Cow<'_, str> {
+/// Decodes text from a daemon, replacing invalid UTF-8. Most text is valid, and validation is much faster than lossy
+/// conversion, so it is tried first.
+pub(in crate::ldmsd) fn decode_text(bytes: &[u8]) -> Cow<'_, str> {
     std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
 }
 
 impl Response {
-    /// Whether the command was carried out. The result code decides, with one exception: ldmsd answers a malformed
-    /// request with code 0 too, and only the text tells ([`crate::ldmsd::protocol::records`]).
+    /// Returns whether the command succeeded. The result code decides, with one exception: ldmsd also answers a
+    /// malformed request with code 0, and only the text reveals the error ([`crate::ldmsd::protocol::records`]).
     pub fn is_ok(&self) -> bool {
         self.code == 0 && !self.is_bad_request()
     }
 
     fn is_bad_request(&self) -> bool {
-        const COMPLAINT: &[u8] = b"LDMSD received a bad request";
-        self.text_bytes().is_some_and(|text| text.starts_with(COMPLAINT))
+        const BAD_REQUEST_PREFIX: &[u8] = b"LDMSD received a bad request";
+        self.text_bytes().is_some_and(|text| text.starts_with(BAD_REQUEST_PREFIX))
     }
 
-    /// The message or result, without the NULs and line ends at its end; empty where there is none.
+    /// Returns the message or result without trailing NULs and whitespace, or an empty string if there is none.
     pub fn text(&self) -> Cow<'_, str> {
-        text_of(self.text_bytes().unwrap_or_default().trim_ascii_end())
+        decode_text(self.text_bytes().unwrap_or_default().trim_ascii_end())
     }
 
     fn text_bytes(&self) -> Option<&[u8]> {
-        // Some commands send JSON as STRING, and some send plain text as JSON, so either attribute is taken.
+        // Some commands send JSON as STRING, and some send plain text as JSON, so either attribute is accepted.
         let attribute = self
             .attributes
             .iter()
@@ -143,10 +144,10 @@ impl Response {
         Some(without_trailing_nuls(&attribute.value))
     }
 
-    /// Reads a message as a response.
+    /// Decodes a message as a response.
     ///
     /// # Errors
-    /// [`RecordError::Attributes`] where the attribute list is malformed.
+    /// Returns [`RecordError::Attributes`] if the attribute list is malformed.
     pub fn decode(message: &Message) -> Result<Response, RecordError> {
         let msg_no = message.msg_no;
         let attributes = decode_attributes(&message.body).ok_or(RecordError::Attributes { msg_no })?;
@@ -170,7 +171,7 @@ pub(crate) fn encode_attributes(attributes: &[WireAttribute]) -> Vec<u8> {
     out
 }
 
-/// `None` where the list is malformed. Bytes after its end are ignored.
+/// Decodes an attribute list, ignoring any bytes after its end. Returns `None` if the list is malformed.
 pub(crate) fn decode_attributes(body: &[u8]) -> Option<Vec<WireAttribute>> {
     let mut fields = Fields::new(body);
     let mut attributes = Vec::new();
@@ -193,7 +194,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn what_the_4_4_line_lacks_is_left_out_or_refused() {
+    fn features_missing_in_4_4_are_omitted_or_rejected() {
         let add = Command::new(Verb::PrdcrAdd)
             .with(Attribute::Name, "p")
             .with(Attribute::Rail, "2")

@@ -8,8 +8,8 @@ const VERSION: [u8; 4] = [4, 2, 0, 0];
 const AUTH_NAME_BYTES: usize = 16;
 const LEGACY_CONNECT_BYTES: usize = 20;
 const RAIL_CONNECT_BYTES: usize = 64;
-/// Connect messages below this length are taken as the legacy form.
-const LEAST_RAIL_CONNECT_BYTES: usize = 24;
+/// Connect messages below this length are treated as the legacy form.
+const MIN_RAIL_CONNECT_BYTES: usize = 24;
 /// The `conn_type` of the rail form.
 const RAIL: u32 = 1;
 
@@ -22,50 +22,51 @@ pub struct ConnectMessage {
     pub rail: Option<Rail>,
 }
 
-/// The place of a connection in its rail: several TCP connections that count as one.
+/// Describes the rail that a connection belongs to. A rail is a group of TCP connections that act as one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rail {
-    /// How much message-service traffic the sender accepts, in bytes a second; −1 is unlimited.
+    /// The message-service traffic that the sender accepts, in bytes per second; −1 is unlimited.
     pub rate_limit_bytes: i64,
-    /// How many bytes of message-service traffic the sender is prepared to hold; −1 is unlimited.
+    /// The bytes of message-service traffic that the sender is prepared to buffer; −1 is unlimited.
     pub recv_quota_bytes: i64,
     pub connections: u32,
-    /// The number of this connection in the rail, from 0.
+    /// The zero-based index of this connection in the rail.
     pub index: u32,
     pub pid: u32,
-    /// Tells apart the rails of one client process to one server. Two live rails with the same client address, process
-    /// id and number collide, so clients choose the number at random.
+    /// Distinguishes the rails from one client process to one server. Two live rails with the same client address,
+    /// process ID and number collide, so clients choose the number at random.
     pub rail_gn: u64,
     /// Whether the sender takes part in the message service (1) or not (0).
     pub msg_enabled: u32,
 }
 
 impl Rail {
-    /// A rail of one connection, without limits, without message service.
+    /// Returns a rail of one connection, without limits and without the message service.
     pub fn single(pid: u32, rail_gn: u64) -> Rail {
         Rail { rate_limit_bytes: -1, recv_quota_bytes: -1, connections: 1, index: 0, pid, rail_gn, msg_enabled: 0 }
     }
 }
 
-/// Why a connect message is refused. The text is what an LDMS server says in its REJECTED message.
+/// The reason why a connect message is rejected. Each text is the one that an LDMS server sends in its REJECTED
+/// message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConnectError {
     /// Fewer than 4 bytes.
     #[error("Bad conn msg")]
     Truncated,
-    /// Another version of the LDMS protocol than 4.2.0.0.
+    /// The LDMS protocol version is not 4.2.0.0.
     #[error("Version mismatch")]
     Version([u8; 4]),
-    /// Another authentication plugin than the one that was expected.
+    /// The peer uses a different authentication plugin.
     #[error("Auth mismatch")]
     Auth { peer: String },
-    /// A rail form of a wrong length or kind.
+    /// The rail form has a wrong length or connection type.
     #[error("Bad msg")]
     Form,
 }
 
 impl ConnectMessage {
-    /// The bytes of the message: 20, or 64 with a rail.
+    /// Encodes the message, which takes 20 bytes, or 64 with a rail.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(RAIL_CONNECT_BYTES);
         out.extend(VERSION);
@@ -85,11 +86,11 @@ impl ConnectMessage {
         out
     }
 
-    /// Reads the peer's message, with the checks of an LDMS server in their order: version, authentication plugin,
-    /// form. The client checks the server's message the same way.
+    /// Decodes the peer's message, with the same checks and in the same order as an LDMS server: version,
+    /// authentication plugin, form. The client checks the server's message the same way.
     ///
     /// # Errors
-    /// The reason to refuse the peer.
+    /// Returns the reason to reject the peer.
     pub fn decode(bytes: &[u8], auth_plugin: &str) -> Result<ConnectMessage, ConnectError> {
         let mut fields = Fields::new(bytes);
         let version = fields.array().ok_or(ConnectError::Truncated)?;
@@ -101,7 +102,7 @@ impl ConnectMessage {
         if name != auth_plugin {
             return Err(ConnectError::Auth { peer: name });
         }
-        let rail = if bytes.len() < LEAST_RAIL_CONNECT_BYTES {
+        let rail = if bytes.len() < MIN_RAIL_CONNECT_BYTES {
             None
         } else if bytes.len() == RAIL_CONNECT_BYTES {
             Some(decode_rail(&bytes[LEGACY_CONNECT_BYTES..]).ok_or(ConnectError::Form)?)
@@ -111,7 +112,7 @@ impl ConnectMessage {
         Ok(ConnectMessage { auth_plugin: name, rail })
     }
 
-    /// The numbering that a server with this message understands ([`crate::ldmsd::protocol::numbering`]).
+    /// Returns the numbering of a server that sends this message ([`crate::ldmsd::protocol::numbering`]).
     pub fn numbering(&self) -> Numbering {
         if self.rail.is_some() { Numbering::V45 } else { Numbering::V44 }
     }
@@ -148,14 +149,14 @@ const REQUEST_HEADER_BYTES: usize = 16;
 /// One message of the LDMS transport ([`crate::ldmsd::protocol::messages`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LdmsMessage {
-    /// Asks for the directory of metric sets ([`crate::ldmsd::protocol::directory`]). The replies repeat the xid.
+    /// Requests the directory of metric sets ([`crate::ldmsd::protocol::directory`]). The replies repeat the xid.
     Dir {
         /// Chosen by the client.
         xid: u64,
         /// 0: list once; otherwise list, then report changes.
         flags: u32,
     },
-    /// Ends the notification of changes.
+    /// Cancels the notifications of directory changes.
     DirCancel {
         /// Chosen by the client.
         xid: u64,
@@ -164,7 +165,7 @@ pub enum LdmsMessage {
     Send(Vec<u8>),
     /// Carries one message of the authentication plugin.
     Auth(Vec<u8>),
-    /// A metric set is to be deleted, and the peer has to consent.
+    /// Announces the deletion of a metric set, which the peer must acknowledge.
     SetDelete {
         /// Chosen by the server; the answer repeats it.
         xid: u64,
@@ -181,20 +182,20 @@ pub enum LdmsMessage {
     },
     /// A change of the directory.
     DirUpdate(Directory),
-    /// Consent to the deletion of a set.
+    /// Acknowledges the deletion of a set.
     SetDeleteReply {
         /// The xid of the SET_DELETE.
         xid: u64,
         /// 0 or an errno.
         code: i32,
-        /// When the SET_DELETE was received, in seconds and nanoseconds since 1970; an LDMS 4.4 leaves it out.
+        /// When the SET_DELETE was received, in seconds and nanoseconds since 1970. LDMS 4.4 omits it.
         received: Option<(u64, u64)>,
     },
     /// Anything else, which is ignored: quotas, the message service, remote sets.
     Other {
         xid: u64,
         command: u32,
-        /// Everything behind the header of 16 bytes.
+        /// Everything after the 16-byte header.
         body: Vec<u8>,
     },
 }
@@ -210,11 +211,11 @@ pub struct Directory {
     pub kind: u32,
     /// Whether further messages with the same xid follow.
     pub more: bool,
-    /// A JSON text, perhaps NUL-terminated, perhaps not quite valid ([`crate::ldmsd::protocol::directory`]).
+    /// JSON text, which may be NUL-terminated and may not be strictly valid ([`crate::ldmsd::protocol::directory`]).
     pub json: Vec<u8>,
 }
 
-/// Why the payload of a SENDRECV is not an LDMS message.
+/// The reason why the payload of a SENDRECV is not a valid LDMS message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
     /// The payload ends within a field.
@@ -226,7 +227,7 @@ pub enum TransportError {
 }
 
 impl LdmsMessage {
-    /// The bytes of the message, the payload of a SENDRECV.
+    /// Encodes the message as the payload of a SENDRECV.
     pub fn encode(&self) -> Vec<u8> {
         match self {
             LdmsMessage::Dir { xid, flags } => message(*xid, DIR, &[&flags.to_be_bytes()]),
@@ -251,10 +252,10 @@ impl LdmsMessage {
         }
     }
 
-    /// Reads the payload of a SENDRECV.
+    /// Decodes the payload of a SENDRECV.
     ///
     /// # Errors
-    /// The payload is malformed. The connection has to be closed.
+    /// Fails if the payload is malformed. The connection must then be closed.
     pub fn decode(bytes: &[u8]) -> Result<LdmsMessage, TransportError> {
         let too_short = || TransportError::Truncated(bytes.len());
         let mut fields = Fields::new(bytes);
@@ -267,10 +268,10 @@ impl LdmsMessage {
         Ok(match command {
             DIR => LdmsMessage::Dir { xid, flags: fields.u32().ok_or_else(too_short)? },
             DIR_CANCEL => LdmsMessage::DirCancel { xid },
-            SEND_MSG => LdmsMessage::Send(sized(fields)?.to_vec()),
-            AUTH_MSG => LdmsMessage::Auth(sized(fields)?.to_vec()),
+            SEND_MSG => LdmsMessage::Send(length_prefixed(fields)?.to_vec()),
+            AUTH_MSG => LdmsMessage::Auth(length_prefixed(fields)?.to_vec()),
             SET_DELETE => {
-                let instance = String::from_utf8_lossy(until_nul(sized(fields)?)).into_owned();
+                let instance = String::from_utf8_lossy(until_nul(length_prefixed(fields)?)).into_owned();
                 LdmsMessage::SetDelete { xid, instance }
             }
             DIR_REPLY => LdmsMessage::DirReply(Directory::decode(xid, fields).ok_or_else(too_short)?),
@@ -297,8 +298,8 @@ fn message(xid: u64, command: u32, parts: &[&[u8]]) -> Vec<u8> {
     out
 }
 
-/// A length field and exactly as many bytes.
-fn sized(mut fields: Fields<'_>) -> Result<&[u8], TransportError> {
+/// Reads a length field, and returns the remaining bytes, which must have exactly that length.
+fn length_prefixed(mut fields: Fields<'_>) -> Result<&[u8], TransportError> {
     let declared_bytes = fields.length().ok_or(TransportError::Truncated(REQUEST_HEADER_BYTES))?;
     let content = fields.rest();
     if content.len() == declared_bytes {
@@ -327,7 +328,7 @@ impl Directory {
         let code = fields.i32()?;
         let kind = fields.u32()?;
         let more = fields.u32()? != 0;
-        // The length field of the text is unreliable, so the text is taken to reach to the end of the message.
+        // The length field of the text is unreliable, so the text is read up to the end of the message.
         let _json_length = fields.u32()?;
         Some(Directory { xid, code, kind, more, json: fields.rest().to_vec() })
     }
@@ -338,7 +339,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_length_that_disagrees_with_the_payload_is_an_error() {
+    fn length_that_disagrees_with_the_payload_is_an_error() {
         let mut bytes = LdmsMessage::Send(b"abc".to_vec()).encode();
         bytes[19] = 2;
         let error = TransportError::Length { declared_bytes: 2, actual_bytes: 3 };

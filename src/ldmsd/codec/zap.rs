@@ -5,18 +5,18 @@ use super::field::{Fields, length_field};
 /// The longest message that a peer accepts, its header included ([`crate::ldmsd::protocol::layers`]).
 pub const MAX_FRAME_BYTES: usize = 1_048_576;
 
-/// The longest payload of a SENDRECV: an LDMS message may not be longer.
+/// The longest payload of a SENDRECV, which is also the size limit of an LDMS message.
 pub const MAX_PAYLOAD_BYTES: usize = MAX_FRAME_BYTES - 40;
 
-/// The longest message that is accepted before the peer has authenticated itself. Its connect message takes 88 bytes,
-/// and a credential of munge some hundred.
+/// The longest message that is accepted before the peer has authenticated itself. A connect message takes 88 bytes, and
+/// a MUNGE credential a few hundred.
 const MAX_HANDSHAKE_FRAME_BYTES: usize = 4096;
 
 const HEADER_BYTES: usize = 20;
 const DATA_HEADER_BYTES: usize = 24;
 const CONNECT_HEADER_BYTES: usize = 36;
 
-/// The most memory that a decoder without an unfinished message keeps.
+/// The maximum buffer capacity that an idle decoder keeps.
 const IDLE_BYTES: usize = 64;
 
 const VERSION: [u8; 4] = [1, 3, 1, 0];
@@ -48,7 +48,7 @@ pub enum FrameBody {
     Connect(Vec<u8>),
     /// Server to client: the server's LDMS connect message.
     Accepted(Vec<u8>),
-    /// Server to client: a NUL-terminated reason. The server closes the connection right after.
+    /// Server to client: a NUL-terminated reason. The server then closes the connection.
     Rejected(Vec<u8>),
     /// Client to server, the answer to ACCEPTED.
     AckAccepted,
@@ -56,7 +56,7 @@ pub enum FrameBody {
     SendRecv(Vec<u8>),
 }
 
-/// Why a byte stream is not a zap conversation. The connection has to be closed, without a message.
+/// A violation of the zap protocol. The connection must be closed without sending a message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ZapError {
     /// The length is above [`MAX_FRAME_BYTES`], too short for the type, or too long for a peer that has not
@@ -66,10 +66,10 @@ pub enum ZapError {
     /// The length of the data disagrees with the length of the message.
     #[error("a message of {length_bytes} bytes declares {data_bytes} bytes of data")]
     DataLength { length_bytes: usize, data_bytes: usize },
-    /// A message type that does not exist.
+    /// An unknown message type.
     #[error("unknown message type {0}")]
     UnknownType(u16),
-    /// A CONNECT of another version of the protocol.
+    /// A CONNECT with an unsupported protocol version.
     #[error("the peer uses unsupported version {}.{} of the sock transport", .0[0], .0[1])]
     Version([u8; 4]),
     /// A CONNECT for another transport.
@@ -145,20 +145,20 @@ impl Frame {
     }
 }
 
-/// Cuts a byte stream into messages, however TCP split or joined them.
+/// Splits a byte stream into messages, regardless of how TCP segmented it.
 ///
-/// Messages about remote memory are skipped. The memory of the decoder is bounded by [`MAX_FRAME_BYTES`]
-/// plus what was pushed since [`FrameDecoder::next_frame`] last returned `None`. As long as the peer is a stranger, only
-/// short messages are accepted, and none about remote memory.
+/// Remote memory messages are skipped. The decoder buffers at most [`MAX_FRAME_BYTES`] plus what was pushed since
+/// [`FrameDecoder::next_frame`] last returned `None`. Until the peer has authenticated itself, only short messages are
+/// accepted, and remote memory messages are rejected.
 #[derive(Debug, Default)]
 pub struct FrameDecoder {
     buffer: Vec<u8>,
-    /// Where the first byte not yet consumed is in `buffer`.
+    /// The offset of the first unconsumed byte in `buffer`.
     start: usize,
-    /// How many bytes of a skipped message are still to come.
+    /// The number of bytes of a skipped message that have yet to arrive.
     skip_bytes: usize,
     /// The peer has not authenticated itself yet.
-    is_from_stranger: bool,
+    is_unauthenticated: bool,
 }
 
 impl FrameDecoder {
@@ -166,17 +166,17 @@ impl FrameDecoder {
         FrameDecoder::default()
     }
 
-    /// A decoder at the beginning of a connection to a peer that has to authenticate itself.
-    pub fn from_stranger() -> FrameDecoder {
-        FrameDecoder { is_from_stranger: true, ..FrameDecoder::default() }
+    /// Creates a decoder for a new connection whose peer still has to authenticate itself.
+    pub fn unauthenticated() -> FrameDecoder {
+        FrameDecoder { is_unauthenticated: true, ..FrameDecoder::default() }
     }
 
-    /// The peer has authenticated itself: from now on, all messages are accepted.
+    /// Records that the peer has authenticated itself, which lifts the restrictions on its messages.
     pub fn trust(&mut self) {
-        self.is_from_stranger = false;
+        self.is_unauthenticated = false;
     }
 
-    /// How many bytes of unfinished messages it holds.
+    /// Returns the number of bytes that are buffered for incomplete messages.
     pub fn held_bytes(&self) -> usize {
         self.buffer.len() - self.start
     }
@@ -187,10 +187,10 @@ impl FrameDecoder {
         self.buffer.extend_from_slice(&bytes[skipped..]);
     }
 
-    /// The next whole message, `None` until more bytes arrive.
+    /// Returns the next complete message, or `None` if more bytes are needed.
     ///
     /// # Errors
-    /// The stream is not a zap conversation; asking again gives the same error.
+    /// Fails if the stream violates the zap protocol. Further calls return the same error.
     pub fn next_frame(&mut self) -> Result<Option<Frame>, ZapError> {
         let frame = self.take_frame()?;
         if frame.is_none() {
@@ -199,10 +199,11 @@ impl FrameDecoder {
         Ok(frame)
     }
 
-    /// Frees the memory of consumed messages. There may be a decoder for each of 30 000 daemons, so an idle decoder
-    /// must not keep the space of the longest message that it has ever seen.
+    /// Frees the memory of consumed messages. There may be a decoder for each of 30,000 daemons, so an idle decoder
+    /// must not keep the capacity of the longest message that it has ever seen.
     fn reclaim(&mut self) {
-        // Only once the consumed part is the larger one, so that no more bytes are moved than were consumed.
+        // Compact only once at least half of the buffer is consumed, so that no more bytes are moved than were
+        // consumed.
         if self.start >= self.buffer.len() - self.start {
             self.buffer.drain(..self.start);
             self.start = 0;
@@ -221,20 +222,20 @@ impl FrameDecoder {
             else {
                 return Ok(None);
             };
-            if REMOTE_MEMORY.contains(&message_type) && !self.is_from_stranger {
+            if REMOTE_MEMORY.contains(&message_type) && !self.is_unauthenticated {
                 check_length(message_type, length_bytes, HEADER_BYTES)?;
                 let held = length_bytes.min(available.len());
                 self.start += held;
                 self.skip_bytes = length_bytes - held;
                 continue;
             }
-            let least = match message_type {
+            let min_bytes = match message_type {
                 CONNECT => CONNECT_HEADER_BYTES,
                 SENDRECV | ACCEPTED | REJECTED | ACK_ACCEPTED => DATA_HEADER_BYTES,
                 other => return Err(ZapError::UnknownType(other)),
             };
-            check_length(message_type, length_bytes, least)?;
-            if self.is_from_stranger && length_bytes > MAX_HANDSHAKE_FRAME_BYTES {
+            check_length(message_type, length_bytes, min_bytes)?;
+            if self.is_unauthenticated && length_bytes > MAX_HANDSHAKE_FRAME_BYTES {
                 return Err(ZapError::Length { message_type, length_bytes });
             }
             let Some(bytes) = available.get(..length_bytes) else { return Ok(None) };
@@ -245,10 +246,10 @@ impl FrameDecoder {
     }
 }
 
-/// Refuses a length that is too short for its type, or longer than a peer may send.
-fn check_length(message_type: u16, length_bytes: usize, least: usize) -> Result<(), ZapError> {
+/// Rejects a length that is too short for its type, or longer than a peer may send.
+fn check_length(message_type: u16, length_bytes: usize, min_bytes: usize) -> Result<(), ZapError> {
     let unlimited = matches!(message_type, READ_RESP | WRITE_REQ);
-    if length_bytes < least || (length_bytes > MAX_FRAME_BYTES && !unlimited) {
+    if length_bytes < min_bytes || (length_bytes > MAX_FRAME_BYTES && !unlimited) {
         return Err(ZapError::Length { message_type, length_bytes });
     }
     Ok(())
@@ -271,13 +272,13 @@ mod tests {
     }
 
     #[test]
-    fn messages_about_remote_memory_are_passed_over_even_when_larger_than_the_limit() {
+    fn remote_memory_messages_are_skipped_even_when_larger_than_the_limit() {
         let mut stream = header(READ_RESP, 3_000_000);
         stream.resize(3_000_000, 7);
         stream.extend(header(3, 40));
         stream.extend([1; 20]);
-        let wanted = Frame::new(9, FrameBody::SendRecv(b"hello".to_vec()));
-        wanted.encode_into(&mut stream);
+        let expected = Frame::new(9, FrameBody::SendRecv(b"hello".to_vec()));
+        expected.encode_into(&mut stream);
 
         let mut decoder = FrameDecoder::new();
         let mut frames = Vec::new();
@@ -286,11 +287,11 @@ mod tests {
             frames.extend(decode_all(&mut decoder));
             assert!(decoder.buffer.len() <= 2 * 70_000, "holds {} bytes of a skipped message", decoder.buffer.len());
         }
-        assert_eq!(frames, [wanted]);
+        assert_eq!(frames, [expected]);
     }
 
     #[test]
-    fn memory_is_given_back_when_messages_are_consumed() {
+    fn memory_is_released_when_messages_are_consumed() {
         let mut decoder = FrameDecoder::new();
         let small = Frame::new(1, FrameBody::SendRecv(vec![0; 100])).encode();
         let large = Frame::new(1, FrameBody::SendRecv(vec![0; MAX_PAYLOAD_BYTES])).encode();
@@ -326,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_data_length_that_disagrees_with_the_message_is_refused() {
+    fn data_length_that_disagrees_with_the_message_is_refused() {
         let mut bytes = Frame::new(1, FrameBody::SendRecv(vec![0; 10])).encode();
         bytes[23] = 9;
         let mut decoder = FrameDecoder::new();

@@ -1,17 +1,18 @@
-//! The behaviour of running ldmsds: the reasons for what maestro sends, in which order and when.
+//! Documents the behavior of a running ldmsd, which determines what maestro sends, in which order, and when.
 //!
 //! An aggregator has a *producer* for each daemon that it collects from, and *updaters*, which fetch metric sets of
 //! producers at each *tick* of an interval. A set is first *looked up*, which makes a copy of it on the aggregator, and
-//! then *updated* again and again. It is in START until it has been looked up, READY from then on, and UPDATING while
-//! it is being fetched. The aggregators that collect from an aggregator are the *level above* it.
+//! is then *updated* periodically. A set is in START until it has been looked up, READY from then on, and UPDATING
+//! while it is being fetched. The aggregators that collect from an aggregator are *downstream* of it.
 //!
-//! Where a page names no line of LDMS, a fact holds for 4.4, 4.5 and the development line (4.5.1) alike. A daemon
-//! answers each command with a code: 0 for success, otherwise mostly an errno, such as 2 (no such object), 16 (busy),
-//! 17 (exists) or 22 (invalid). Times are those of daemons on one machine, to which a network adds its own.
+//! Unless a page names an LDMS version, a statement applies to 4.4, 4.5 and the development branch (4.5.1). A daemon
+//! answers each command with a code: 0 for success, otherwise usually an errno, such as 2 (no such object), 16 (busy),
+//! 17 (exists) or 22 (invalid). Times were measured with all daemons on one machine, and exclude network latency.
 
 macro_rules! pages {
     ($($page:ident,)*) => { $(
-        // In a checkout, links lead to files. Here they lead to these pages, because the first definition counts.
+        // In a checkout, the links point to Markdown files. These definitions come first and take precedence, so that
+        // in rustdoc the links point to the pages.
         #[doc = concat!(
             "[blocking]: crate::ldmsd::operations::blocking\n",
             "[deadly]: crate::ldmsd::operations::deadly\n",

@@ -1,19 +1,20 @@
-//! The wire protocol: what a client and an ldmsd send each other, what each command wants and what it answers.
+//! Documents the wire protocol: the messages between a client and an ldmsd, and the arguments and response of each
+//! command.
 //!
-//! The facts hold for three lines of LDMS: 4.4, 4.5 and the development line, 4.5.1. Where a page names no line, a fact
-//! holds for all of them. What a daemon then does is the subject of [`operations`](super::operations).
+//! Unless a page names an LDMS version, a statement applies to 4.4, 4.5 and the development branch (4.5.1). For the
+//! effects of commands on a daemon, see [`operations`](super::operations).
 //!
-//! | question | pages |
+//! | topic | pages |
 //! |---|---|
-//! | How is a request wrapped, and how long may it be? | [`layers`] |
-//! | What is sent on a new connection? | [`tcp`], [`zap`], [`connect`], [`authentication`] |
-//! | What do the messages look like? | [`messages`], [`directory`], [`records`], [`requests`] |
-//! | Which number has a command, and who may send it? | [`numbering`], [`permissions`] |
-//! | What does a command to a sampler want and answer? | [`daemon`], [`plugins`], [`advertising`] |
-//! | And one to an aggregator? | [`producers`], [`updaters`], [`policies`] |
-//! | How does a daemon report its state? | [`status_replies`] |
-//! | In what do the lines differ? | [`versions`] |
-//! | What goes wrong where one does not expect it? | [`traps`] |
+//! | Protocol layers and size limits | [`layers`] |
+//! | Connection setup | [`tcp`], [`zap`], [`connect`], [`authentication`] |
+//! | Message formats | [`messages`], [`directory`], [`records`], [`requests`] |
+//! | Command numbers and permissions | [`numbering`], [`permissions`] |
+//! | Commands for samplers | [`daemon`], [`plugins`], [`advertising`] |
+//! | Commands for aggregators | [`producers`], [`updaters`], [`policies`] |
+//! | Status replies | [`status_replies`] |
+//! | Differences between versions | [`versions`] |
+//! | Pitfalls | [`traps`] |
 
 macro_rules! pages {
     ($($page:ident,)*) => { $(

@@ -1,11 +1,12 @@
-//! Reads fields as ldmsd writes them: numbers and switches with or without quotes, and words for "not given".
+//! Deserializes fields as ldmsd writes them: numbers and booleans with or without quotes, and placeholders for unset
+//! values.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::de::{Deserialize, Deserializer, Visitor};
 
-/// A scalar of JSON as the text that it would have between quotes; nothing for `null`.
+/// Any JSON scalar, converted to text; `None` for `null`.
 struct Scalar(Option<String>);
 
 impl<'de> Deserialize<'de> for Scalar {
@@ -48,13 +49,13 @@ impl<'de> Deserialize<'de> for Scalar {
     }
 }
 
-/// A number, with or without quotes; `None` where the field holds no number.
+/// Deserializes a number, with or without quotes. Returns `None` if the field is not a number.
 pub(in crate::ldmsd) fn number<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<Option<T>, D::Error> {
     let Scalar(text) = Scalar::deserialize(deserializer)?;
     Ok(text.and_then(|text| text.trim().parse().ok()))
 }
 
-/// A number, with or without quotes; zero where the field holds no number.
+/// Deserializes a number, with or without quotes. Returns zero if the field is not a number.
 pub(in crate::ldmsd) fn number_or_zero<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,
@@ -63,19 +64,19 @@ where
     number(deserializer).map(Option::unwrap_or_default)
 }
 
-/// A text that may be absent: `-` and `(null)` are how ldmsd writes "not given".
-pub(in crate::ldmsd) fn given<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+/// Deserializes an optional string. ldmsd writes an unset value as an empty string, `-` or `(null)`.
+pub(in crate::ldmsd) fn optional_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     let Scalar(text) = Scalar::deserialize(deserializer)?;
     Ok(text.filter(|text| !matches!(text.as_str(), "" | "-" | "(null)")))
 }
 
-/// `true` or `false`, with or without quotes.
+/// Deserializes `true` or `false`, with or without quotes.
 pub(in crate::ldmsd) fn flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
     let Scalar(text) = Scalar::deserialize(deserializer)?;
     Ok(text.is_some_and(|text| text.eq_ignore_ascii_case("true")))
 }
 
-/// Whether a state is `RUNNING`, which some replies write in small letters.
+/// Deserializes a state, and returns whether it is `RUNNING`. Some replies use lowercase.
 pub(in crate::ldmsd) fn is_running<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
     let Scalar(text) = Scalar::deserialize(deserializer)?;
     Ok(text.is_some_and(|text| text.eq_ignore_ascii_case("running")))

@@ -1,4 +1,4 @@
-//! Reads JSON as ldmsd writes it: with plain text formatting, so that nothing within a string is escaped
+//! Parses ldmsd's nonstandard JSON. ldmsd builds it with plain string formatting, so nothing within a string is escaped
 //! ([`crate::ldmsd::protocol::status_replies`]) and a list may begin with a comma
 //! ([`crate::ldmsd::protocol::directory`]).
 
@@ -13,33 +13,33 @@ use crate::notation;
 #[error("cannot parse the daemon's status response ({}): {excerpt}", notation::excerpt(&source.to_string()))]
 pub struct StatusError {
     source: serde_json::Error,
-    /// The place of the error with a few characters around it.
+    /// The text around the position of the error.
     excerpt: String,
 }
 
 impl Response {
-    /// Reads the result as JSON in ldmsd's way of writing it.
+    /// Parses the result as ldmsd's JSON; see [`parse`].
     ///
     /// # Errors
-    /// The text is not JSON, or has another shape than `T`.
+    /// Fails if the text is not JSON or does not match `T`.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, StatusError> {
         parse(&self.text())
     }
 
-    /// The result of `cfg_cntr`: how many commands have changed the daemon since it started.
+    /// Parses the result of `cfg_cntr`: the number of commands that have changed the daemon since it started.
     pub fn config_counter(&self) -> Option<u64> {
-        self.text().trim().parse().ok().filter(|_| self.is_ok())
+        if self.is_ok() { self.text().trim().parse().ok() } else { None }
     }
 }
 
-/// Reads a JSON text in ldmsd's way of writing it.
+/// Parses JSON as ldmsd writes it.
 ///
-/// A backslash stands for itself, since ldmsd does not escape regular expressions (`\b` is no backspace). A text that
-/// cannot be read in this way is read as proper JSON. If that fails too, the text is repaired: control characters and
+/// Backslashes are first treated as literal, since ldmsd does not escape regular expressions (`\b` is not a backspace).
+/// If that fails, the text is parsed as standard JSON. If that fails too, the text is repaired: control characters and
 /// quotes that cannot end their string are escaped, and a comma after an opening bracket is dropped.
 ///
 /// # Errors
-/// The text is not JSON in any of these readings, or has another shape than `T`.
+/// Fails if the text is not JSON in any of these interpretations, or does not match `T`.
 pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, StatusError> {
     let text = text.trim_matches(|character: char| character == '\0' || character.is_whitespace());
     let literal = if text.contains('\\') { Cow::Owned(text.replace('\\', r"\\")) } else { Cow::Borrowed(text) };
@@ -52,7 +52,7 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, StatusError> {
         .map_err(|_| StatusError { excerpt: excerpt(&literal, &error), source: error })
 }
 
-/// The text with the contents of its strings escaped, and without commas after an opening bracket.
+/// Returns the text with the contents of its strings escaped, and without commas after an opening bracket.
 fn repaired(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 64);
     let mut in_string = false;
@@ -84,7 +84,7 @@ fn repaired(text: &str) -> String {
     out
 }
 
-/// Whether a quote that is followed by `rest` can be the end of its string: what comes next must be possible after a
+/// Returns whether a quote that is followed by `rest` can end its string, which requires that `rest` is valid after a
 /// string.
 fn ends_string(rest: &str) -> bool {
     let mut next = rest.chars().filter(|character| !character.is_whitespace());
@@ -97,7 +97,7 @@ fn ends_string(rest: &str) -> bool {
     }
 }
 
-/// About 60 characters around the place of an error.
+/// Returns about 60 characters around the position of an error.
 fn excerpt(text: &str, error: &serde_json::Error) -> String {
     const AROUND: usize = 30;
     let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn backslashes_of_a_regular_expression_stand_for_themselves() {
+    fn backslashes_in_a_regular_expression_are_literal() {
         assert_eq!(value(r#"[{"regex":"node\d+\.example"}]"#), json!([{"regex": r"node\d+\.example"}]));
         assert_eq!(value(r#"[{"regex":"\bnode\t"}]"#), json!([{"regex": r"\bnode\t"}]));
         assert_eq!(value(r#"{"name":"ends with \"}"#), json!({"name": r"ends with \"}));
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comma_after_an_opening_bracket_is_dropped() {
+    fn comma_after_an_opening_bracket_is_dropped() {
         assert_eq!(value(r#"{ "directory" : [,{"name":"a[,b"}, {}]}"#), json!({"directory": [{"name": "a[,b"}, {}]}));
         assert_eq!(value("[ ,\n 1]"), json!([1]));
     }
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_shows_where() {
+    fn error_shows_the_text_at_its_position() {
         let text = format!("[{}{{\"name\" \"p\"}}]", "1, ".repeat(50));
         let error = parse::<Value>(&text).unwrap_err().to_string();
         assert!(error.contains("\"name\" \"p\""), "{error}");
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_short_and_on_one_line_whatever_the_daemon_sent() {
+    fn error_is_short_and_on_one_line_whatever_the_daemon_sent() {
         let text = format!("{{\"a\":\"\u{1b}\r{}\"}}", "x".repeat(100_000));
         let error = parse::<std::collections::BTreeMap<String, u64>>(&text).unwrap_err().to_string();
         assert!(error.len() < 500 && !error.contains(char::is_control), "{error}");

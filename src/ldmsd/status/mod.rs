@@ -1,9 +1,10 @@
 //! The status replies of an ldmsd as Rust types ([`crate::ldmsd::protocol::status_replies`]).
 //!
-//! Everything is read tolerantly: unknown fields are ignored, absent fields are `None` or empty, numbers may come as
-//! text, and unknown states are kept as such that promise nothing.
+//! Parsing is lenient: unknown fields are ignored, absent fields are `None` or empty, numbers may be quoted, and an
+//! unknown state maps to the most conservative known state.
 //!
-//! `response.json::<Vec<ObservedProducer>>()` reads the answer to `prdcr_status`, and so on:
+//! `response.json::<Vec<ObservedProducer>>()` parses the response to `prdcr_status`. The other commands have these
+//! types:
 //!
 //! | command | type |
 //! |---|---|

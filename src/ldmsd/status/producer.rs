@@ -1,4 +1,4 @@
-//! The cheap answers of an aggregator about its metric sets and producers
+//! The responses to the inexpensive queries about an aggregator's metric sets and producers
 //! ([`crate::ldmsd::protocol::status_replies`]).
 
 use serde::Deserialize;
@@ -9,17 +9,17 @@ use super::field::number;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(from = "String")]
 pub enum SetState {
-    /// Only known by name: no updater covers it yet, its description is being fetched, or it is gone.
+    /// Known only by name: no updater covers the set yet, its metadata is being fetched, or it has been deleted.
     #[default]
     Unready,
     /// Waiting for the next update.
     Ready,
-    /// Being updated. If the producer hangs, this lasts.
+    /// Being updated. The set stays in this state if the producer hangs.
     Updating,
 }
 
 impl SetState {
-    /// Whether the set has been looked up, so that it is updated.
+    /// Returns whether the set has been looked up, so that it receives updates.
     pub fn is_ready(self) -> bool {
         self != SetState::Unready
     }
@@ -47,26 +47,26 @@ pub struct CollectedSet {
 
     #[serde(default)]
     pub producer: String,
-    /// When it was sampled: seconds since 1970.
+    /// The seconds part of the sample's timestamp, since 1970.
     #[serde(rename = "timestamp.sec", default, deserialize_with = "number")]
     pub timestamp_s: Option<u64>,
-    /// When it was sampled: microseconds within the second.
+    /// The microseconds part of the sample's timestamp.
     #[serde(rename = "timestamp.usec", default, deserialize_with = "number")]
     pub timestamp_us: Option<u32>,
 }
 
 impl CollectedSet {
-    /// When it was sampled, in microseconds since 1970; 0 without a sample.
+    /// Returns the sample's timestamp in microseconds since 1970, or 0 if there is no sample.
     pub fn sampled_us(&self) -> u64 {
         self.timestamp_s.unwrap_or(0).saturating_mul(1_000_000).saturating_add(self.timestamp_us.unwrap_or(0).into())
     }
 }
 
-/// The answer to `set_stats`: the memory of a daemon for metric sets, its own and those that it collects.
+/// The response to `set_stats`: a daemon's memory for metric sets, both its own and those that it collects.
 #[derive(Debug, Clone, Copy, Default, Deserialize, PartialEq)]
 #[serde(default)]
 pub struct SetMemory {
-    /// How many metric sets there are.
+    /// The number of metric sets.
     #[serde(rename = "active_count")]
     pub sets: u64,
     #[serde(rename = "mem_total_kb")]
@@ -77,7 +77,7 @@ pub struct SetMemory {
 
 impl Eq for SetMemory {}
 
-/// The answer to `prdcr_stats`: how many producers are in which state.
+/// The response to `prdcr_stats`: the number of producers in each state.
 #[derive(Debug, Clone, Copy, Default, Deserialize, PartialEq, Eq)]
 #[serde(default)]
 pub struct ProducerCounts {

@@ -2,33 +2,34 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::field::given;
+use super::field::optional_text;
 use super::json::{StatusError, parse};
-use crate::ldmsd::codec::request::text_of;
+use crate::ldmsd::codec::request::decode_text;
 
 /// A metric set of a daemon, its own or one that it collects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SetInfo {
     pub name: String,
     pub schema: String,
-    /// Whether no update is under way.
+    /// Whether the set is consistent, which means that no update is in progress.
     pub consistent: bool,
     pub origin: SetOrigin,
-    /// The size of its description, fetched once.
+    /// The size of the metadata, which is fetched once.
     pub meta_size_bytes: u64,
-    /// The size of its values, fetched at every update.
+    /// The size of the values, which are fetched at every update.
     pub data_size_bytes: u64,
-    /// Stands for its list of metrics: the beginning of the digest. `None` where the daemon does not tell it.
+    /// A fingerprint of the list of metrics: the first 64 bits of the digest. `None` if the daemon does not report a
+    /// digest.
     #[serde(skip)]
     pub metrics: Option<u64>,
-    /// The size of its heap (lists and records); 0 where there is none.
+    /// The size of the heap (lists and records); 0 if there is none.
     pub heap_size_bytes: u64,
-    /// When it was sampled, in microseconds since 1970.
+    /// The timestamp of the sample, in microseconds since 1970.
     pub timestamp_us: u64,
     /// How long its last finished sample took, in microseconds.
     #[serde(skip)]
     pub duration_us: u64,
-    /// How often it is sampled, where the sampler says so.
+    /// The sampling interval and offset, if the sampler provides them.
     pub update_hint: Option<UpdateHint>,
     #[serde(skip)]
     pub access: SetAccess,
@@ -55,21 +56,21 @@ pub enum SetOrigin {
     Local,
     /// The daemon collects the set from another daemon.
     Remote,
-    /// The daemon does not say.
+    /// The daemon does not report the origin.
     Unknown,
 }
 
-/// How often a metric set is sampled.
+/// The sampling interval and offset of a metric set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
 pub struct UpdateHint {
     pub interval_us: u64,
-    /// The offset from the full multiple of the interval, in microseconds; `None` where the sampler is not tied to the
+    /// The offset from a multiple of the interval, in microseconds; `None` if the sampler is not synchronized with the
     /// clock.
     pub offset_us: Option<i64>,
 }
 
 impl UpdateHint {
-    /// Reads `interval:offset`, both in microseconds. The offset may be missing.
+    /// Parses `interval:offset`, both in microseconds. The offset is optional.
     pub fn parse(text: &str) -> Option<UpdateHint> {
         let (interval, offset) = text.split_once(':').unwrap_or((text, ""));
         let interval_us = interval.trim().parse().ok().filter(|interval| *interval > 0)?;
@@ -78,14 +79,14 @@ impl UpdateHint {
 }
 
 impl SetInfo {
-    /// The sets of a directory that came in several JSON texts, in the order of the daemon.
+    /// Parses a directory that arrived as several JSON texts, and returns its sets in the daemon's order.
     ///
     /// # Errors
-    /// A text is no directory.
+    /// Fails if a part is not a valid directory.
     pub fn from_directory(parts: &[Vec<u8>]) -> Result<Vec<SetInfo>, StatusError> {
         let mut sets = Vec::new();
         for part in parts {
-            let part: Directory = parse(&text_of(part))?;
+            let part: Directory = parse(&decode_text(part))?;
             sets.extend(part.directory.into_iter().map(SetInfo::from));
         }
         Ok(sets)
@@ -98,7 +99,7 @@ struct Directory {
     directory: Vec<Entry>,
 }
 
-/// A set as the daemon writes it.
+/// A set in the JSON format of the directory.
 #[derive(Deserialize)]
 struct Entry {
     name: String,
@@ -118,15 +119,15 @@ struct Entry {
     timestamp: Timestamp,
     #[serde(default)]
     duration: Timestamp,
-    /// Some daemons write the ID of nobody as -1.
+    /// Some daemons write the ID of the user `nobody` as -1.
     #[serde(default)]
     uid: i64,
     #[serde(default)]
     gid: i64,
-    /// As `ls -l` shows it.
+    /// The permissions in the format of `ls -l`.
     #[serde(default)]
     perm: String,
-    #[serde(default, deserialize_with = "list_or_nothing")]
+    #[serde(default, deserialize_with = "nullable_list")]
     info: Vec<Info>,
 }
 
@@ -146,12 +147,12 @@ impl Timestamp {
 #[derive(Deserialize)]
 struct Info {
     key: String,
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "optional_text")]
     value: Option<String>,
 }
 
-/// `null` stands for an empty list.
-fn list_or_nothing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Info>, D::Error> {
+/// Deserializes a list, treating `null` as empty.
+fn nullable_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Info>, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
@@ -165,7 +166,7 @@ impl From<Entry> for SetInfo {
                 flags if flags.contains('R') => SetOrigin::Remote,
                 _ => SetOrigin::Unknown,
             },
-            metrics: entry.digest.get(..16).and_then(|begins| u64::from_str_radix(begins, 16).ok()),
+            metrics: entry.digest.get(..16).and_then(|prefix| u64::from_str_radix(prefix, 16).ok()),
             name: entry.name,
             schema: entry.schema,
             meta_size_bytes: entry.meta_size,
@@ -198,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_that_tells_little_is_still_a_set() {
+    fn set_with_only_a_name_is_parsed() {
         let sets =
             SetInfo::from_directory(&[br#"{"directory":[{"name":"a"}]}"#.to_vec(), br#"{"directory":[]}"#.to_vec()]);
         let sets = sets.unwrap();

@@ -1,30 +1,31 @@
-//! How far a storage policy has stored.
+//! Parses the statistics that show the progress of a storage policy: the responses to `store_time_stats` and
+//! `strgp_pi_stats`.
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-/// A store that drops samples needs no longer for one. To write a row takes longer.
-const DROPPED_WITHIN_US: f64 = 2.0;
-const DROPPED_AT_LEAST: u64 = 4;
+/// A commit that takes less time than this has dropped its sample, because writing a row takes longer.
+const MIN_WRITE_TIME_US: f64 = 2.0;
+const MIN_COMMITS_TO_DETECT_DROPS: u64 = 4;
 
-/// What a storage policy has made of the samples that it was given.
+/// The sample counts of a storage policy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(from = "Told")]
+#[serde(from = "PolicyEntry")]
 pub struct Stored {
-    /// The samples that it has stored, all metric sets together.
+    /// The number of stored samples of all metric sets together.
     pub samples: u64,
-    /// The same for each metric set that it takes samples of; `None` on the line 4.4, which does not tell it.
+    /// The statistics of each metric set that the policy stores; `None` for LDMS 4.4, which does not report them.
     pub sets: Option<BTreeMap<String, StoredSet>>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StoredSet {
-    /// The samples that have reached the store plugin.
+    /// The number of samples that have reached the store plugin.
     pub samples: u64,
-    /// A decomposition has looked at samples of it.
+    /// Whether a decomposition has processed samples of the set.
     pub is_decomposed: bool,
-    /// The store plugin seems to drop them.
+    /// Whether the store plugin appears to drop the samples of the set.
     pub is_dropped: bool,
 }
 
@@ -32,7 +33,7 @@ pub struct StoredSet {
 /// during the first 10 s.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 pub struct SenderStats {
-    /// When the statistics were made, in seconds since 1970.
+    /// When the statistics were generated, in seconds since 1970.
     #[serde(rename = "time")]
     pub time_s: u64,
     #[serde(rename = "txmsgs")]
@@ -41,44 +42,44 @@ pub struct SenderStats {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Told {
+struct PolicyEntry {
     cnt: u64,
-    sets: Option<BTreeMap<String, Set>>,
+    sets: Option<BTreeMap<String, SetEntry>>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Set {
+struct SetEntry {
     stage_stats: Stages,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Stages {
-    decomp: Times,
-    commit: Times,
+    decomp: StageTimes,
+    commit: StageTimes,
 }
 
-/// How often a stage was passed, and how many microseconds that took at least.
+/// How many times a stage ran, and its shortest duration in microseconds.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Times {
+struct StageTimes {
     count: u64,
     min: f64,
 }
 
-impl From<Set> for StoredSet {
-    fn from(Set { stage_stats: Stages { decomp, commit } }: Set) -> StoredSet {
+impl From<SetEntry> for StoredSet {
+    fn from(SetEntry { stage_stats: Stages { decomp, commit } }: SetEntry) -> StoredSet {
         StoredSet {
             samples: commit.count,
             is_decomposed: decomp.count > 0,
-            is_dropped: commit.count >= DROPPED_AT_LEAST && commit.min < DROPPED_WITHIN_US,
+            is_dropped: commit.count >= MIN_COMMITS_TO_DETECT_DROPS && commit.min < MIN_WRITE_TIME_US,
         }
     }
 }
 
-impl From<Told> for Stored {
-    fn from(Told { cnt, sets }: Told) -> Stored {
+impl From<PolicyEntry> for Stored {
+    fn from(PolicyEntry { cnt, sets }: PolicyEntry) -> Stored {
         let sets = sets.map(|sets| sets.into_iter().map(|(name, set)| (name, set.into())).collect::<BTreeMap<_, _>>());
         let of_sets = sets.iter().flat_map(BTreeMap::values).map(|set: &StoredSet| set.samples).sum::<u64>();
         Stored { samples: cnt.max(of_sets), sets }
@@ -94,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn both_lines_are_understood() {
+    fn formats_of_4_4_and_later_versions_are_parsed() {
         let all = read(r#"{"min":0.1,"max":2.5,"avg":1.0,"cnt":12}"#);
         assert_eq!(all, Stored { samples: 12, sets: None });
         let set = |decomposed: u64, stored: u64, min: f64| {

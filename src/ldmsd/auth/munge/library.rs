@@ -20,8 +20,8 @@ const FILE_NAME: &str = if cfg!(target_os = "macos") { "libmunge.2.dylib" } else
 const OPT_SOCKET: c_int = 8;
 /// `EMUNGE_SUCCESS`.
 const SUCCESS: c_int = 0;
-/// `EMUNGE_NO_MEMORY`, `EMUNGE_SOCKET` and `EMUNGE_TIMEOUT`: munged cannot be reached, or does not manage.
-const NO_SERVICE: [c_int; 3] = [5, 6, 7];
+/// `EMUNGE_NO_MEMORY`, `EMUNGE_SOCKET` and `EMUNGE_TIMEOUT`: munged is unreachable or cannot serve the request.
+const SERVICE_ERRORS: [c_int; 3] = [5, 6, 7];
 
 /// `munge_ctx_t`.
 type Context = *mut c_void;
@@ -49,12 +49,13 @@ pub(super) struct Library {
     strerror: Strerror,
     encode: Encode,
     decode: Decode,
-    /// Keeps the functions in memory.
+    /// Keeps the library loaded, so that the function pointers stay valid.
     _library: libloading::Library,
 }
 
 impl Library {
-    /// The library, loaded once. A failure is not remembered: the operator may install the library meanwhile.
+    /// Returns the library, loading it on first use. A failure is not cached, because the operator may install the
+    /// library later.
     pub(super) fn get() -> Result<&'static Library, MungeError> {
         static LIBRARY: OnceLock<Library> = OnceLock::new();
         match LIBRARY.get() {
@@ -89,7 +90,8 @@ impl Library {
         }
     }
 
-    /// Asks munged for a credential of this process that carries `payload`. Blocks, for seconds if munged hangs.
+    /// Requests a credential for this process from munged, with `payload` embedded. Blocks, for seconds if munged
+    /// hangs.
     pub(super) fn encode(&self, socket: Option<&CStr>, payload: &[u8]) -> Result<CString, MungeError> {
         let context = self.context(socket)?;
         let length = c_int::try_from(payload.len()).map_err(|_| MungeError::Malformed)?;
@@ -100,11 +102,12 @@ impl Library {
         if code != SUCCESS || credential.0.is_null() {
             return Err(context.error(code));
         }
-        // SAFETY: upon success it is a NUL-terminated string, which lives until `credential` is dropped.
+        // SAFETY: on success, the pointer is a NUL-terminated string that lives until `credential` is dropped.
         Ok(unsafe { CStr::from_ptr(credential.0.cast()) }.to_owned())
     }
 
-    /// Asks munged to check a credential, and returns who made it. Blocks, for seconds if munged hangs.
+    /// Verifies a credential with munged, and returns the user and group that created it. Blocks, for seconds if munged
+    /// hangs.
     pub(super) fn decode(&self, socket: Option<&CStr>, credential: &CStr) -> Result<Credentials, MungeError> {
         let context = self.context(socket)?;
         let mut payload = ptr::null_mut();
@@ -114,15 +117,15 @@ impl Library {
             let (payload, length) = (&raw mut payload, &raw mut length);
             (self.decode)(credential.as_ptr(), context.raw, payload, length, &raw mut uid, &raw mut gid)
         };
-        // Some errors leave a payload, too.
+        // libmunge allocates a payload even for some errors.
         drop(Allocated(payload));
         if code == SUCCESS { Ok(Credentials { uid, gid }) } else { Err(context.error(code)) }
     }
 
-    fn context(&self, socket: Option<&CStr>) -> Result<OwnContext<'_>, MungeError> {
+    fn context(&self, socket: Option<&CStr>) -> Result<OwnedContext<'_>, MungeError> {
         // SAFETY: has no preconditions.
         let raw = unsafe { (self.ctx_create)() };
-        let context = OwnContext { library: self, raw };
+        let context = OwnedContext { library: self, raw };
         if raw.is_null() {
             return Err(MungeError::Service("out of memory".to_owned()));
         }
@@ -138,40 +141,40 @@ impl Library {
 }
 
 /// A context for one call.
-struct OwnContext<'a> {
+struct OwnedContext<'a> {
     library: &'a Library,
     raw: Context,
 }
 
-impl OwnContext<'_> {
-    /// Says why the last call failed, in libmunge's words.
+impl OwnedContext<'_> {
+    /// Returns the error of the last call, with libmunge's message.
     fn error(&self, code: c_int) -> MungeError {
-        // SAFETY: the context is valid. The texts are NUL-terminated and live as long as the context, or for ever.
+        // SAFETY: the context is valid. The strings are NUL-terminated, and are static or live as long as the context.
         let text = unsafe {
             let detailed = (self.library.ctx_strerror)(self.raw);
             let text = if detailed.is_null() { (self.library.strerror)(code) } else { detailed };
             if text.is_null() { None } else { Some(CStr::from_ptr(text).to_string_lossy().into_owned()) }
         };
         let text = text.unwrap_or_else(|| format!("error {code}"));
-        if NO_SERVICE.contains(&code) { MungeError::Service(text) } else { MungeError::Credential(text) }
+        if SERVICE_ERRORS.contains(&code) { MungeError::Service(text) } else { MungeError::Credential(text) }
     }
 }
 
-impl Drop for OwnContext<'_> {
+impl Drop for OwnedContext<'_> {
     fn drop(&mut self) {
         if !self.raw.is_null() {
-            // SAFETY: it was made by `munge_ctx_create` and is not used any more.
+            // SAFETY: the context was created by `munge_ctx_create` and is not used again.
             unsafe { (self.library.ctx_destroy)(self.raw) }
         }
     }
 }
 
-/// Memory that libmunge has allocated for its caller; or null.
+/// Memory that libmunge has allocated for its caller, or null. It is freed on drop.
 struct Allocated(*mut c_void);
 
 impl Drop for Allocated {
     fn drop(&mut self) {
-        // SAFETY: munge.h says that it is from `malloc` and the caller's to free, once; null is harmless.
+        // SAFETY: according to munge.h, the memory comes from `malloc` and the caller frees it once. Null is harmless.
         unsafe { libc::free(self.0) }
     }
 }
@@ -181,14 +184,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_library_is_told_with_advice() {
+    fn missing_library_is_reported_with_advice() {
         let error = Library::load("libmunge-that-nobody-has.so.2").err().unwrap().to_string();
         assert!(error.contains("libmunge-that-nobody-has.so.2"), "{error}");
         assert!(error.contains("libmunge2") && error.contains("munge-libs"), "{error}");
     }
 
     #[test]
-    fn a_library_that_is_not_libmunge_is_refused() {
+    fn library_that_is_not_libmunge_is_refused() {
         let error = Library::load("libc.so.6").err().unwrap().to_string();
         assert!(error.contains("munge_ctx_create"), "{error}");
     }

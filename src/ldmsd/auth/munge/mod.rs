@@ -1,9 +1,9 @@
-//! The plugin `munge`: each side sends a MUNGE credential, which says who made it, and lets munged check the credential
-//! of its peer ([`crate::ldmsd::protocol::authentication`]).
+//! The `munge` plugin: each side sends a MUNGE credential, which identifies its creator, and verifies the peer's
+//! credential with munged ([`crate::ldmsd::protocol::authentication`]).
 //!
-//! munged is a service of this host that makes and checks credentials, and a call to it may block. So an [`Exchange`],
-//! like the handshake that it is a part of, only holds the credentials. Its owner has to obtain the credential of this
-//! side beforehand, and to have the peer's credential checked.
+//! munged is the local service that creates and verifies credentials, and a call to it may block. An [`Exchange`], like
+//! the handshake that contains it, therefore only holds the credentials. Its owner must obtain this side's credential
+//! beforehand, and verify the peer's credential.
 
 mod library;
 
@@ -14,15 +14,15 @@ use std::net::{IpAddr, SocketAddr};
 use self::library::Library;
 use super::{AuthError, Credentials};
 
-/// Makes and checks credentials.
+/// Creates and verifies credentials through munged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Munge {
-    /// The socket of munged; `None` for the one that libmunge was built for.
+    /// The socket of munged; `None` for libmunge's built-in default.
     socket: Option<CString>,
 }
 
-/// A MUNGE credential as it is sent: text with a NUL at its end. `Debug` conceals it, since whoever reads it in time
-/// can use it once.
+/// A MUNGE credential as it is sent: NUL-terminated text. `Debug` redacts it, because anyone who reads it before it
+/// expires can use it once.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credential(Vec<u8>);
 
@@ -55,10 +55,10 @@ pub enum MungeError {
     /// munged cannot be reached.
     #[error("cannot use munged ({0}). Check that munged is running on this host")]
     Service(String),
-    /// munged does not accept the credential: it was made with another key, too long ago, or has been used before.
+    /// munged rejects the credential: it was created with a different key, has expired, or has been replayed.
     #[error("munged rejected the credential: {0}")]
     Credential(String),
-    /// The text cannot be a credential.
+    /// The data is not in the format of a credential.
     #[error("the munge credential is malformed")]
     Malformed,
     /// The path of the socket contains a NUL.
@@ -67,43 +67,44 @@ pub enum MungeError {
 }
 
 impl Munge {
-    /// Uses the munged with this socket, or the one that libmunge was built for.
+    /// Creates a client of the munged at `socket`, or at libmunge's default socket.
     ///
     /// # Errors
-    /// libmunge is not installed, or the path contains a NUL.
+    /// Fails if libmunge is not installed, or if the path contains a NUL.
     pub fn new(socket: Option<&str>) -> Result<Munge, MungeError> {
         Library::get()?;
         let socket = socket.map(CString::new).transpose().map_err(|_| MungeError::Socket)?;
         Ok(Munge { socket })
     }
 
-    /// Asks munged for a credential for a connection whose end on this host is `local`. Blocks, for seconds if munged
+    /// Requests a credential from munged for a connection with the local address `local`. Blocks, for seconds if munged
     /// hangs.
     ///
     /// # Errors
-    /// libmunge or munged is missing.
+    /// Fails if libmunge or munged is unavailable.
     pub fn credential(&self, local: SocketAddr) -> Result<Credential, MungeError> {
         let credential = Library::get()?.encode(self.socket.as_deref(), &payload(local))?;
-        // The NUL at the end is sent, too.
+        // The terminating NUL is sent too.
         Ok(Credential(credential.into_bytes_with_nul()))
     }
 
-    /// Asks munged to check the credential of a peer, and returns who made it. Blocks, for seconds if munged hangs.
+    /// Verifies a peer's credential with munged, and returns the user and group that created it. Blocks, for seconds if
+    /// munged hangs.
     ///
-    /// The payload is not looked at: a daemon that listens on all addresses puts arbitrary bytes into it.
+    /// The payload is ignored, because a daemon that listens on all addresses fills it with arbitrary bytes.
     ///
     /// # Errors
-    /// libmunge or munged is missing, or munged does not accept the credential.
+    /// Fails if libmunge or munged is unavailable, or if munged rejects the credential.
     pub fn check(&self, credential: &Credential) -> Result<Credentials, MungeError> {
         let credential = CStr::from_bytes_until_nul(credential.as_bytes()).map_err(|_| MungeError::Malformed)?;
         Library::get()?.decode(self.socket.as_deref(), credential)
     }
 }
 
-/// The payload of a credential: the socket address of the sender's end, as the C structure of its host. It must not be
-/// empty: a daemon of the development line dies of an empty payload.
+/// Returns the payload of a credential: the sender's socket address as a native `sockaddr`. The payload must not be
+/// empty, because an empty payload crashes an ldmsd of the development branch.
 fn payload(local: SocketAddr) -> Vec<u8> {
-    // The families' numbers are in native order, ports and addresses in network order.
+    // The address family is in native byte order. Ports and addresses are in network byte order.
     let family = |family: i32| u16::try_from(family).unwrap_or_default().to_ne_bytes();
     let mut out = Vec::with_capacity(28);
     match local.ip().to_canonical() {
@@ -124,7 +125,7 @@ fn payload(local: SocketAddr) -> Vec<u8> {
     out
 }
 
-/// One side's part of the exchange of credentials.
+/// One side's state in the exchange of credentials.
 #[derive(Debug, Default)]
 pub(super) struct Exchange {
     own: Option<Credential>,
@@ -138,7 +139,7 @@ impl Exchange {
         self.own = Some(credential);
     }
 
-    pub(super) fn introduction(&self) -> Option<Vec<u8>> {
+    pub(super) fn first_message(&self) -> Option<Vec<u8>> {
         self.own.as_ref().map(|credential| credential.as_bytes().to_vec())
     }
 
@@ -170,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_credential_carries_the_address_as_the_daemons_do() {
+    fn payload_encodes_the_address_as_ldmsd_does() {
         let v4 = "127.0.0.1:45678".parse().unwrap();
         let mut expected = libc::AF_INET.to_ne_bytes()[..2].to_vec();
         if cfg!(target_endian = "big") {
@@ -183,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_credential_is_out_of_turn() {
+    fn second_credential_is_rejected() {
         let mut exchange = Exchange::default();
         exchange.receive(b"MUNGE:first:\0").unwrap();
         assert_eq!(exchange.receive(b"MUNGE:second:\0"), Err(AuthError::Malformed { plugin: "munge" }));
@@ -196,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_trusted_without_a_credential() {
+    fn peer_is_not_trusted_without_a_credential() {
         let mut exchange = Exchange::default();
         exchange.checked(Credentials { uid: 0, gid: 0 });
         assert_eq!(exchange.peer(), None);

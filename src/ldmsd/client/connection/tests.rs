@@ -1,4 +1,4 @@
-//! Tests what a connection takes in, with a daemon that reads nothing.
+//! Tests that a connection bounds its buffers if the daemon never reads.
 
 use std::io::Write;
 use std::net::TcpListener;
@@ -9,17 +9,17 @@ use crate::ldmsd::codec::{ConnectMessage, Frame, FrameBody, LdmsMessage};
 use crate::ldmsd::session::SessionOptions;
 
 #[tokio::test]
-async fn a_daemon_that_reads_no_answers_cannot_ask_without_end() {
+async fn reading_stops_when_the_daemon_does_not_read_replies() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-    // It ends when the connection is dropped.
+    // The thread exits when the connection is dropped.
     let daemon = std::thread::spawn(move || {
         let (mut daemon, _) = listener.accept().unwrap();
-        let introduction = ConnectMessage { auth_plugin: "none".into(), rail: None };
-        let question = LdmsMessage::SetDelete { xid: 1, instance: "a".into() };
-        let mut next = Frame::new(1, FrameBody::Accepted(introduction.encode())).encode();
+        let connect = ConnectMessage { auth_plugin: "none".into(), rail: None };
+        let request = LdmsMessage::SetDelete { xid: 1, instance: "a".into() };
+        let mut next = Frame::new(1, FrameBody::Accepted(connect.encode())).encode();
         while daemon.write_all(&next).is_ok() {
-            next = Frame::new(1, FrameBody::SendRecv(question.encode())).encode().repeat(1000);
+            next = Frame::new(1, FrameBody::SendRecv(request.encode())).encode().repeat(1000);
         }
     });
     let auth = Auth { domain: "open".into(), method: AuthMethod::None };
@@ -27,13 +27,13 @@ async fn a_daemon_that_reads_no_answers_cannot_ask_without_end() {
     let mut connection = Connection::new(stream, ClientSession::new(options));
     connection.authenticated(&AuthMethod::None, false).await.unwrap();
 
-    while connection.unsent_bytes() < UNSENT_BYTES {
+    while connection.unsent_bytes() < MAX_UNSENT_BYTES {
         connection.stream.readable().await.unwrap();
         connection.read(1).unwrap();
     }
     let unsent_bytes = connection.unsent_bytes();
     connection.stream.readable().await.unwrap();
-    connection.read(READS_IN_A_ROW).unwrap();
+    connection.read(MAX_CONSECUTIVE_READS).unwrap();
     assert_eq!(connection.unsent_bytes(), unsent_bytes, "nothing more is read");
     drop(connection);
     daemon.join().unwrap();

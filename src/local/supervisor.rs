@@ -1,4 +1,4 @@
-//! Keeps daemons running, each by a task of its own: it starts the daemon, waits for its end, and starts it again.
+//! Supervises local daemons: starts each daemon, waits for it to exit, and restarts it with backoff.
 
 use std::env;
 use std::fs::{self, OpenOptions};
@@ -13,10 +13,10 @@ use tokio::time::{sleep, timeout};
 
 use super::Launch;
 use super::failures::Failures;
-use super::files::{Paths, last_lines, shorten_log};
+use super::files::{Paths, last_lines, rotate_log};
 use super::pid_file::PidFile;
 use super::private_file::{self, replace_private};
-use super::process::{Process, allow_open_files};
+use super::process::{Process, raise_open_file_limit};
 use crate::cluster::Daemon;
 use crate::desired::startup::enough_memory;
 use crate::facts::catalog::events::supervision::{
@@ -26,18 +26,18 @@ use crate::facts::catalog::events::supervision::{
 use crate::facts::{ClusterEvent, Facts};
 use crate::notation::Name;
 
-/// A daemon that has run for this long is well: if it fails later, its failures are counted from one again.
-const WELL_AFTER: Duration = Duration::from_secs(10);
-/// How long a daemon has to end after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have much
-/// to write.
-const STOP_PATIENCE: Duration = Duration::from_secs(10);
-/// A log that has become longer is begun anew.
-const LONGEST_LOG_BYTES: u64 = 100_000_000;
+/// The uptime after which a daemon counts as stable, which resets its failure count.
+const STABLE_UPTIME: Duration = Duration::from_secs(10);
+/// How long a daemon has to exit after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have a
+/// lot of data to flush.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The size above which a log is rotated.
+const MAX_LOG_BYTES: u64 = 100_000_000;
 
-/// How often the lengths of the logs are looked at.
-const LOOK_AT_LOGS: Duration = Duration::from_secs(60);
+/// How often the log sizes are checked.
+const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A daemon to be kept running on this machine, and its files.
+/// A daemon to supervise on this host, and its files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocalDaemon {
     name: Name,
@@ -48,9 +48,9 @@ pub struct LocalDaemon {
 }
 
 impl LocalDaemon {
-    /// A daemon that is configured by a file with the text `conf`. All its files are in `directory`, an absolute path:
-    /// `NAME.conf`, `NAME.log`, `NAME.pid`. `host_name` is the value of `${HOSTNAME}` for the configuration, if the
-    /// environment has none.
+    /// Describes a daemon that starts from a configuration file with the text `conf`. All its files are in `directory`,
+    /// an absolute path: `NAME.conf`, `NAME.log`, `NAME.pid`. `host_name` is the value of `${HOSTNAME}` for the
+    /// configuration, if the environment has none.
     pub fn with_file(
         program: &Path,
         directory: &Path,
@@ -63,19 +63,19 @@ impl LocalDaemon {
         LocalDaemon::new(daemon, launch, paths, host_name, Some(conf))
     }
 
-    /// A daemon that only listens, for maestro to configure it: [`Launch::bare`]. `None` if the daemon has no endpoint
-    /// for maestro.
+    /// Describes a daemon that only listens and waits for maestro to configure it; see [`Launch::bare`]. Returns `None`
+    /// if the daemon has no control endpoint.
     pub fn bare(program: &Path, directory: &Path, daemon: &Daemon, host_name: Option<&str>) -> Option<LocalDaemon> {
         let paths = Paths::of(directory, &daemon.name);
         let launch = Launch::bare(program, daemon, &paths.log)?;
         Some(LocalDaemon::new(daemon, launch, paths, host_name, None))
     }
 
-    /// The process of this daemon that an earlier run has started, if it still runs.
-    pub(super) fn earlier_process(&self) -> Option<Process> {
+    /// Returns the process that an earlier run of maestro started for this daemon, if it is still running.
+    pub(super) fn adoptable_process(&self) -> Option<Process> {
         let LocalDaemon { launch, paths, conf, .. } = self;
-        let is_there = |conf: &String| fs::read(&paths.conf).is_ok_and(|present| present == conf.as_bytes());
-        Process::adopt(PidFile::read(&paths.pid)?, launch, &paths.log, conf.as_ref().is_none_or(is_there))
+        let is_unchanged = |conf: &String| fs::read(&paths.conf).is_ok_and(|current| current == conf.as_bytes());
+        Process::adopt(PidFile::read(&paths.pid)?, launch, &paths.log, conf.as_ref().is_none_or(is_unchanged))
     }
 
     fn new(
@@ -88,7 +88,7 @@ impl LocalDaemon {
         if let Some(host_name) = host_name {
             launch = launch.with_default("HOSTNAME", host_name);
         }
-        // Neither the command line nor the file says it: a daemon that runs already would be restarted for that.
+        // The size is passed in the environment. Changing the command line or the file would restart a running daemon.
         if let Some((variable, size)) = enough_memory(daemon)
             && env::var_os(variable).is_none()
         {
@@ -98,96 +98,104 @@ impl LocalDaemon {
     }
 }
 
-/// Keeps daemons running: starts them, and restarts those that end, until `stops` has counted one. Then it stops
-/// them; at two it kills them at once. No daemon is left when this returns. `started` is called when each of
-/// them has been started once.
+/// Starts the daemons and restarts those that exit. `stops` counts the operator's stop requests: the first stops the
+/// daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns. `started` is
+/// called after each daemon has been started once.
 ///
-/// If maestro itself is killed, or the future is dropped, the daemons go on. The next run finds them by their pid
-/// files: it keeps those whose configuration is still right, and replaces the others.
+/// If maestro is killed or the future is dropped, the daemons keep running. The next run finds them by their pid files,
+/// adopts those whose configuration is unchanged, and replaces the others.
 ///
 /// # Errors
-/// The files cannot be written, or another maestro keeps one of the daemons. Nothing is started then.
+/// Fails if a pid file cannot be written, or if another maestro instance supervises one of the daemons. Nothing is
+/// started in that case.
 pub async fn keep(
     daemons: Vec<LocalDaemon>,
     stops: watch::Receiver<u32>,
     facts: &Facts,
     started: impl FnOnce(),
 ) -> anyhow::Result<()> {
-    let mut keepers = Vec::new();
+    let mut supervisors = Vec::new();
     for daemon in &daemons {
-        let pid_file = PidFile::take(&daemon.paths.pid).with_context(|| format!("cannot supervise {}", daemon.name))?;
-        keepers.push(Keeper { daemon, pid_file, stops: &stops, facts, failures: Failures::default(), log_start: 0 });
+        let pid_file = PidFile::lock(&daemon.paths.pid).with_context(|| format!("cannot supervise {}", daemon.name))?;
+        supervisors.push(Supervisor {
+            daemon,
+            pid_file,
+            stops: &stops,
+            facts,
+            failures: Failures::default(),
+            log_start: 0,
+        });
     }
-    allow_open_files();
-    let running = join_all(keepers.into_iter().map(|mut keeper| {
-        let first = keeper.adopt().map_or_else(|| keeper.start(), Ok);
-        keeper.run(first)
+    raise_open_file_limit();
+    let running = join_all(supervisors.into_iter().map(|mut supervisor| {
+        let first = supervisor.adopt().map_or_else(|| supervisor.start(), Ok);
+        supervisor.run(first)
     }));
     started();
     let stopping = async {
-        stopped(&stops, 1).await;
+        stop_requested(&stops, 1).await;
         facts.emit(SupervisionStopping { daemons: daemons.len() });
     };
     tokio::select! {
         _ = async { tokio::join!(stopping, running) } => {}
-        () = shorten_logs(&daemons) => {}
+        () = rotate_logs(&daemons) => {}
     }
     Ok(())
 }
 
-/// Resolves when the operator has asked so many times to stop.
-async fn stopped(stops: &watch::Receiver<u32>, times: u32) {
-    if stops.clone().wait_for(|asked| *asked >= times).await.is_err() {
+/// Waits until the operator has made `count` stop requests.
+async fn stop_requested(stops: &watch::Receiver<u32>, count: u32) {
+    if stops.clone().wait_for(|requests| *requests >= count).await.is_err() {
         std::future::pending::<()>().await;
     }
 }
 
-async fn shorten_logs(daemons: &[LocalDaemon]) {
+async fn rotate_logs(daemons: &[LocalDaemon]) {
     loop {
         let logs: Vec<PathBuf> = daemons.iter().map(|daemon| daemon.paths.log.clone()).collect();
         tokio::task::spawn_blocking(move || {
             for log in logs {
-                if let Err(error) = shorten_log(&log, LONGEST_LOG_BYTES) {
+                if let Err(error) = rotate_log(&log, MAX_LOG_BYTES) {
                     ClusterEvent::from(LogRotationFailed { path: log, error: error.to_string() }).log();
                 }
             }
         });
-        sleep(LOOK_AT_LOGS).await;
+        sleep(LOG_CHECK_INTERVAL).await;
     }
 }
 
-/// Keeps one daemon running.
-struct Keeper<'a> {
+/// Supervises one daemon.
+struct Supervisor<'a> {
     daemon: &'a LocalDaemon,
     pid_file: PidFile,
     stops: &'a watch::Receiver<u32>,
     facts: &'a Facts,
     failures: Failures,
-    /// The length of the log in bytes before the process was there.
+    /// The size of the log in bytes when the process was started or adopted.
     log_start: u64,
 }
 
-impl Keeper<'_> {
+impl Supervisor<'_> {
     async fn run(mut self, mut process: anyhow::Result<Process>) {
         let stops = self.stops;
         loop {
-            let pause = match process {
+            let restart_delay = match process {
                 Ok(mut process) => tokio::select! {
-                    pause = self.watch(&mut process) => pause,
-                    () = stopped(stops, 1) => return self.end(&mut process).await,
+                    restart_delay = self.watch(&mut process) => restart_delay,
+                    () = stop_requested(stops, 1) => return self.terminate(&mut process).await,
                 },
-                Err(error) => self.fail(Exit::NotStarted(error.to_string()), None),
+                Err(error) => self.record_failure(Exit::NotStarted(error.to_string()), None),
             };
-            if timeout(pause, stopped(stops, 1)).await.is_ok() {
+            if timeout(restart_delay, stop_requested(stops, 1)).await.is_ok() {
                 return;
             }
             process = self.start();
         }
     }
 
-    /// Takes over the process of an earlier run, if there is one.
+    /// Adopts the process of an earlier run, if there is one.
     fn adopt(&mut self) -> Option<Process> {
-        let process = self.daemon.earlier_process()?;
+        let process = self.daemon.adoptable_process()?;
         self.log_start = fs::metadata(&self.daemon.paths.log).map_or(0, |metadata| metadata.len());
         self.facts.emit(LdmsdAdopted { daemon: self.name(), pid: process.pid, is_outdated: process.is_outdated });
         Some(process)
@@ -197,7 +205,7 @@ impl Keeper<'_> {
         let LocalDaemon { launch, paths, conf, .. } = self.daemon;
         let cannot = |what: &str, path: &Path, error| anyhow!("cannot {what} {}: {error}", path.display());
         if let Some(conf) = conf {
-            // The file is written just before the start, so that it is always what the process has read.
+            // The file is written just before the start, so that it always matches what the process has read.
             replace_private(&paths.conf, conf).map_err(|error| cannot("write", &paths.conf, error))?;
         }
         let log = private_file::open(&paths.log, OpenOptions::new().append(true).create(true));
@@ -216,45 +224,49 @@ impl Keeper<'_> {
         Ok(process)
     }
 
-    /// Waits for the end of a process, which an outdated one is told to make. Returns the pause until the next start.
+    /// Waits for a process to exit, and terminates it first if it is outdated. Returns the delay before the next start.
     async fn watch(&mut self, process: &mut Process) -> Duration {
         if process.is_outdated {
-            self.end(process).await;
-            process.ending().await;
+            self.terminate(process).await;
+            process.wait().await;
             return Duration::ZERO;
         }
         let since = Instant::now();
-        if timeout(WELL_AFTER, process.ending()).await.is_err() && std::mem::take(&mut self.failures).count > 1 {
+        if timeout(STABLE_UPTIME, process.wait()).await.is_err() && std::mem::take(&mut self.failures).count > 1 {
             self.facts.emit(LdmsdRecovered { daemon: self.name() });
         }
-        let ending = process.ending().await;
-        self.fail(ending, Some(since.elapsed()))
+        let exit = process.wait().await;
+        self.record_failure(exit, Some(since.elapsed()))
     }
 
-    /// Takes note that there is no process any more. Returns the pause until the next start.
-    fn fail(&mut self, ending: Exit, ran: Option<Duration>) -> Duration {
+    /// Records that the process has exited or could not be started. Returns the delay before the next start.
+    fn record_failure(&mut self, exit: Exit, uptime: Option<Duration>) -> Duration {
         let LocalDaemon { name, paths, .. } = self.daemon;
         self.write_pid(None);
-        // The log of a daemon that was well for long says nothing of its end.
-        let last_words = ran.filter(|ran| *ran < WELL_AFTER).map(|_| last_lines(&paths.log, self.log_start));
-        if let Some(fact) = self.failures.add(name, ending, ran, last_words.unwrap_or_default()) {
-            self.facts.emit(fact);
+        // After a long uptime, the tail of the log does not explain the exit.
+        let log_tail = if uptime.is_some_and(|uptime| uptime < STABLE_UPTIME) {
+            last_lines(&paths.log, self.log_start)
+        } else {
+            Vec::new()
+        };
+        if let Some(event) = self.failures.add(name, exit, uptime, log_tail) {
+            self.facts.emit(event);
         }
-        self.failures.pause()
+        self.failures.restart_delay()
     }
 
-    /// Ends a process, by force if it takes long or the operator asks a second time.
-    async fn end(&mut self, process: &mut Process) {
-        process.send(Signal::SIGTERM);
+    /// Terminates a process with SIGTERM. Sends SIGKILL after a timeout, or on the operator's second stop request.
+    async fn terminate(&mut self, process: &mut Process) {
+        process.signal(Signal::SIGTERM);
         tokio::select! {
-            _ = process.ending() => {}
-            () = stopped(self.stops, 2) => {}
-            () = sleep(STOP_PATIENCE) => self.facts.emit(SigtermIgnored { daemon: self.name(), waited: STOP_PATIENCE }),
+            _ = process.wait() => {}
+            () = stop_requested(self.stops, 2) => {}
+            () = sleep(STOP_TIMEOUT) => self.facts.emit(SigtermIgnored { daemon: self.name(), waited: STOP_TIMEOUT }),
         }
-        process.send(Signal::SIGKILL);
-        match timeout(STOP_PATIENCE, process.ending()).await {
+        process.signal(Signal::SIGKILL);
+        match timeout(STOP_TIMEOUT, process.wait()).await {
             Ok(_) => self.write_pid(None),
-            // For example on a file server that does not answer.
+            // The process may be blocked on an unresponsive file server, for example.
             Err(_) => self.facts.emit(SigkillIgnored { daemon: self.name() }),
         }
     }
