@@ -1,13 +1,13 @@
 //! Tests the supervision of local daemons, with a script standing in for ldmsd.
 
-#[path = "../local_daemons/keeper.rs"]
-mod keeper;
+#[path = "../local_daemons/supervisor.rs"]
+mod supervisor;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
-use keeper::{Keeper, Machine, has_words, is_alive, kill_daemon};
+use supervisor::{Supervisor, Machine, has_words, is_alive, kill_daemon};
 use maestro::desired::startup::{OptionError, StartupError};
 use maestro::facts::catalog::events::supervision::{
     LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, LdmsdStartedElsewhere, SigtermIgnored, SupervisionStarted,
@@ -23,17 +23,17 @@ aggregators:
       - { endpoints: sampler-1-e, reconnect: 1s, updaters: [ { interval: 1s } ] }
 ";
 
-/// Waits until the keeper has logged the exit of a daemon, and then its restart.
-async fn until_restarted(machine: &Machine, keeper: &Keeper, daemon: &str) {
-    keeper.until_event(&LdmsdExited::CODE, &[daemon]).await;
+/// Waits until the supervisor has logged the exit of a daemon, and then its restart.
+async fn until_restarted(machine: &Machine, supervisor: &Supervisor, daemon: &str) {
+    supervisor.until_event(&LdmsdExited::CODE, &[daemon]).await;
     let pid = machine.until_up(&[daemon]).await[daemon];
-    keeper.until_entry(LdmsdStarted { daemon: daemon.into(), pid, is_restart: true }).await;
+    supervisor.until_entry(LdmsdStarted { daemon: daemon.into(), pid, is_restart: true }).await;
 }
 
 #[tokio::test]
-async fn the_daemons_of_this_machine_are_started_and_all_are_gone_after_ctrl_c() {
+async fn local_daemons_start_and_all_stop_on_ctrl_c() {
     let machine = Machine::new();
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     let files = machine.path("files");
     for (name, pid) in &pids {
@@ -44,97 +44,97 @@ async fn the_daemons_of_this_machine_are_started_and_all_are_gone_after_ctrl_c()
         assert_eq!(fs::metadata(path("conf")).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(fs::read_to_string(path("log")).unwrap(), "up, with HOSTNAME and LABEL=of-the-YAML\n");
     }
-    keeper.until_entry(SupervisionStarted { local: 2, all: 4, directory: files }).await;
+    supervisor.until_entry(SupervisionStarted { local: 2, all: 4, directory: files }).await;
 
-    keeper.interrupt_its_group();
-    assert_eq!(keeper.exit_code().await, Some(0));
-    assert!(pids.values().all(|pid| !is_alive(*pid)), "{}", keeper.log());
+    supervisor.interrupt_its_group();
+    assert_eq!(supervisor.exit_code().await, Some(0));
+    assert!(pids.values().all(|pid| !is_alive(*pid)), "{}", supervisor.log());
     assert!(!machine.path("interrupted").exists(), "Ctrl-C has reached a daemon");
     let left: Vec<String> = machine.files().into_iter().filter(|name| name.ends_with("pid")).collect();
     assert!(left.is_empty(), "{left:?}");
 }
 
 #[tokio::test]
-async fn a_daemon_that_is_killed_comes_back_alone() {
+async fn only_the_killed_daemon_is_restarted() {
     let machine = Machine::new();
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     kill_daemon(pids["agg"]);
-    keeper.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
-    until_restarted(&machine, &keeper, "agg").await;
+    supervisor.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
+    until_restarted(&machine, &supervisor, "agg").await;
     let now = machine.until_up(&["agg", "sampler-1"]).await;
     assert_ne!(now["agg"], pids["agg"]);
     assert_eq!(now["sampler-1"], pids["sampler-1"]);
 
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
-    assert!(now.values().all(|pid| !is_alive(*pid)), "{}", keeper.log());
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
+    assert!(now.values().all(|pid| !is_alive(*pid)), "{}", supervisor.log());
 }
 
 #[tokio::test]
-async fn a_daemon_that_does_not_come_up_is_shown_with_its_last_words() {
+async fn failed_start_is_reported_with_last_output() {
     let machine = Machine::new();
     fs::create_dir(machine.path("files")).unwrap();
     fs::write(machine.path("files/agg.log"), "of last week\n").unwrap();
     machine.behave("agg", "echo 'no plugin nosuch' >&2; exit 2");
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     // The exit status, and the seconds until the restart.
-    keeper.until_event(&LdmsdExited::CODE, &["agg", "2", "1"]).await;
-    let text = keeper.log();
+    supervisor.until_event(&LdmsdExited::CODE, &["agg", "2", "1"]).await;
+    let text = supervisor.log();
     assert!(text.contains(&format!("[{}]\n    no plugin nosuch\n", LdmsdExited::CODE)), "{text}");
     assert!(!text.contains("of last week"), "{text}");
     // Mended, it comes up.
     machine.behave("agg", "");
     machine.until_up(&["agg", "sampler-1"]).await;
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
 }
 
 #[tokio::test]
-async fn stopping_twice_does_not_wait_for_a_daemon_that_is_deaf() {
+async fn second_stop_does_not_wait_for_unresponsive_daemon() {
     let machine = Machine::new();
     machine.behave("agg", "trap 'echo deaf' TERM");
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
-    keeper.signal("TERM");
+    supervisor.signal("TERM");
     machine.until_it_logs("agg", "deaf").await;
     assert!(is_alive(pids["agg"]));
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
     assert!(!is_alive(pids["agg"]) && !is_alive(pids["sampler-1"]));
 }
 
 #[tokio::test]
-async fn a_daemon_that_is_deaf_is_killed_in_time() {
+async fn unresponsive_daemon_is_killed_after_timeout() {
     let machine = Machine::new();
     machine.behave("agg", "trap 'echo deaf' TERM");
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
-    keeper.until_entry(SigtermIgnored { daemon: "agg".into(), waited: Duration::from_secs(10) }).await;
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
+    supervisor.until_entry(SigtermIgnored { daemon: "agg".into(), waited: Duration::from_secs(10) }).await;
     assert!(!is_alive(pids["agg"]));
 }
 
 #[tokio::test]
-async fn a_daemon_that_has_stayed_up_is_forgiven() {
+async fn restart_backoff_resets_after_stable_uptime() {
     let machine = Machine::new();
     machine.behave("agg", "exit 2");
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     // The third failure in a row.
-    keeper.until_event(&LdmsdExited::CODE, &["agg", "3"]).await;
+    supervisor.until_event(&LdmsdExited::CODE, &["agg", "3"]).await;
     machine.behave("agg", "");
-    keeper.until_entry(LdmsdRecovered { daemon: "agg".into() }).await;
+    supervisor.until_entry(LdmsdRecovered { daemon: "agg".into() }).await;
     kill_daemon(machine.until_up(&["agg"]).await["agg"]);
-    keeper.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
+    supervisor.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
     // The restart delay is 1 s again, as after the first failure.
-    assert_eq!(keeper.events(&LdmsdExited::CODE, &["agg", "1"]).len(), 2, "{}", keeper.log());
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    assert_eq!(supervisor.events(&LdmsdExited::CODE, &["agg", "1"]).len(), 2, "{}", supervisor.log());
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
 }
 
 #[tokio::test]
-async fn what_a_killed_run_has_left_is_kept_while_it_is_right() {
+async fn daemons_of_killed_run_are_adopted_if_up_to_date() {
     let machine = Machine::new();
     let mut first = machine.keep(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
@@ -176,10 +176,10 @@ async fn daemons_have_room_for_many_metric_sets_and_producers() {
         for daemon in ["agg", "sampler-1"] {
             machine.behave(daemon, "echo \"$LDMSD_MEM_SZ $(ulimit -n)\"");
         }
-        let mut keeper = machine.keep_with_few_open_files(environment);
+        let mut supervisor = machine.keep_with_few_open_files(environment);
         machine.until_up(&["agg", "sampler-1"]).await;
-        keeper.signal("TERM");
-        assert_eq!(keeper.exit_code().await, Some(0));
+        supervisor.signal("TERM");
+        assert_eq!(supervisor.exit_code().await, Some(0));
         ["agg", "sampler-1"].map(|daemon| {
             let log = fs::read_to_string(machine.path(&format!("files/{daemon}.log"))).unwrap();
             let (memory, open_files) = log.lines().next().unwrap().split_once(' ').unwrap();
@@ -195,7 +195,7 @@ async fn daemons_have_room_for_many_metric_sets_and_producers() {
 }
 
 #[tokio::test]
-async fn nobody_else_keeps_the_same_daemons() {
+async fn second_supervisor_of_same_daemons_is_rejected() {
     let machine = Machine::new();
     let mut first = machine.keep(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
@@ -209,20 +209,20 @@ async fn nobody_else_keeps_the_same_daemons() {
 }
 
 #[tokio::test]
-async fn a_pid_that_is_somebody_elses_is_left_alone() {
+async fn pid_of_unrelated_process_is_left_alone() {
     let machine = Machine::new();
     let mut bystander = Process::start(std::process::Command::new("sleep").arg("60"), "it is everywhere");
     fs::create_dir(machine.path("files")).unwrap();
     fs::write(machine.path("files/agg.pid"), bystander.id().to_string()).unwrap();
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     machine.until_up(&["agg", "sampler-1"]).await;
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
     assert!(bystander.is_running());
 }
 
 #[tokio::test]
-async fn a_link_in_place_of_a_file_is_not_followed() {
+async fn symlink_instead_of_file_is_not_followed() {
     let machine = Machine::new();
     fs::create_dir(machine.path("files")).unwrap();
     let precious = machine.path("precious");
@@ -230,14 +230,14 @@ async fn a_link_in_place_of_a_file_is_not_followed() {
     for (file, exit_code) in [("agg.pid", 1), ("agg.log", 0)] {
         let link = machine.path("files").join(file);
         std::os::unix::fs::symlink(&precious, &link).unwrap();
-        let mut keeper = machine.keep(&[]);
-        // The keeper needs the PID file to begin, but the log only to start the daemon, which it retries.
+        let mut supervisor = machine.keep(&[]);
+        // The supervisor needs the PID file to begin, but the log only to start the daemon, which it retries.
         if exit_code == 0 {
-            keeper.until_event(&LdmsdExited::CODE, &["agg", link.to_str().unwrap()]).await;
-            keeper.signal("TERM");
+            supervisor.until_event(&LdmsdExited::CODE, &["agg", link.to_str().unwrap()]).await;
+            supervisor.signal("TERM");
         }
-        assert_eq!(keeper.exit_code().await, Some(exit_code), "{}", keeper.log());
-        assert!(has_words(&keeper.log(), &[link.to_str().unwrap()]), "{}", keeper.log());
+        assert_eq!(supervisor.exit_code().await, Some(exit_code), "{}", supervisor.log());
+        assert!(has_words(&supervisor.log(), &[link.to_str().unwrap()]), "{}", supervisor.log());
         assert_eq!(fs::read_to_string(&precious).unwrap(), "12345\n", "{file}");
         assert_eq!(machine.starts("agg"), []);
         fs::remove_file(link).unwrap();
@@ -245,50 +245,50 @@ async fn a_link_in_place_of_a_file_is_not_followed() {
 }
 
 #[tokio::test]
-async fn the_configuration_loads_no_foreign_code_into_a_daemon() {
+async fn configuration_loads_no_foreign_code_into_a_daemon() {
     let machine = Machine::new();
     machine.behave("agg", "echo \"preloads <$LD_PRELOAD> finds <$LD_LIBRARY_PATH>\"");
     machine.replace("{ LABEL: \"of-the-YAML\" }", "{ LD_PRELOAD: /nowhere/evil.so, LD_LIBRARY_PATH: /opt/ovis/lib }");
-    let mut keeper = machine.keep(&[]);
+    let mut supervisor = machine.keep(&[]);
     machine.until_it_logs("agg", "preloads <> finds </opt/ovis/lib>").await;
-    assert_eq!(keeper.log().matches("LD_PRELOAD").count(), 1, "{}", keeper.log());
-    assert_eq!(keeper.events(&VariablesIgnored::CODE, &["LD_PRELOAD", "agg,sampler-1"]).len(), 1, "{}", keeper.log());
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    assert_eq!(supervisor.log().matches("LD_PRELOAD").count(), 1, "{}", supervisor.log());
+    assert_eq!(supervisor.events(&VariablesIgnored::CODE, &["LD_PRELOAD", "agg,sampler-1"]).len(), 1, "{}", supervisor.log());
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
 }
 
 #[tokio::test]
-async fn a_terminal_that_goes_stops_the_daemons_but_not_under_nohup() {
+async fn terminal_hangup_stops_daemons_except_under_nohup() {
     let machine = Machine::new();
-    let mut keeper = machine.keep_on_a_terminal();
+    let mut supervisor = machine.keep_on_a_terminal();
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
-    keeper.signal("HUP");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    supervisor.signal("HUP");
+    assert_eq!(supervisor.exit_code().await, Some(0));
     assert!(pids.values().all(|pid| !is_alive(*pid)));
 
-    let mut keeper = machine.keep_under_nohup();
+    let mut supervisor = machine.keep_under_nohup();
     machine.until_up(&["agg", "sampler-1"]).await;
-    keeper.signal("HUP");
+    supervisor.signal("HUP");
     let now = machine.until_up(&["agg", "sampler-1"]).await;
     kill_daemon(now["agg"]);
-    until_restarted(&machine, &keeper, "agg").await;
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    until_restarted(&machine, &supervisor, "agg").await;
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
 }
 
 #[tokio::test]
-async fn without_ldmsd_or_without_daemons_nothing_is_done() {
+async fn nothing_starts_without_ldmsd_or_daemons() {
     let machine = Machine::new();
-    let mut keeper = machine.keep(&[("PATH", "/nowhere/bin:/nowhere/sbin")]);
-    assert_eq!(keeper.exit_code().await, Some(1));
-    let text = keeper.log();
+    let mut supervisor = machine.keep(&[("PATH", "/nowhere/bin:/nowhere/sbin")]);
+    assert_eq!(supervisor.exit_code().await, Some(1));
+    let text = supervisor.log();
     assert!(has_words(&text, &["ldmsd", "PATH", "/nowhere/bin:/nowhere/sbin"]), "{text}");
 
     machine.replace("127.0.0.2", "198.51.100.2");
     machine.replace("localhost", "198.51.100.3");
-    let mut keeper = machine.keep(&[]);
-    assert_eq!(keeper.exit_code().await, Some(1));
-    let text = keeper.log();
+    let mut supervisor = machine.keep(&[]);
+    assert_eq!(supervisor.exit_code().await, Some(1));
+    let text = supervisor.log();
     let host_name = fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
     assert!(has_words(&text, &[host_name.trim()]), "{text}");
     assert!(text.contains("198.51.100.2, 198.51.100.3, 198.51.100.4, 198.51.100.5"), "{text}");
@@ -298,7 +298,7 @@ async fn without_ldmsd_or_without_daemons_nothing_is_done() {
 }
 
 #[tokio::test]
-async fn the_cluster_may_come_from_etcd() {
+async fn configuration_can_come_from_etcd() {
     let machine = Machine::new();
     let etcd = Etcd::start().await;
     let (endpoint, member) = (etcd.endpoint(), machine.path("etcd.yaml"));
@@ -306,15 +306,15 @@ async fn the_cluster_may_come_from_etcd() {
     fs::write(member, format!("cluster: test\nmembers:\n  - {{ host: {host}, port: {port} }}\n")).unwrap();
     let loaded = machine.maestro_ctrl(&["--cluster", "etcd.yaml", "--ldms_config", "cluster.yaml"]);
     assert!(loaded.status.success(), "{loaded:?}");
-    let mut keeper = machine.keep_from_etcd("etcd.yaml");
+    let mut supervisor = machine.keep_from_etcd("etcd.yaml");
     machine.until_up(&["agg", "sampler-1"]).await;
     assert_eq!(fs::read_to_string(machine.path("files/agg.conf")).unwrap(), machine.generated("agg"));
-    keeper.signal("TERM");
-    assert_eq!(keeper.exit_code().await, Some(0));
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
 }
 
 #[test]
-fn wrong_usage_is_refused() {
+fn invalid_usage_is_rejected() {
     let machine = Machine::new();
     for arguments in [
         &["--ldms_config", "cluster.yaml", "--local_path", "files"][..],
@@ -328,14 +328,14 @@ fn wrong_usage_is_refused() {
 }
 
 #[tokio::test]
-async fn a_configuration_that_no_file_can_hold_starts_nothing() {
+async fn configuration_not_expressible_as_file_starts_nothing() {
     let machine = Machine::new();
     machine.replace("hosts: localhost", "hosts: localhost\n    no_such_option: 1");
-    let mut keeper = machine.keep(&[]);
-    assert_eq!(keeper.exit_code().await, Some(1));
+    let mut supervisor = machine.keep(&[]);
+    assert_eq!(supervisor.exit_code().await, Some(1));
     let unknown = OptionError::Unknown { option: "no_such_option".into(), meant: None };
     let error = StartupError::Option { daemon: "sampler-1".into(), error: unknown };
-    assert!(keeper.log().contains(&error.to_string()), "{}", keeper.log());
+    assert!(supervisor.log().contains(&error.to_string()), "{}", supervisor.log());
     assert!(!machine.path("files").exists());
     assert_eq!(machine.starts("agg"), []);
 }
@@ -365,7 +365,7 @@ async fn maestro_starts_the_aggregators_of_its_machine_and_leaves_them_running()
 }
 
 #[tokio::test]
-async fn maestro_leaves_an_aggregator_alone_that_somebody_else_runs() {
+async fn maestro_leaves_externally_started_aggregator_alone() {
     let machine = Machine::new();
     machine.append(AGGREGATES);
     let somebody = std::net::TcpListener::bind("127.0.0.2:0").unwrap();

@@ -63,7 +63,7 @@ fn munge_error(error: ClientError) -> MungeError {
 }
 
 #[tokio::test]
-async fn both_sides_know_each_other_by_munge() {
+async fn munge_authenticates_both_sides() {
     let munged = Munged::start().await;
     let (listener, port) = listen().await;
     let served = tokio::spawn(serve_one(listener, method(&munged.socket())));
@@ -76,7 +76,7 @@ async fn both_sides_know_each_other_by_munge() {
 }
 
 #[tokio::test]
-async fn a_daemon_with_another_key_is_found_out() {
+async fn daemon_with_different_key_is_rejected() {
     let ours = Munged::start().await;
     let theirs = Munged::start().await;
     let (listener, port) = listen().await;
@@ -87,7 +87,7 @@ async fn a_daemon_with_another_key_is_found_out() {
 }
 
 #[tokio::test]
-async fn without_munged_the_daemon_is_not_even_asked() {
+async fn daemon_is_not_contacted_without_munged() {
     let munged = Munged::start().await;
     let nowhere = munged.socket().with_file_name("nobody-listens-here");
     let (listener, port) = listen().await;

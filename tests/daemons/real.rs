@@ -89,7 +89,7 @@ fn secret(dir: &Path, name: &str, word: &str) -> PathBuf {
 
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-async fn the_line_is_recognised_when_connecting() {
+async fn release_line_is_detected_on_connect() {
     let (mut daemon, mut client) = open_daemon().await;
     let version = answer(&mut client, "version").await;
     let version = DaemonVersion::parse(&version.text()).ldmsd.expect("a version");
@@ -103,7 +103,7 @@ async fn the_line_is_recognised_when_connecting() {
 
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-async fn naive_is_believed() {
+async fn naive_authentication_succeeds() {
     let program = real_ldmsd();
     let daemon = RealDaemon::start(&program, &["-a", "naive", "-A", "uid=0", "-A", "gid=0"]);
     let mut root = connected(&daemon, method("naive", &[("uid", "0"), ("gid", "0")])).await;
@@ -119,7 +119,7 @@ async fn naive_is_believed() {
 
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-async fn ovis_takes_the_right_secret() {
+async fn ovis_authentication_accepts_correct_secret() {
     let program = real_ldmsd();
     let dir = tempfile::tempdir().unwrap();
     let right = secret(dir.path(), "right", "correct-horse-battery");
@@ -144,7 +144,7 @@ async fn ovis_takes_the_right_secret() {
 
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-async fn munge_vouches_for_both() {
+async fn munge_authenticates_both_sides() {
     let program = real_ldmsd();
     let munged = Munged::start().await;
     let other_munged = Munged::start().await;
@@ -171,7 +171,7 @@ async fn munge_vouches_for_both() {
 /// Every command that maestro sends, in an order in which it might, with its answers read.
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-async fn every_command_of_maestro_does_what_it_should() {
+async fn every_maestro_command_has_its_intended_effect() {
     let (mut sampler, mut to_sampler) = open_daemon().await;
     let (mut aggregator, mut to_aggregator) = open_daemon().await;
     let is_old = to_sampler.numbering() == Numbering::V44;
@@ -344,7 +344,7 @@ async fn stops_sampling(client: &mut Client) {
 
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-async fn ten_thousand_producers_are_added_and_told() {
+async fn ten_thousand_producers_are_added_and_reported() {
     const COUNT: usize = 10_000;
     let (mut daemon, mut client) = open_daemon().await;
     let add = |number: usize| {
@@ -372,7 +372,7 @@ async fn ten_thousand_producers_are_added_and_told() {
 /// A directory this large needs many instances of one plugin, and LDMS 4.4 allows only one.
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD to version 4.5 or later"]
-async fn a_directory_of_several_messages_is_read_whole_since_4_5() {
+async fn multi_message_directory_is_read_completely_since_4_5() {
     const COUNT: usize = 5_000;
     let (mut daemon, mut client) = open_daemon().await;
     assert_ne!(client.numbering(), Numbering::V44, "this test needs LDMS 4.5 or later: pass `--skip since_4_5`");
@@ -396,7 +396,7 @@ async fn a_directory_of_several_messages_is_read_whole_since_4_5() {
 /// Requests longer than a record, and answers to what a daemon does not know or accept.
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-async fn long_requests_and_refusals_are_answered() {
+async fn long_requests_and_rejected_requests_get_responses() {
     let (mut daemon, mut client) = open_daemon().await;
     let long = "x".repeat(3 << 20);
     let greeting = Command::new(Verb::Greeting).with(Attribute::Name, &long);

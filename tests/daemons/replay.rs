@@ -22,7 +22,7 @@ fn bodies(bytes: &[u8]) -> Vec<FrameBody> {
 }
 
 #[test]
-fn every_recorded_message_is_read_and_written_again_byte_by_byte() {
+fn recorded_messages_round_trip_exactly() {
     for recording in Recording::all() {
         for (index, entry) in recording.entries.iter().enumerate().filter(|(_, entry)| !entry.bytes.is_empty()) {
             let place = format!("{} entry {index}", recording.name);
@@ -58,7 +58,7 @@ fn every_recorded_message_is_read_and_written_again_byte_by_byte() {
 }
 
 #[test]
-fn every_recorded_request_and_response_is_read_and_written_again_byte_by_byte() {
+fn recorded_requests_and_responses_round_trip_exactly() {
     let mut messages = 0;
     for recording in Recording::all().iter().filter(|recording| recording.name != "record-errors") {
         for from in [From::Client, From::Server] {
@@ -131,7 +131,7 @@ fn outcome<'a>(
 }
 
 #[test]
-fn a_session_understands_every_recorded_answer() {
+fn session_decodes_every_recorded_response() {
     let mut responses = 0;
     for recording in Recording::all() {
         let bytes = recording.server_bytes();
@@ -160,7 +160,7 @@ fn a_session_understands_every_recorded_answer() {
 }
 
 #[test]
-fn it_does_not_matter_how_tcp_cuts_the_stream() {
+fn decoding_is_independent_of_tcp_segmentation() {
     for recording in Recording::all() {
         let bytes = recording.server_bytes();
         let whole = outcome(&recording, std::iter::once(bytes.as_slice()));
@@ -185,7 +185,7 @@ fn act(session: &mut ClientSession, entry: &Entry) {
 }
 
 #[test]
-fn a_session_sends_what_the_recording_client_sent() {
+fn session_sends_what_the_recording_client_sent() {
     // Clients that broke the rules on purpose, used another connect message, cut their requests into small
     // records or subscribed to changes of the directory: what a session never does.
     let peculiar = [
@@ -255,7 +255,7 @@ fn both_sides_of_a_recorded_authentication_are_reproduced() {
 }
 
 #[test]
-fn refusals_are_told_with_the_daemons_reason() {
+fn rejections_include_the_daemons_reason() {
     for (name, reason) in [
         ("reject-auth-mismatch", "Auth mismatch"),
         ("reject-ldms-version", "Version mismatch"),
@@ -272,7 +272,7 @@ fn refusals_are_told_with_the_daemons_reason() {
 }
 
 #[test]
-fn the_end_of_the_stream_is_explained_by_where_it_came() {
+fn end_of_stream_error_depends_on_position() {
     let recording = Recording::named("connect-ovis");
     let mut session = recording.session();
     assert_eq!(session.end_of_stream(), SessionError::ClosedBeforeAccepted);
@@ -287,7 +287,7 @@ fn the_end_of_the_stream_is_explained_by_where_it_came() {
 }
 
 #[test]
-fn consent_to_the_deletion_of_a_set_is_given() {
+fn set_deletion_is_acknowledged() {
     let recording = Recording::named("b45-set-delete");
     let consent = recording.of(From::Client).find_map(|entry| match entry.message() {
         Some(LdmsMessage::SetDeleteReply { received: Some((seconds, nanoseconds)), .. }) => {
@@ -302,7 +302,7 @@ fn consent_to_the_deletion_of_a_set_is_given() {
 }
 
 #[test]
-fn a_malformed_request_counts_as_failed_although_its_result_code_is_0() {
+fn malformed_request_fails_despite_result_code_0() {
     let recording = Recording::named("record-errors");
     let bytes = recording.server_bytes();
     let (events, _, _) = outcome(&recording, std::iter::once(bytes.as_slice()));

@@ -41,7 +41,7 @@ fn run_with_secret_file(path: &str, arguments: &str) -> (i32, String, String) {
 }
 
 #[tokio::test]
-async fn answers_are_laid_out_and_codes_are_the_exit_status() {
+async fn responses_are_formatted_and_result_code_is_exit_status() {
     let daemon = start("main").await;
     let add = "prdcr_add name=p type=active xprt=sock host=127.0.0.1 port=1 reconnect=1s";
     assert_eq!(daemon.request(add), (0, String::new(), String::new()));
@@ -71,7 +71,7 @@ async fn answers_are_laid_out_and_codes_are_the_exit_status() {
 }
 
 #[tokio::test]
-async fn what_harms_the_daemon_takes_force() {
+async fn hazardous_commands_require_force() {
     let daemon = start("main").await;
     let (status, _, complaint) = daemon.request("xprt_stats");
     assert_eq!(status, 254);
@@ -91,7 +91,7 @@ async fn what_harms_the_daemon_takes_force() {
 }
 
 #[tokio::test]
-async fn who_cannot_ask_says_why_and_not_the_secret() {
+async fn connection_errors_give_the_cause_but_not_the_secret() {
     let daemon = start("4.4").await;
     let port = daemon.sampler.number();
     let (status, _, complaint) = run(&format!("--port {port} daemon_status"));
@@ -118,7 +118,7 @@ async fn who_cannot_ask_says_why_and_not_the_secret() {
 }
 
 #[tokio::test]
-async fn the_environment_names_the_secret_file_as_for_ldmsd() {
+async fn environment_names_the_secret_file_as_for_ldmsd() {
     let daemon = start("4.5").await;
     let ask = format!("--port {} --auth ovis daemon_status", daemon.sampler.number());
     let secret = daemon.dir.path().join("secret").display().to_string();
@@ -129,7 +129,7 @@ async fn the_environment_names_the_secret_file_as_for_ldmsd() {
 }
 
 #[test]
-fn a_wrong_command_line_is_told_without_asking_anybody() {
+fn invalid_command_line_is_reported_without_connecting() {
     for (arguments, told) in [
         ("prdcr_ad name=p", "`prdcr_ad`"),
         ("prdcr_add nmae=p", "`nmae`"),

@@ -47,7 +47,7 @@ fn producers_with_their_sets() {
 }
 
 #[test]
-fn producers_of_the_4_4_line_tell_less() {
+fn producers_of_the_4_4_line_have_fewer_fields() {
     let producers: Vec<ObservedProducer> = last("b44-prdcr-updtr-strgp", Verb::PrdcrStatus);
     assert_eq!(producers[0].state, ProducerState::Connected);
     assert_eq!((&producers[0].auth, producers[0].rail, &producers[0].quota), (&None, None, &None));
@@ -64,7 +64,7 @@ fn thousands_of_producers_in_several_records() {
 }
 
 #[test]
-fn collected_sets_with_their_time() {
+fn collected_sets_with_timestamps() {
     let sets: Vec<CollectedSet> = last("updtr", Verb::PrdcrSetStatus);
     let set = &sets[0];
     assert_eq!(
@@ -90,7 +90,7 @@ fn updaters_with_their_producers_and_matches() {
 }
 
 #[test]
-fn storage_policies_and_what_was_not_given() {
+fn storage_policies_with_omitted_attributes() {
     let replies: Vec<Vec<ObservedPolicy>> = read("strgp", Verb::StrgpStatus);
     let first = &replies.iter().find(|policies| !policies.is_empty()).unwrap()[0];
     assert_eq!((first.flush_us, &first.regex, &first.decomposition), (Some(10_000_000), &None, &None));
@@ -101,7 +101,7 @@ fn storage_policies_and_what_was_not_given() {
 }
 
 #[test]
-fn names_and_expressions_that_are_not_escaped() {
+fn unescaped_names_and_expressions() {
     let listeners: Vec<ObservedListener> = last("status-unescaped-json", Verb::PrdcrListenStatus);
     assert_eq!(listeners[0].regex.as_deref(), Some(r"node\d+\.example"));
     let policies: Vec<ObservedPolicy> = last("status-unescaped-json", Verb::StrgpStatus);
@@ -135,7 +135,7 @@ fn plugins_of_all_lines() {
 }
 
 #[test]
-fn the_daemon_itself() {
+fn daemon_status() {
     let counters: Vec<Option<u64>> = answers("prdcr", Verb::CfgCntr).iter().map(Response::config_counter).collect();
     assert_eq!(counters.last(), Some(&Some(16)));
     let version = |recording| DaemonVersion::parse(&answers(recording, Verb::Version)[0].text()).ldmsd.unwrap();
@@ -145,7 +145,7 @@ fn the_daemon_itself() {
 }
 
 #[test]
-fn the_directory_with_sizes_and_hints() {
+fn directory_with_sizes_and_hints() {
     for recording in ["dir", "b45-dir", "b44-dir"] {
         let set = directory(recording).into_iter().find(|set| set.name == "node-1/meminfo").unwrap();
         assert_eq!((set.schema.as_str(), set.origin), ("meminfo", SetOrigin::Local), "{recording}");

@@ -28,7 +28,7 @@ fn as_maestro(endpoint: String) -> EtcdStore {
 }
 
 #[tokio::test]
-async fn a_member_that_talks_tls_is_reached_with_certificates() {
+async fn tls_member_is_reached_with_certificates() {
     let etcd = Etcd::start_with_tls().await;
     let store = store_with(etcd.endpoint(), certificates("ca.pem"), None);
     save(&store, "orion", &node("node-1")).await;
@@ -36,7 +36,7 @@ async fn a_member_that_talks_tls_is_reached_with_certificates() {
 }
 
 #[tokio::test]
-async fn a_member_with_a_certificate_of_an_unknown_authority_is_not_trusted() {
+async fn member_with_unknown_ca_is_not_trusted() {
     let etcd = Etcd::start_with_tls().await;
     let store = store_with(etcd.endpoint(), certificates("other-ca.pem"), None);
     let error = store.load("orion").await.unwrap_err().to_string();
@@ -44,7 +44,7 @@ async fn a_member_with_a_certificate_of_an_unknown_authority_is_not_trusted() {
 }
 
 #[tokio::test]
-async fn a_member_that_wants_a_certificate_gets_none() {
+async fn member_requiring_client_certificate_rejects_client_without_one() {
     let etcd = Etcd::start_with_tls().await;
     let store = store_with(etcd.endpoint(), Some(TlsFiles { ca: tls_file("ca.pem"), identity: None }), None);
     assert!(store.load("orion").await.is_err());
@@ -53,7 +53,7 @@ async fn a_member_that_wants_a_certificate_gets_none() {
 }
 
 #[tokio::test]
-async fn a_tls_file_that_cannot_be_used_is_named() {
+async fn unusable_tls_file_is_named() {
     for (name, complaint) in [("missing.pem", "No such file"), ("README.md", "PEM")] {
         let tls = Some(TlsFiles { ca: tls_file(name), identity: None });
         let error = EtcdStore::new(&EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls, login: None });
@@ -63,7 +63,7 @@ async fn a_tls_file_that_cannot_be_used_is_named() {
 }
 
 #[tokio::test]
-async fn files_are_read_anew_for_each_connection() {
+async fn tls_files_are_reread_for_each_connection() {
     let etcd = Etcd::start_with_tls().await;
     let files = tempfile::tempdir().unwrap();
     let put = |file: &str, name: &str| std::fs::copy(tls_file(file), files.path().join(name)).unwrap();
@@ -84,7 +84,7 @@ async fn files_are_read_anew_for_each_connection() {
 }
 
 #[tokio::test]
-async fn new_options_hold_for_all_clones_and_open_sessions() {
+async fn new_options_apply_to_all_clones_and_open_sessions() {
     let (mut plain, tls) = (Etcd::start().await, Etcd::start_with_tls().await);
     let store = store_with(plain.endpoint(), None, None);
     let clone = store.clone();
@@ -103,7 +103,7 @@ async fn new_options_hold_for_all_clones_and_open_sessions() {
 }
 
 #[tokio::test]
-async fn a_user_with_its_password_may_save_load_and_watch() {
+async fn authenticated_user_can_save_load_and_watch() {
     let etcd = Etcd::start_with_authentication().await;
     let store = as_maestro(etcd.endpoint());
     let saved = save(&store, "orion", &node("node-1")).await;
@@ -114,7 +114,7 @@ async fn a_user_with_its_password_may_save_load_and_watch() {
 }
 
 #[tokio::test]
-async fn who_may_not_is_told_so() {
+async fn denied_access_is_reported() {
     let etcd = Etcd::start_with_authentication().await;
     for (login, complaint) in [
         (None, "user name is empty"),
@@ -131,7 +131,7 @@ async fn who_may_not_is_told_so() {
 }
 
 #[tokio::test]
-async fn a_login_that_etcd_does_not_ask_for_does_no_harm() {
+async fn unneeded_login_is_harmless() {
     let etcd = Etcd::start().await;
     let store = as_maestro(etcd.endpoint());
     assert_eq!(store.load("orion").await.unwrap(), None);
@@ -165,13 +165,13 @@ fn drain(aggregator: &str) -> StateKey {
 }
 
 #[tokio::test]
-async fn with_jwt_any_change_of_a_user_ends_all_logins() {
+async fn jwt_logins_expire_on_any_user_change() {
     let etcd = Etcd::start_with_jwt().await;
     assert_logs_in_again(&etcd, async || change_users(&etcd).await).await;
 }
 
 #[tokio::test]
-async fn with_simple_tokens_a_new_password_ends_the_logins_of_its_user() {
+async fn simple_token_logins_expire_on_password_change() {
     let etcd = Etcd::start_with_authentication().await;
     let set_password = async || {
         etcd.administrator().await.user_change_password("maestro", "opensesame").await.unwrap();
@@ -185,7 +185,7 @@ async fn change_users(etcd: &Etcd) {
 }
 
 #[tokio::test]
-async fn an_open_session_takes_up_a_new_password() {
+async fn open_session_uses_new_password() {
     let etcd = Etcd::start_with_authentication().await;
     let store = as_maestro(etcd.endpoint());
     let mut state = store.state("orion").unwrap();
@@ -208,7 +208,7 @@ async fn authentication_may_be_enabled_while_maestro_runs() {
 }
 
 #[tokio::test]
-async fn an_instance_stays_alive_while_users_change() {
+async fn instance_stays_alive_while_users_change() {
     let etcd = Etcd::start_with_jwt().await;
     let membership = as_maestro(etcd.endpoint()).join("orion", &"node-1:4411".into(), Duration::from_secs(2)).unwrap();
     let presence = membership.live.presence();
@@ -226,7 +226,7 @@ async fn an_instance_stays_alive_while_users_change() {
 }
 
 #[tokio::test]
-async fn a_user_to_whom_etcd_does_not_tell_its_status_can_work() {
+async fn user_without_status_permission_can_work() {
     let etcd = Etcd::start_with_authentication().await;
     let front = EtcdFront::of(etcd.endpoint()).await;
     // As etcd 3.5.28 and 3.6.0 do.
@@ -239,7 +239,7 @@ async fn a_user_to_whom_etcd_does_not_tell_its_status_can_work() {
 }
 
 #[tokio::test]
-async fn a_shortage_of_space_is_seen_without_the_status() {
+async fn low_space_is_detected_without_status() {
     let etcd = Etcd::start().await;
     let front = EtcdFront::of(etcd.endpoint()).await;
     front.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
@@ -251,7 +251,7 @@ async fn a_shortage_of_space_is_seen_without_the_status() {
 }
 
 #[tokio::test]
-async fn an_etcd_with_too_many_requests_is_asked_again() {
+async fn too_many_requests_error_is_retried() {
     let etcd = Etcd::start().await;
     let front = EtcdFront::of(etcd.endpoint()).await;
     front.refuse("Lease/LeaseGrant", 8, "etcdserver: too many requests");
@@ -269,7 +269,7 @@ async fn an_etcd_with_too_many_requests_is_asked_again() {
 }
 
 #[test]
-fn the_password_is_not_shown() {
+fn password_is_not_shown() {
     let login = login("maestro", "opensesame");
     let options = EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls: None, login };
     let store = EtcdStore::new(&options).unwrap();

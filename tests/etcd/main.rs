@@ -8,7 +8,7 @@
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
 
 mod access;
-mod editions;
+mod history;
 mod instances;
 mod saving;
 mod state;

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn what_is_saved_is_loaded() {
+async fn saved_configuration_loads_unchanged() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     assert_eq!(store.load("orion").await.unwrap(), None);
@@ -46,7 +46,7 @@ async fn many_keys_are_read_page_by_page() {
 }
 
 #[tokio::test]
-async fn only_what_differs_is_written() {
+async fn only_changed_keys_are_written() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let first = save(&store, "orion", &samplers("node-2")).await;
@@ -64,7 +64,7 @@ async fn only_what_differs_is_written() {
 }
 
 #[tokio::test]
-async fn saving_the_same_again_tells_nobody() {
+async fn unchanged_save_notifies_no_watcher() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let first = save(&store, "orion", &samplers("node-2")).await;
@@ -74,7 +74,7 @@ async fn saving_the_same_again_tells_nobody() {
 }
 
 #[tokio::test]
-async fn what_was_changed_by_hand_is_put_right_for_readers() {
+async fn manual_changes_are_corrected_for_readers() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;
@@ -130,7 +130,7 @@ async fn counts<const N: usize>(etcd: &Etcd, prefixes: [&str; N]) -> [i64; N] {
 
 /// What maestro keeps for one of the clusters is where the other has its configuration.
 #[tokio::test]
-async fn clusters_called_maestro_and_daemons_do_not_touch_each_other() {
+async fn clusters_named_maestro_and_daemons_do_not_collide() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let (one, other) = (tree(&[("daemons/a/host", "x"), ("plugins/p/name", "y")]), tree(&[("daemons/b/host", "z")]));
@@ -156,7 +156,7 @@ async fn clusters_called_maestro_and_daemons_do_not_touch_each_other() {
 }
 
 #[tokio::test]
-async fn names_that_would_reach_into_other_keys_are_refused() {
+async fn names_that_overlap_other_keys_are_rejected() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     for prefix in ["", "orion/daemons"] {
@@ -168,7 +168,7 @@ async fn names_that_would_reach_into_other_keys_are_refused() {
 }
 
 #[tokio::test]
-async fn a_configuration_outlives_compaction() {
+async fn configuration_survives_compaction() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let saved = save(&store, "orion", &samplers("node-2")).await;
@@ -180,7 +180,7 @@ async fn a_configuration_outlives_compaction() {
 }
 
 #[tokio::test]
-async fn text_that_is_not_utf_8_is_an_error_that_names_the_key() {
+async fn invalid_utf_8_is_an_error_that_names_the_key() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;
@@ -196,7 +196,7 @@ async fn text_that_is_not_utf_8_is_an_error_that_names_the_key() {
 }
 
 #[tokio::test]
-async fn a_dead_member_and_a_silent_one_are_passed_over() {
+async fn dead_and_unresponsive_members_are_skipped() {
     let etcd = Etcd::start().await;
     let dead = FreePort::reserve();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -208,7 +208,7 @@ async fn a_dead_member_and_a_silent_one_are_passed_over() {
 }
 
 #[tokio::test]
-async fn an_etcd_that_is_not_there_is_reported_with_all_its_members() {
+async fn unreachable_etcd_is_reported_with_all_members() {
     let (first, second) = (FreePort::reserve(), FreePort::reserve());
     let store = store(&[first.endpoint(), second.endpoint()]);
     let begin = Instant::now();
@@ -220,7 +220,7 @@ async fn an_etcd_that_is_not_there_is_reported_with_all_its_members() {
 }
 
 #[tokio::test]
-async fn what_each_member_has_to_say_is_told() {
+async fn error_gives_the_cause_for_each_member() {
     let port = FreePort::reserve();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (dead, silent) = (port.endpoint(), listener.local_addr().unwrap().to_string());

@@ -42,7 +42,7 @@ async fn state_is_kept_by_cluster_kind_and_name() {
 }
 
 #[tokio::test]
-async fn much_state_is_written_and_read_in_portions() {
+async fn large_state_is_written_and_read_in_batches() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let many: StateChanges = (0..10_300).map(|n| (daemon(&format!("d{n}")), Some("x".repeat(300)))).collect();

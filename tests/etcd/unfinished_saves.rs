@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn a_half_saved_configuration_is_not_seen() {
+async fn half_saved_configuration_is_invisible() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let saved = save(&store, "orion", &samplers("node-2")).await;
@@ -15,7 +15,7 @@ async fn a_half_saved_configuration_is_not_seen() {
 }
 
 #[tokio::test]
-async fn a_first_configuration_that_is_half_saved_is_an_error() {
+async fn half_saved_first_configuration_is_an_error() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save_half(&mut etcd.client().await).await;
@@ -25,7 +25,7 @@ async fn a_first_configuration_that_is_half_saved_is_an_error() {
 }
 
 #[tokio::test]
-async fn after_compaction_a_half_saved_configuration_is_an_error() {
+async fn half_saved_configuration_is_an_error_after_compaction() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let mut client = etcd.client().await;
@@ -48,7 +48,7 @@ async fn after_compaction_a_half_saved_configuration_is_an_error() {
 }
 
 #[tokio::test]
-async fn a_save_waits_for_another_one() {
+async fn save_waits_for_concurrent_save() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let (one, two) = (many("one"), many("two"));
@@ -59,7 +59,7 @@ async fn a_save_waits_for_another_one() {
 }
 
 #[tokio::test]
-async fn a_save_takes_over_from_one_that_died() {
+async fn save_takes_over_from_crashed_save() {
     let etcd = Etcd::start().await;
     // Somewhat longer than the lock of a save lasts that does not renew it, the waiting one's included.
     lock(&mut etcd.client().await, 11).await;
@@ -69,7 +69,7 @@ async fn a_save_takes_over_from_one_that_died() {
 }
 
 #[tokio::test]
-async fn a_save_that_does_not_end_keeps_others_out() {
+async fn unfinished_save_blocks_other_saves() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     lock(&mut etcd.client().await, 300).await;
@@ -82,7 +82,7 @@ async fn a_save_that_does_not_end_keeps_others_out() {
 }
 
 #[tokio::test]
-async fn a_save_tells_whom_it_waits_for() {
+async fn waiting_save_reports_lock_holder() {
     let etcd = Etcd::start().await;
     let mut client = etcd.client().await;
     lock(&mut client, 300).await;
@@ -99,7 +99,7 @@ async fn a_save_tells_whom_it_waits_for() {
 }
 
 #[tokio::test]
-async fn a_save_that_is_stopped_changes_nothing_for_readers_and_blocks_nobody() {
+async fn cancelled_save_is_invisible_and_blocks_no_other_save() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let (old, new) = (many("old"), many("new"));
@@ -120,7 +120,7 @@ async fn a_save_that_is_stopped_changes_nothing_for_readers_and_blocks_nobody() 
 }
 
 #[tokio::test]
-async fn a_save_survives_the_loss_of_the_leader() {
+async fn save_survives_the_loss_of_the_leader() {
     let mut members = Etcd::start_cluster().await;
     let store = store(&members.each_ref().map(Etcd::endpoint));
     let (old, new) = (many("old"), many("new"));
@@ -144,7 +144,7 @@ async fn a_save_survives_the_loss_of_the_leader() {
 }
 
 #[tokio::test]
-async fn a_save_that_loses_its_lock_stops() {
+async fn save_that_loses_its_lock_stops() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let mut client = etcd.client().await;
@@ -160,7 +160,7 @@ async fn a_save_that_loses_its_lock_stops() {
 }
 
 #[tokio::test]
-async fn a_save_that_is_overtaken_stops() {
+async fn save_that_is_overtaken_stops() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let many = many("node");

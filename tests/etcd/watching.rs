@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn a_watch_tells_every_whole_configuration() {
+async fn watch_delivers_every_complete_configuration() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let mut events = store.watch("orion", None).unwrap();
@@ -20,7 +20,7 @@ async fn a_watch_tells_every_whole_configuration() {
 }
 
 #[tokio::test]
-async fn a_watch_does_not_repeat_what_its_owner_has_loaded() {
+async fn watch_does_not_repeat_loaded_configuration() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;
@@ -32,7 +32,7 @@ async fn a_watch_does_not_repeat_what_its_owner_has_loaded() {
 }
 
 #[tokio::test]
-async fn a_watch_goes_on_where_etcd_no_longer_knows_what_happened_before() {
+async fn watch_continues_after_compaction() {
     let etcd = Etcd::start().await;
     let (store, mut client) = (store_of(&etcd), etcd.client().await);
     save(&store, "orion", &samplers("node-2")).await;
@@ -50,7 +50,7 @@ async fn a_watch_goes_on_where_etcd_no_longer_knows_what_happened_before() {
 
 /// A key that is written after a save is complete belongs to the next one, also where a watch learns of both at once.
 #[tokio::test]
-async fn a_watch_that_catches_up_tells_no_half_of_a_save() {
+async fn watch_that_catches_up_delivers_no_partial_save() {
     let etcd = Etcd::start().await;
     let mut network = Proxy::to(etcd.endpoint()).await;
     let (store, mut client) = (store_of(&etcd), etcd.client().await);
@@ -70,7 +70,7 @@ async fn a_watch_that_catches_up_tells_no_half_of_a_save() {
 }
 
 #[tokio::test]
-async fn a_watch_reads_again_what_was_no_text() {
+async fn watch_rereads_after_invalid_text() {
     let etcd = Etcd::start().await;
     let (store, mut client) = (store_of(&etcd), etcd.client().await);
     let mut events = store.watch("orion", None).unwrap();
@@ -84,7 +84,7 @@ async fn a_watch_reads_again_what_was_no_text() {
 }
 
 #[tokio::test]
-async fn a_watch_tells_that_etcd_has_lost_the_configuration() {
+async fn watch_reports_lost_configuration() {
     let etcd = Etcd::start().await;
     let (store, mut client) = (store_of(&etcd), etcd.client().await);
     save(&store, "orion", &samplers("node-2")).await;
@@ -99,7 +99,7 @@ async fn a_watch_tells_that_etcd_has_lost_the_configuration() {
 }
 
 #[tokio::test]
-async fn a_watch_survives_a_restart_of_etcd() {
+async fn watch_survives_a_restart_of_etcd() {
     let mut etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;
@@ -118,7 +118,7 @@ async fn a_watch_survives_a_restart_of_etcd() {
 }
 
 #[tokio::test]
-async fn a_short_outage_is_not_told() {
+async fn short_outage_is_not_reported() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;
@@ -134,7 +134,7 @@ async fn a_short_outage_is_not_told() {
 }
 
 #[tokio::test]
-async fn a_watch_tells_what_changed_during_an_outage() {
+async fn watch_delivers_changes_made_during_outage() {
     let etcd = Etcd::start().await;
     let mut network = Proxy::to(etcd.endpoint()).await;
     save(&store_of(&etcd), "orion", &samplers("node-2")).await;
@@ -155,7 +155,7 @@ async fn a_watch_tells_what_changed_during_an_outage() {
 }
 
 #[tokio::test]
-async fn a_watch_notices_that_its_connection_went_silent() {
+async fn watch_detects_stalled_connection() {
     let etcd = Etcd::start().await;
     let network = Proxy::to(etcd.endpoint()).await;
     save(&store_of(&etcd), "orion", &samplers("node-2")).await;
@@ -166,7 +166,7 @@ async fn a_watch_notices_that_its_connection_went_silent() {
 }
 
 #[tokio::test]
-async fn a_watch_survives_the_loss_of_any_member() {
+async fn watch_survives_the_loss_of_any_member() {
     let mut members = Etcd::start_cluster().await;
     let endpoints = members.each_ref().map(Etcd::endpoint);
     let store = store(&endpoints);
@@ -186,7 +186,7 @@ async fn a_watch_survives_the_loss_of_any_member() {
 }
 
 #[tokio::test]
-async fn a_watch_reports_that_etcd_has_lost_its_quorum() {
+async fn watch_reports_that_etcd_has_lost_its_quorum() {
     let mut members = Etcd::start_cluster().await;
     let endpoints = members.each_ref().map(Etcd::endpoint);
     let store = store(&endpoints);
@@ -203,7 +203,7 @@ async fn a_watch_reports_that_etcd_has_lost_its_quorum() {
 }
 
 #[tokio::test]
-async fn a_watch_ends_with_its_receiver() {
+async fn watch_ends_with_its_receiver() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;

@@ -41,7 +41,7 @@ fn differences(ours: &Tree, theirs: &Tree) -> Vec<String> {
 }
 
 #[test]
-fn every_key_but_the_state_of_aggregators_is_that_of_the_current_python_program() {
+fn keys_match_current_python_maestro_except_aggregator_state() {
     for case in CURRENT {
         let ours = states_of_aggregators(layout::write(&reference(case)));
         assert_eq!(differences(&ours, &dump(case, "current")), Vec::<String>::new(), "{case}");
@@ -122,7 +122,7 @@ fn differences_to_2024(case: &str, left_out: Option<usize>) -> Vec<String> {
 }
 
 #[test]
-fn every_key_is_that_of_the_python_program_of_2024_but_for_four_rules() {
+fn keys_match_2024_python_maestro_except_for_four_rules() {
     for case in OF_2024 {
         assert_eq!(differences_to_2024(case, None), Vec::<String>::new(), "{case}");
     }
@@ -133,7 +133,7 @@ fn every_key_is_that_of_the_python_program_of_2024_but_for_four_rules() {
 }
 
 #[test]
-fn what_the_python_program_wrote_reads_as_its_yaml() {
+fn keys_from_python_maestro_parse_like_their_yaml() {
     let current = CURRENT.map(|case| (case, "current"));
     let of_2024 = OF_2024.map(|case| (case, "2024"));
     for (case, version) in current.into_iter().chain(of_2024) {
@@ -177,7 +177,7 @@ proptest! {
 
     /// It does not matter what was read before, and whether it was any good.
     #[test]
-    fn a_reader_that_takes_over_reads_the_same(
+    fn incremental_read_matches_full_read(
         tree in any::<prop::sample::Index>(),
         plugins_only in any::<bool>(),
         edits in prop::collection::vec(prop::collection::vec(any::<(prop::sample::Index, Option<prop::sample::Index>)>(), 0..4), 1..4),
@@ -203,7 +203,7 @@ proptest! {
 }
 
 #[test]
-fn a_slash_in_the_name_of_an_endpoint_is_escaped() {
+fn slash_in_the_name_of_an_endpoint_is_escaped() {
     let tree = layout::write(&users_example());
     assert_eq!(tree["daemons/sampler-3/endpoints/node-3-10002%2Frdma/xprt"], "rdma");
 }
@@ -261,7 +261,7 @@ fn unusual() -> Cluster {
 }
 
 #[test]
-fn every_key_that_is_lost_is_missed_or_leaves_a_cluster() {
+fn missing_key_is_reported_or_leaves_a_valid_cluster() {
     let tree = layout::write(&unusual());
     let mut errors = 0;
     for key in tree.keys() {
@@ -274,7 +274,7 @@ fn every_key_that_is_lost_is_missed_or_leaves_a_cluster() {
 }
 
 #[test]
-fn values_that_cannot_be_are_errors_with_their_key() {
+fn invalid_values_are_errors_that_name_their_key() {
     let cases: [(&str, &str, &[&str]); 8] = [
         ("daemons/s-1/endpoints/s-1-ep/port", "x", &["`daemons/s-1/endpoints/s-1-ep/port`", "`x`"]),
         ("samplers/s-[1-2]/plugins/000000", "q", &["`samplers/s-[1-2]/plugins/000000`", "`q`"]),
@@ -297,7 +297,7 @@ fn values_that_cannot_be_are_errors_with_their_key() {
 }
 
 #[test]
-fn wide_hostlists_in_etcd_are_refused_before_they_take_memory() {
+fn wide_hostlists_in_etcd_are_rejected_before_using_memory() {
     let mut tree = layout::write(&reference("advertise-current"));
     let group = tree.keys().find_map(|key| key.strip_prefix("samplers/")?.split('/').next()).unwrap().to_owned();
     tree.retain(|key, _| !key.starts_with(&format!("samplers/{group}/advertise/")));

@@ -13,15 +13,15 @@
 #[path = "../golden/compare.rs"]
 #[expect(unreachable_pub, reason = "it belongs to several test programs")]
 mod compare;
+mod diagnostics;
 mod etcd_layout;
 mod fuzzed;
 mod generated;
 mod importing;
-mod mistakes;
 mod reading;
 mod startup_files;
 mod yaml_keys;
-mod yaml_written;
+mod yaml_round_trip;
 
 use std::fs;
 use std::path::Path;

@@ -228,12 +228,12 @@ fn compare(version: &str, differences: &[(&str, Undo)]) {
 }
 
 #[test]
-fn the_files_are_those_of_the_current_python_program_but_for_the_differences() {
+fn files_match_current_python_maestro_except_listed_differences() {
     compare("current", &DIFFERENCES);
 }
 
 #[test]
-fn the_files_are_those_of_the_python_program_of_2024_but_for_the_differences() {
+fn files_match_2024_python_maestro_except_listed_differences() {
     // It knew nothing of advertising and took no domain apart.
     let [mode, policy, component, ..] = DIFFERENCES;
     let differences: Vec<(&str, Undo)> = [mode, policy, component].into_iter().chain(DIFFERENCES_OF_2024).collect();
@@ -241,7 +241,7 @@ fn the_files_are_those_of_the_python_program_of_2024_but_for_the_differences() {
 }
 
 #[test]
-fn no_command_comes_twice_since_the_second_would_end_the_daemon() {
+fn commands_are_never_duplicated_since_that_stops_the_daemon() {
     for case in references() {
         let cluster = reference(&case);
         let all = StartupFiles::of(&std::sync::Arc::new(cluster.clone())).unwrap();

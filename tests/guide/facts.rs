@@ -12,7 +12,7 @@ fn page(name: &str) -> String {
 }
 
 #[test]
-fn the_quick_start_shows_the_small_example_unchanged() {
+fn quick_start_shows_the_small_example_unchanged() {
     let small = fs::read_to_string(root().join("config/small.yaml")).unwrap();
     assert!(page("quick_start").contains(&format!("```yaml\n{small}```")));
 }
@@ -64,7 +64,7 @@ fn texts_of_the_program(folder: &Path, texts: &mut String) {
 }
 
 #[test]
-fn messages_are_quoted_as_they_are() {
+fn messages_are_quoted_verbatim() {
     let mut texts = String::new();
     texts_of_the_program(&root().join("src"), &mut texts);
     let messages = messages();

@@ -73,7 +73,7 @@ fn two_plugins_under_one_schema() {
 }
 
 #[test]
-fn store_without_what_its_plugin_needs() {
+fn store_without_required_plugin_options() {
     assert_warning("kafka", &[(CSV, "plugin: store_kafka")], "no `decomposition`");
     assert_warning("container", &[("container: site, ", "")], "no `container`");
     assert_warning("flush", &[(CSV, "plugin: store_influx"), (POLICY_END, "schema: meminfo, flush: 2s }")], "`flush`");
@@ -89,7 +89,7 @@ fn two_policies_for_one_schema_and_container() {
 }
 
 #[test]
-fn stream_that_ends_below_its_store() {
+fn stream_that_does_not_reach_its_store() {
     let levels = |first: &str, second: &str| {
         format!(
             "updaters: [ {{ interval: 1s }} ] }} ]{first} }}\n  - {{ daemons: top, peers: [ {{ daemons: agg }} ]{second}, \
@@ -138,7 +138,7 @@ fn variable_whose_value_maestro_needs() {
 }
 
 #[test]
-fn aggregators_that_never_get_work() {
+fn aggregators_that_never_get_producers() {
     let tops = |count: usize| {
         let entry = TOP.1.replace("top, hosts: top", &format!("'top-[1-{count}]', hosts: 'top-[1-{count}]'"));
         format!("{entry}  - {{ daemons: 'top-[1-{count}]', peers: [ {{ daemons: agg, {AGGREGATOR_END}\n")

@@ -39,7 +39,7 @@ fn byte_order_marks_and_line_ends_do_not_change_the_result() {
 }
 
 #[test]
-fn a_passive_producer_gets_the_port_of_its_daemon() {
+fn passive_producer_gets_the_port_of_its_daemon() {
     let plugin = "load name=meminfo\nstart name=meminfo interval=1s\n";
     for (file, listen, port) in [
         ("n1.conf", "listen xprt=sock port=10444 host=n1\n", 10444),
@@ -58,7 +58,7 @@ fn a_passive_producer_gets_the_port_of_its_daemon() {
 }
 
 #[test]
-fn a_bridge_needs_no_updater() {
+fn bridge_needs_no_updater() {
     let outcome =
         import("listen xprt=sock port=411 host=n1\nbridge_add name=up host=agg port=412 xprt=sock reconnect=2s\n");
     outcome.assert(0, &[]);
@@ -73,7 +73,7 @@ fn assert_omits(outcome: &Outcome, place: &str) {
 }
 
 #[test]
-fn an_omission_is_named_and_makes_the_exit_status_1() {
+fn omission_is_reported_with_exit_status_1() {
     let policy = "strgp_add name=p plugin=store_csv container=c schema";
     for added in [
         "prdcr_add name=n2 host=n2 port=411 xprt=sock type=local reconnect=2s",
@@ -91,7 +91,7 @@ fn an_omission_is_named_and_makes_the_exit_status_1() {
 }
 
 #[test]
-fn includes_that_are_nested_too_deeply_make_the_exit_status_1() {
+fn deeply_nested_includes_give_exit_status_1() {
     let sandbox = Sandbox::new();
     for level in 0..10 {
         sandbox.write(&level.to_string(), format!("listen xprt=sock port=41{level}\ninclude {}\n", level + 1));
@@ -159,6 +159,6 @@ fn loops_and_ranges_are_bounded() {
 }
 
 #[test]
-fn a_long_loop_that_starts_no_daemon_is_accepted() {
+fn long_loop_that_starts_no_daemon_is_accepted() {
     import("for i in $(seq 1 86400); do sleep 1; done\nldmsd -x sock:411\n").assert(0, &["1 daemon"]);
 }

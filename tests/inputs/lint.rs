@@ -21,7 +21,7 @@ fn lint(files: &[(&str, &str)]) -> Outcome {
 }
 
 #[test]
-fn a_new_shell_script_is_found_by_extension_or_shebang() {
+fn new_shell_script_is_found_by_extension_or_shebang() {
     lint(&[("config/a b.sh", "rm $1\n")]).assert(1, &["failed: shellcheck\n"]);
     lint(&[(".ci/hook", BAD_SHELL)]).assert(1, &["failed: shellcheck\n"]);
     lint(&[("tests/helper", BAD_SHELL)]).assert(1, &["failed: shellcheck\n"]);
@@ -41,7 +41,7 @@ fn exempt_files_and_other_languages_need_no_tool() {
 
 #[test]
 #[ignore = "installs ruff, mypy, eslint and tsc; run it after a change to tests/lint.sh"]
-fn python_and_javascript_are_linted_everywhere_and_type_checked_outside_tests() {
+fn python_and_javascript_are_linted_and_type_checked_outside_tests() {
     for (name, content, tool) in [
         ("tests/new.py", UNUSED_IMPORT, "ruff"),
         ("config/tool", UNUSED_IMPORT, "ruff"),

@@ -69,7 +69,7 @@ fn chat_text(notification: &Value) -> String {
 }
 
 #[test]
-fn a_mail_about_many_daemons_has_short_lines_and_every_name() {
+fn mail_about_many_daemons_has_short_lines_and_every_name() {
     for count in [100, 5000] {
         let down = scattered("down", count);
         let over = scattered("over", count);
@@ -82,7 +82,7 @@ fn a_mail_about_many_daemons_has_short_lines_and_every_name() {
 }
 
 #[test]
-fn a_mail_with_long_non_ascii_text_has_short_lines_and_all_of_the_text() {
+fn mail_with_long_non_ascii_text_is_complete_with_short_lines() {
     for text in unbroken_texts() {
         let body = mail_body(&change(&text, &text, &text));
         assert_eq!(body.replace('\n', "").matches(&text).count(), 4, "{body:.2000}");
@@ -90,7 +90,7 @@ fn a_mail_with_long_non_ascii_text_has_short_lines_and_all_of_the_text() {
 }
 
 #[test]
-fn a_chat_message_about_many_daemons_is_short_and_has_the_code_and_the_first_names() {
+fn chat_message_about_many_daemons_is_short_with_code_and_first_names() {
     for count in [100, 5000] {
         let down = scattered("down", count);
         let over = scattered("over", count);
@@ -102,7 +102,7 @@ fn a_chat_message_about_many_daemons_is_short_and_has_the_code_and_the_first_nam
 }
 
 #[test]
-fn a_chat_message_with_long_non_ascii_or_escaped_text_is_short_and_has_the_code() {
+fn chat_message_with_long_non_ascii_or_escaped_text_is_short_with_code() {
     for long in unbroken_texts().into_iter().chain(["&".repeat(3000)]) {
         let text = chat_text(&change(&long, &long, &long));
         assert!(text.contains(CODE), "{text}");
@@ -110,14 +110,14 @@ fn a_chat_message_with_long_non_ascii_or_escaped_text_is_short_and_has_the_code(
 }
 
 #[test]
-fn a_chat_message_has_no_mentions_or_links() {
+fn chat_message_has_no_mentions_or_links() {
     let message: Value = serde_json::from_str(&deliver("chat.sh", "<!channel> <x|y> a&b @here root@allan")).unwrap();
     let text = "&lt;!channel&gt; &lt;x|y&gt; a&amp;b @\u{200b}here root@allan";
     assert_eq!(message["text"], format!("ALARM: {text} ({text})\n{text}\n{text}"));
 }
 
 #[test]
-fn a_mail_has_no_control_characters_or_added_headers() {
+fn mail_has_no_control_characters_or_added_headers() {
     let mail = deliver("mail.sh", "né\u{1b}[2J\u{9b}\r\nBcc: other\n.\nend");
     assert_no_control_characters(&mail);
     let (headers, body) = mail.split_once("\n\n").unwrap();

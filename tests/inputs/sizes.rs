@@ -14,7 +14,7 @@ fn sandbox_with_huge_file() -> Sandbox {
 }
 
 #[test]
-fn endless_and_huge_configurations_are_refused() {
+fn endless_and_huge_configurations_are_rejected() {
     let sandbox = sandbox_with_huge_file();
     sandbox.write("includes.conf", "listen xprt=sock port=411\ninclude huge\n");
     sandbox.write("sources.sh", ". ./huge\nldmsd -x sock:411\n");
@@ -35,7 +35,7 @@ fn endless_and_huge_configurations_are_refused() {
 }
 
 #[test]
-fn endless_and_huge_settings_are_refused() {
+fn endless_and_huge_settings_are_rejected() {
     let sandbox = sandbox_with_huge_file();
     sandbox.write("etcd.yaml", "cluster: c\nmembers: [ { host: 127.0.0.1, port: 1 } ]\nca: /dev/zero\n");
     for command in [
@@ -48,7 +48,7 @@ fn endless_and_huge_settings_are_refused() {
 }
 
 #[tokio::test]
-async fn a_reload_refuses_a_huge_file() {
+async fn reload_rejects_huge_file() {
     let sandbox = Sandbox::new();
     File::create(sandbox.path("c.yaml")).unwrap().set_len((256 << 20) + 1).unwrap();
     let event = maestro::store::read_file(&sandbox.path("c.yaml")).await;
@@ -56,7 +56,7 @@ async fn a_reload_refuses_a_huge_file() {
 }
 
 #[test]
-fn a_dense_file_below_the_limit_is_refused_before_it_exhausts_memory() {
+fn dense_file_below_limit_is_rejected_before_exhausting_memory() {
     let sandbox = Sandbox::new();
     sandbox.write("list.yaml", format!("[{}]", "a,".repeat(20_000_000)));
     sandbox
@@ -67,7 +67,7 @@ fn a_dense_file_below_the_limit_is_refused_before_it_exhausts_memory() {
 }
 
 #[test]
-fn a_named_pipe_is_read_once() {
+fn named_pipe_is_read_once() {
     let sandbox = Sandbox::new();
     sandbox.write("c.yaml", CLUSTER);
     let command = "mkfifo -m 644 pipe; cat c.yaml > pipe & timeout 30 maestro_ctrl --check --ldms_config pipe";

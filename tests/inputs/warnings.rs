@@ -38,7 +38,7 @@ fn typographic_characters_get_a_warning() {
 }
 
 #[test]
-fn a_warning_does_not_show_a_password() {
+fn warning_does_not_show_a_password() {
     let outcome = check_with("path: /data", "password: “hunter2”");
     outcome.assert(0, &["c.yaml:14:49: warning: ", "`“`"]);
     assert!(!outcome.stderr.contains("hunter2"), "{}", outcome.stderr);
@@ -58,7 +58,7 @@ fn ranges_of_other_tools_get_a_warning() {
 
 #[test]
 #[rustfmt::skip]
-fn names_that_no_host_has_get_a_warning() {
+fn invalid_host_names_get_a_warning() {
     assert_diagnostics("names", 0, &[
         ("node-[1-4]", "n$(id)[1-4]", "2:20: warning: ", "`$`"),
         ("node-[1-4]", "n[1-3],*", "2:26: warning: ", "`*`"),
@@ -69,7 +69,7 @@ fn names_that_no_host_has_get_a_warning() {
 }
 
 #[test]
-fn a_store_without_a_required_container_gets_a_warning() {
+fn store_without_a_required_container_gets_a_warning() {
     assert_diagnostics("container", 0, &[("container: site, ", "", "16:48: warning: ", "`container`")]);
 }
 
@@ -109,7 +109,7 @@ fn syntax_errors_name_the_fix() {
 }
 
 #[test]
-fn an_error_shows_its_line_in_a_file_with_carriage_returns() {
+fn error_shows_its_line_in_a_file_with_carriage_returns() {
     let yaml = CLUSTER.replace("ports: 411", "ports: none").replace('\n', "\r");
     Sandbox::new().check(&yaml).assert(1, &["c.yaml:4:27: error: ", " 4 |     endpoints: [ { ports: none"]);
 }

@@ -107,7 +107,7 @@ fn no_argument_of_maestro_crashes_it() {
 }
 
 #[tokio::test]
-async fn the_command_that_drain_offers_for_pasting_ends_the_drain_and_runs_nothing_else() {
+async fn command_suggested_by_drain_ends_the_drain_and_runs_nothing_else() {
     let site = Site::without_daemons();
     let _etcd = site.start_etcd().await;
     site.write("cluster.yaml", &[("\"agg-[1-3]\"", "\"a$(>made),b';>made;',-c\"")]);

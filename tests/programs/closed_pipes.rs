@@ -13,7 +13,7 @@ fn exit_code_without_reader(site: &Site, line: &str) -> Option<i32> {
 }
 
 #[tokio::test]
-async fn every_command_does_its_work_and_keeps_its_exit_status_when_the_pipe_is_closed() {
+async fn commands_complete_and_keep_exit_status_when_pipe_is_closed() {
     let site = Site::without_daemons();
     let etcd = site.start_etcd().await;
     site.write("slower.yaml", &[SLOWER]);

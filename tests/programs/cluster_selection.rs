@@ -22,7 +22,7 @@ async fn is_paused(maestro: &Maestro) -> bool {
 }
 
 #[tokio::test]
-async fn an_address_and_an_etcd_of_different_clusters_stop_every_write_even_if_the_names_are_equal() {
+async fn mismatched_address_and_etcd_block_writes_even_with_equal_names() {
     let site = Site::without_daemons();
     let production_etcd = site.start_etcd().await;
     let test_etcd = Etcd::start().await;
@@ -63,7 +63,7 @@ async fn an_address_and_an_etcd_of_different_clusters_stop_every_write_even_if_t
 }
 
 #[tokio::test]
-async fn a_prefix_or_a_yaml_file_of_another_cluster_stops_a_write() {
+async fn prefix_or_a_yaml_file_of_another_cluster_stops_a_write() {
     let site = Site::without_daemons();
     let etcd = site.start_etcd().await;
     site.load();
@@ -85,7 +85,7 @@ async fn a_prefix_or_a_yaml_file_of_another_cluster_stops_a_write() {
 }
 
 #[tokio::test]
-async fn delete_never_removes_another_cluster_than_the_one_that_is_named() {
+async fn delete_removes_only_the_named_cluster() {
     let site = Site::without_daemons();
     let etcd = site.start_etcd().await;
     site.load();
@@ -120,7 +120,7 @@ async fn discovery_does_not_choose_between_two_clusters() {
 }
 
 #[tokio::test]
-async fn a_load_reaches_the_etcd_of_the_local_maestro_that_runs_the_cluster() {
+async fn load_uses_etcd_of_local_maestro_that_runs_the_cluster() {
     if ran_in_own_network() {
         return;
     }
@@ -137,7 +137,7 @@ async fn a_load_reaches_the_etcd_of_the_local_maestro_that_runs_the_cluster() {
 }
 
 #[tokio::test]
-async fn a_stale_namesake_in_the_default_etcd_is_not_written_instead_of_the_running_cluster() {
+async fn stale_cluster_of_same_name_in_default_etcd_is_not_written() {
     if ran_in_own_network() {
         return;
     }
@@ -163,7 +163,7 @@ async fn a_stale_namesake_in_the_default_etcd_is_not_written_instead_of_the_runn
 }
 
 #[tokio::test]
-async fn a_cluster_that_etcd_has_lost_can_be_loaded_through_another_address_of_that_etcd() {
+async fn lost_cluster_can_be_loaded_through_another_address_of_its_etcd() {
     let site = Site::without_daemons();
     let etcd = site.start_etcd().await;
     site.load();
@@ -179,7 +179,7 @@ async fn a_cluster_that_etcd_has_lost_can_be_loaded_through_another_address_of_t
 }
 
 #[tokio::test]
-async fn an_address_that_does_not_respond_does_not_lead_to_the_default_etcd() {
+async fn unresponsive_address_does_not_fall_back_to_default_etcd() {
     if ran_in_own_network() {
         return;
     }
@@ -190,7 +190,7 @@ async fn an_address_that_does_not_respond_does_not_lead_to_the_default_etcd() {
 }
 
 #[tokio::test]
-async fn a_drain_is_not_written_beside_a_maestro_that_sees_another_state_directory() {
+async fn drain_is_not_written_if_maestro_uses_another_state_directory() {
     let site = Site::without_daemons();
     for directory in ["state", "volume"] {
         std::fs::create_dir(site.path(directory)).unwrap();
@@ -211,7 +211,7 @@ async fn a_drain_is_not_written_beside_a_maestro_that_sees_another_state_directo
 }
 
 #[tokio::test]
-async fn a_drain_that_the_running_maestro_does_not_apply_is_a_failure() {
+async fn drain_that_the_running_maestro_does_not_apply_is_a_failure() {
     let site = Site::without_daemons();
     let etcd = site.start_etcd().await;
     site.load();

@@ -51,7 +51,7 @@ async fn concurrent_drains_are_all_stored_and_all_in_the_history() {
 }
 
 #[tokio::test]
-async fn a_drain_of_more_daemons_than_one_transaction_holds_is_stored_whole() {
+async fn drain_larger_than_one_transaction_is_stored_completely() {
     let site = Site::without_daemons();
     let _etcd = site.start_etcd().await;
     site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-150]"), ("NETWORK.[1-8]", "NETWORK.[101-250]")]);
@@ -62,7 +62,7 @@ async fn a_drain_of_more_daemons_than_one_transaction_holds_is_stored_whole() {
 }
 
 #[tokio::test]
-async fn more_words_than_a_url_holds_get_the_answer_of_their_hostlist() {
+async fn names_exceeding_url_limit_get_same_response_as_their_hostlist() {
     let (site, maestro) = Site::at_work().await;
     let words = "sampler-1 sampler-2 sampler-3 ".repeat(4_000);
     let ctrl = |line: &str| site.ctrl_ok(&format!("--address {} {line}", maestro.address));

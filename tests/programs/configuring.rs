@@ -6,7 +6,7 @@ use maestro::ldmsd::observation::ObservedPolicy;
 use crate::site::{AGGREGATORS, HOME, Site, WITH_FILE};
 
 #[tokio::test]
-async fn an_empty_cluster_is_configured_and_then_left_alone() {
+async fn empty_cluster_is_configured_and_then_left_alone() {
     let (site, _maestro) = Site::at_work().await;
     site.until_placed(HOME).await;
     let reports = site.reports();
@@ -23,7 +23,7 @@ async fn an_empty_cluster_is_configured_and_then_left_alone() {
 }
 
 #[tokio::test]
-async fn a_host_with_few_open_files_connects_the_aggregators_first() {
+async fn aggregators_are_connected_first_under_low_open_file_limit() {
     let site = Site::start().await;
     // 128 are kept for other things, and 4 for the aggregators. The soft limit alone is raised.
     let limited = |limit| site.maestro_behind(site.command("sh"), limit, &WITH_FILE);

@@ -28,7 +28,7 @@ fn undrain(site: &Site, maestro: &Maestro, names: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_second_drain_keeps_the_reason_and_the_end_that_it_does_not_replace() {
+async fn second_drain_keeps_reason_and_expiry_unless_replaced() {
     let site = Site::without_daemons();
     let mut maestro = site.configured_maestro(&WITH_FILE).await;
     let output = ctrl(&site, &maestro, "drain sampler-2 --reason DIMM --for 7-00:00:00");
@@ -51,7 +51,7 @@ async fn a_second_drain_keeps_the_reason_and_the_end_that_it_does_not_replace() 
 }
 
 #[tokio::test]
-async fn a_drain_follows_a_daemon_that_is_renamed_while_maestro_runs_or_is_stopped() {
+async fn drain_follows_daemon_renamed_while_maestro_runs_or_is_stopped() {
     for source in [WITH_FILE, WITH_ETCD] {
         let site = Site::start().await;
         let _etcd = site.start_etcd().await;
@@ -81,7 +81,7 @@ async fn a_drain_follows_a_daemon_that_is_renamed_while_maestro_runs_or_is_stopp
 }
 
 #[tokio::test]
-async fn the_drains_of_daemons_that_left_are_reported_and_can_be_ended_by_a_hostlist() {
+async fn drains_of_removed_daemons_are_reported_and_ended_by_hostlist() {
     let site = Site::without_daemons();
     let maestro = site.configured_maestro(&WITH_FILE).await;
     ctrl(&site, &maestro, "drain sampler-[6-8]");
@@ -91,7 +91,7 @@ async fn the_drains_of_daemons_that_left_are_reported_and_can_be_ended_by_a_host
 }
 
 #[tokio::test]
-async fn drains_follow_a_yaml_file_to_another_path_but_not_to_another_cluster() {
+async fn drains_follow_moved_yaml_file_but_not_another_cluster() {
     let site = Site::without_daemons();
     let maestro = site.configured_maestro(&WITH_FILE).await;
     ctrl(&site, &maestro, "drain sampler-1");
@@ -106,7 +106,7 @@ async fn drains_follow_a_yaml_file_to_another_path_but_not_to_another_cluster() 
 }
 
 #[tokio::test]
-async fn a_drain_of_a_path_that_was_used_before_the_last_run_does_not_return() {
+async fn stale_drain_from_earlier_path_is_not_restored() {
     let site = Site::without_daemons();
     let maestro = site.configured_maestro(&WITH_FILE).await;
     assert_eq!(maestro.end("TERM").await, Some(0));
@@ -129,7 +129,7 @@ async fn renumbering_a_drained_daemon_is_reported() {
 }
 
 #[tokio::test]
-async fn a_damaged_drain_file_is_reported_and_kept_and_ends_no_drain() {
+async fn damaged_drain_file_is_reported_and_kept_and_ends_no_drain() {
     let site = Site::without_daemons();
     let mut maestro = site.configured_maestro(&WITH_FILE).await;
     ctrl(&site, &maestro, "drain sampler-1");
@@ -160,7 +160,7 @@ async fn a_damaged_drain_file_is_reported_and_kept_and_ends_no_drain() {
 }
 
 #[tokio::test]
-async fn a_damaged_checkpoint_is_reported_and_kept() {
+async fn damaged_checkpoint_is_reported_and_kept() {
     let (site, maestro) = Site::at_work().await;
     assert_eq!(maestro.end("TERM").await, Some(0));
     let cut = fs::read(site.state_file("checkpoint")).unwrap()[..20].to_vec();
@@ -170,7 +170,7 @@ async fn a_damaged_checkpoint_is_reported_and_kept() {
 }
 
 #[tokio::test]
-async fn a_copy_of_the_configuration_that_could_not_be_written_is_written_later() {
+async fn failed_write_of_configuration_copy_is_retried() {
     let site = Site::without_daemons();
     let mut maestro = site.configured_maestro(&WITH_FILE).await;
     // Not even root can replace a directory with a file.

@@ -8,7 +8,7 @@ use crate::site::{
 };
 
 #[tokio::test]
-async fn a_drained_aggregator_stays_drained_until_the_operator_ends_it() {
+async fn drained_aggregator_stays_drained_until_the_operator_ends_it() {
     let site = Site::start().await;
     let _etcd = site.start_etcd().await;
     site.load();
@@ -42,7 +42,7 @@ async fn a_drained_aggregator_stays_drained_until_the_operator_ends_it() {
 }
 
 #[tokio::test]
-async fn a_node_in_repair_is_missed_by_nobody_with_etcd_and_without() {
+async fn drained_node_raises_no_alert_with_or_without_etcd() {
     for with_etcd in [true, false] {
         let site = Site::start().await;
         let _etcd = site.start_etcd().await;
@@ -80,7 +80,7 @@ async fn a_node_in_repair_is_missed_by_nobody_with_etcd_and_without() {
 }
 
 #[tokio::test]
-async fn a_pause_leaves_daemons_alone_and_ends_by_itself() {
+async fn pause_leaves_daemons_alone_and_expires() {
     let site = Site::start().await;
     let mut maestro = site.maestro(&WITH_FILE);
     maestro.until_well().await;

@@ -7,7 +7,7 @@ use maestro::simulation::site::{Etcd, tls_file};
 use crate::site::{Site, WITH_ETCD, WITH_FILE, has_line_with};
 
 #[tokio::test]
-async fn a_user_needs_its_password_and_maestro_does_not_wait_for_what_only_the_operator_can_change() {
+async fn user_requires_password_and_maestro_fails_fast_on_bad_credentials() {
     let site = Site::without_daemons();
     let etcd = Etcd::start_with_authentication().await;
     let endpoint = etcd.endpoint();
@@ -30,7 +30,7 @@ async fn a_user_needs_its_password_and_maestro_does_not_wait_for_what_only_the_o
 }
 
 #[tokio::test]
-async fn tls_needs_the_right_files() {
+async fn tls_requires_correct_files() {
     let site = Site::without_daemons();
     let (secured, plain) = (Etcd::start_with_tls().await, Etcd::start().await);
     let ours = [("ca", "ca.pem"), ("cert", "client.pem"), ("key", "client.key")];

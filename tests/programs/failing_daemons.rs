@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use crate::site::{HOME, Site, WITH_FILE, WITHOUT_SECOND};
 
 #[tokio::test]
-async fn the_work_of_a_killed_aggregator_moves_and_comes_home_and_producers_that_stay_lose_nothing() {
+async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
     // Slow enough that no sample is late on a busy machine.
     let slow = ("mode: pull, interval: 200ms", "mode: pull, interval: 1s, offset: 400ms");
     let site = Site::of(&[slow, ("name: meminfo, interval: 200ms", "name: meminfo, interval: 1s")]).await;
@@ -27,7 +27,7 @@ async fn the_work_of_a_killed_aggregator_moves_and_comes_home_and_producers_that
 }
 
 #[tokio::test]
-async fn an_aggregator_that_hangs_is_given_up_after_the_deadline() {
+async fn hung_aggregator_is_marked_down_after_deadline() {
     let site = Site::start().await;
     let _maestro = site.maestro(&[&WITH_FILE[..], &["--probe-deadline", "700ms"]].concat());
     site.until_placed(HOME).await;

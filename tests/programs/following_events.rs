@@ -7,7 +7,7 @@ use maestro::simulation::site::{Process, eventually};
 use crate::site::{PATIENCE, Site, has_line_with};
 
 #[tokio::test]
-async fn what_happens_is_shown_once_while_it_happens() {
+async fn events_are_printed_once_as_they_occur() {
     let (site, maestro) = Site::at_work().await;
     let mut follow = site.command(env!("CARGO_BIN_EXE_maestro_ctrl"));
     // The address comes from the environment, as an operator sets it once.

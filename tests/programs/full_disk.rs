@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::site::{Site, WITH_FILE};
 
 #[tokio::test]
-async fn a_full_disk_is_told_until_it_has_room_again() {
+async fn full_disk_is_reported_until_space_is_freed() {
     let site = Site::without_daemons();
     let disk = site.path("disk");
     fs::create_dir(&disk).unwrap();

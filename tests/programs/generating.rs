@@ -19,7 +19,7 @@ fn files(site: &Site) -> BTreeMap<String, (String, u64)> {
 }
 
 #[tokio::test]
-async fn only_files_that_change_are_written_and_those_of_daemons_that_left_stay_and_are_named() {
+async fn only_changed_files_are_written_and_stale_files_are_kept_and_listed() {
     let site = Site::without_daemons();
     let generate = |from: [&str; 2]| {
         let done = site.maestro_ctrl(&[from, GENERATE].concat());
@@ -51,7 +51,7 @@ async fn only_files_that_change_are_written_and_those_of_daemons_that_left_stay_
 }
 
 #[test]
-fn a_file_that_cannot_be_written_is_named_and_none_is_left_half() {
+fn unwritable_file_is_reported_and_no_partial_file_remains() {
     let site = Site::without_daemons();
     fs::create_dir_all(site.path("conf/v4/agg-2.conf/occupied")).unwrap();
     let failed = site.maestro_ctrl(&[WITH_FILE, GENERATE].concat());

@@ -63,7 +63,7 @@ async fn site_with_small_cluster() -> (Site, Etcd, Client) {
 const LOAD: &str = "--prefix cluster --max-removed 100 --ldms_config large.yaml";
 
 #[tokio::test]
-async fn a_load_that_is_interrupted_says_so_changes_nothing_and_blocks_nobody() {
+async fn interrupted_load_is_reported_changes_nothing_and_blocks_no_other() {
     let (site, etcd, mut client) = site_with_small_cluster().await;
     let small = store(&etcd).load("cluster").await.unwrap().unwrap().tree;
     let mut revision = async || {
@@ -84,7 +84,7 @@ async fn a_load_that_is_interrupted_says_so_changes_nothing_and_blocks_nobody() 
 }
 
 #[tokio::test]
-async fn at_a_terminal_one_sees_what_a_load_waits_for_and_is_asked_before_a_cluster_is_deleted() {
+async fn terminal_shows_what_load_waits_for_and_prompts_before_delete() {
     let (site, etcd, mut client) = site_with_small_cluster().await;
     let lease = client.lease_grant(300, None).await.unwrap().id();
     client.put(LOCK, "process 4711 on node-9", Some(PutOptions::new().with_lease(lease))).await.unwrap();

@@ -5,7 +5,7 @@ use crate::site::{HOME, MISTYPED, SLOWER, Site, WITH_ETCD, WITH_FILE};
 const ONE_LEFT: [&[usize]; 3] = [&[1], &[], &[]];
 
 #[tokio::test]
-async fn a_mistyped_file_changes_nothing_before_a_signal_says_so() {
+async fn mistyped_file_changes_nothing_until_confirmed_by_signal() {
     let (site, mut maestro) = Site::at_work().await;
     let counters = site.at_rest().await;
     site.write_text("cluster.yaml", site.yaml(&[]).split_once("\nsamplers:").unwrap().0);
@@ -22,7 +22,7 @@ async fn a_mistyped_file_changes_nothing_before_a_signal_says_so() {
 }
 
 #[tokio::test]
-async fn what_others_write_to_etcd_is_held_back_also_by_the_next_maestro() {
+async fn external_removal_in_etcd_is_held_back_across_restart() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();
@@ -52,7 +52,7 @@ async fn what_others_write_to_etcd_is_held_back_also_by_the_next_maestro() {
 }
 
 #[tokio::test]
-async fn a_wrong_digit_in_the_ports_takes_nothing_away_and_the_rest_of_the_file_is_in_force() {
+async fn mistyped_ports_remove_nothing_and_rest_of_file_is_applied() {
     let (site, mut maestro) = Site::at_work().await;
     site.write("cluster.yaml", &[("ports: 10001", "ports: 10009"), SLOWER]);
     assert_eq!(maestro.until_condition("ADDRESS_CHANGE_PENDING").await.names.folded(), "sampler-[1-8]");

@@ -13,7 +13,7 @@ use crate::site::{HOME, PATIENCE, Site, WITH_FILE, WITHOUT_SECOND, has_line_with
 const HAS_DEFECT: &str = "MAESTRO_TEST_DEFECT";
 
 #[tokio::test]
-async fn for_programs_it_has_an_object_a_line() {
+async fn json_log_has_one_object_per_line() {
     let site = Site::without_daemons();
     let mut maestro = site.maestro(&[&WITH_FILE[..], &["--log-format", "json"]].concat());
     maestro.until("it is at work", |status| !status.groups.is_empty()).await;
@@ -59,7 +59,7 @@ fn start_with_full_pipe(site: &Site) -> (Process, PipeReader) {
 }
 
 #[tokio::test]
-async fn if_nobody_reads_it_maestro_works_and_ends_all_the_same_and_tells_later_what_has_happened() {
+async fn blocked_log_does_not_stall_maestro_and_catches_up_later() {
     let site = Site::start().await;
     let (maestro, reader) = start_with_full_pipe(&site);
     site.until_placed(HOME).await;

@@ -8,7 +8,7 @@ use regex::Regex;
 use crate::site::Site;
 
 #[test]
-fn a_page_tells_each_option_that_the_help_tells() {
+fn man_page_lists_every_option_in_the_help() {
     let site = Site::without_daemons();
     for (program, name) in
         [(env!("CARGO_BIN_EXE_maestro"), "maestro"), (env!("CARGO_BIN_EXE_maestro_ctrl"), "maestro_ctrl")]
@@ -27,7 +27,7 @@ fn a_page_tells_each_option_that_the_help_tells() {
 }
 
 #[test]
-fn a_shell_completes_commands_options_and_names() {
+fn shell_completes_commands_options_and_names() {
     let site = Site::without_daemons();
     assert!(site.command(env!("CARGO_BIN_EXE_maestro_ctrl")).args(["--manual", "."]).status().unwrap().success());
     let asked = [

@@ -93,7 +93,7 @@ impl Members {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_killed_is_replaced_and_no_sample_is_lost() {
+async fn killed_leader_is_replaced_without_sample_loss() {
     // Slow enough that no sample is late on a busy machine.
     let slow = [
         ("mode: pull, interval: 200ms", "mode: pull, interval: 2s, offset: 1s"),
@@ -115,7 +115,7 @@ async fn a_leader_that_is_killed_is_replaced_and_no_sample_is_lost() {
 }
 
 #[tokio::test]
-async fn a_leader_that_sleeps_changes_nothing_when_it_wakes() {
+async fn suspended_leader_changes_nothing_on_resume() {
     let mut members = Members::at_work(&[], &["--member-lease", "5s"]).await;
     let sleeping = members.maestros.remove(&0).unwrap();
     sleeping.process.signal("STOP");
@@ -129,7 +129,7 @@ async fn a_leader_that_sleeps_changes_nothing_when_it_wakes() {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_cut_off_from_etcd_is_replaced() {
+async fn leader_that_is_cut_off_from_etcd_is_replaced() {
     let mut members = Members::at_work(&[], &["--member-lease", "5s"]).await;
     for proxy in &mut members.proxies {
         proxy.cut().await;
@@ -147,7 +147,7 @@ async fn a_leader_that_is_cut_off_from_etcd_is_replaced() {
 }
 
 #[tokio::test]
-async fn without_a_majority_of_etcd_nothing_is_changed() {
+async fn nothing_changes_without_etcd_quorum() {
     let mut members = Members::at_work(&[], &["--member-lease", "5s"]).await;
     let mut counters = members.site.at_rest().await;
     members.etcd[0].stop();
@@ -165,7 +165,7 @@ async fn without_a_majority_of_etcd_nothing_is_changed() {
 }
 
 #[tokio::test]
-async fn each_tells_what_all_know_and_one_that_ends_gives_up_its_place_at_once() {
+async fn members_report_shared_status_and_release_lease_on_exit() {
     // No step here waits so long.
     let notify = &["--member-lease", "5m", "--notify", "./notify.sh", "--notify-after", "1s"];
     let mut members = Members::at_work(&[], notify).await;

@@ -16,7 +16,7 @@ const DASHBOARD: &str = include_str!("../../config/grafana.json");
 const ADVICE: &str = "install it (Debian: apt-get install prometheus)";
 
 #[test]
-fn each_alert_fires_when_it_should_and_no_other_does() {
+fn each_alert_fires_only_when_expected() {
     for arguments in [["check", "rules", "config/alerts.yaml"], ["test", "rules", "tests/fixtures/alerts.yaml"]] {
         let said = Command::new("promtool").args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output();
         let said = said.expect(ADVICE);
@@ -25,7 +25,7 @@ fn each_alert_fires_when_it_should_and_no_other_does() {
 }
 
 #[tokio::test]
-async fn the_conditions_metric_counts_a_condition_until_it_clears() {
+async fn conditions_metric_counts_a_condition_until_it_clears() {
     let (site, maestro) = Site::at_work().await;
     let until_nonzero_series = async |wanted: &[&str]| {
         eventually(&format!("the series above 0 are {wanted:?}"), PATIENCE, async || {
@@ -72,7 +72,7 @@ const ONE_SET_TWICE: [(&str, &str); 2] = [
 ];
 
 #[tokio::test]
-async fn prometheus_finds_all_that_is_asked_for_and_tells_when_nobody_is_left_to_collect() {
+async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     // Some series are only there once a daemon has refused something, or an aggregator has been lost.
     let site = Site::of(&ONE_SET_TWICE).await;
     let _etcd = site.start_etcd().await;

@@ -58,7 +58,7 @@ impl Site {
 }
 
 #[tokio::test]
-async fn what_begins_and_ends_is_told_once_whatever_becomes_of_maestro() {
+async fn problem_start_and_end_are_notified_once_across_restarts() {
     let site = Site::start().await;
     // The command is still running when maestro is told to exit.
     site.write_command(&format!("{NOTED}; sleep 0.5"));
@@ -107,7 +107,7 @@ fn send_by_examples(site: &Site, news: &Value) {
 }
 
 #[tokio::test]
-async fn a_command_that_hangs_is_ended_with_what_it_has_started_and_delays_nothing() {
+async fn hung_command_is_killed_with_its_children_and_delays_nothing() {
     let site = Site::start().await;
     site.write_command("sleep 1000 & echo $! > sleeping; wait");
     let _maestro = site.notifying().await;
@@ -125,7 +125,7 @@ async fn a_command_that_hangs_is_ended_with_what_it_has_started_and_delays_nothi
 }
 
 #[tokio::test]
-async fn a_command_that_is_missing_or_fails_is_told_of_until_it_works() {
+async fn missing_or_failing_command_is_reported_until_it_works() {
     let site = Site::start().await;
     let mut maestro = site.notifying().await;
     assert!(maestro.until_condition("NOTIFICATION_FAILED").await.doing.contains("./notify.sh"));
@@ -142,7 +142,7 @@ async fn a_command_that_is_missing_or_fails_is_told_of_until_it_works() {
 }
 
 #[tokio::test]
-async fn a_notification_that_fails_once_is_delivered_by_a_retry() {
+async fn notification_that_fails_once_is_delivered_by_a_retry() {
     let site = Site::start().await;
     // On a busy host, the failover takes long enough to cause other notifications.
     site.write_command(
@@ -163,7 +163,7 @@ async fn a_notification_that_fails_once_is_delivered_by_a_retry() {
 }
 
 #[tokio::test]
-async fn a_sampler_that_is_drained_after_its_notification_is_silent_until_it_is_up() {
+async fn sampler_drained_after_notification_stays_muted_until_up() {
     let site = Site::start().await;
     site.write_command(NOTED);
     let mut maestro = site.notifying().await;

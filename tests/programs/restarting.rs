@@ -38,17 +38,17 @@ async fn restart(with: [&str; 2]) {
 }
 
 #[tokio::test]
-async fn with_a_file_a_restart_touches_no_daemon_and_changes_made_meanwhile_reach_them() {
+async fn restart_with_file_touches_no_daemon_and_applies_pending_changes() {
     restart(WITH_FILE).await;
 }
 
 #[tokio::test]
-async fn with_etcd_a_restart_touches_no_daemon_and_changes_made_meanwhile_reach_them() {
+async fn restart_with_etcd_touches_no_daemon_and_applies_pending_changes() {
     restart(WITH_ETCD).await;
 }
 
 #[tokio::test]
-async fn the_time_since_which_daemons_are_down_survives_a_restart() {
+async fn down_since_time_survives_restart() {
     for source in [WITH_FILE, WITH_ETCD] {
         let site = Site::start().await;
         let _etcd = site.start_etcd().await;
@@ -73,7 +73,7 @@ async fn the_time_since_which_daemons_are_down_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn without_a_port_and_a_directory_for_notes_maestro_works_and_says_so_once() {
+async fn maestro_runs_without_port_and_state_directory_and_warns_once() {
     let site = Site::start().await;
     site.write_text("state", "no directory");
     let port = FreePort::reserve();
@@ -86,7 +86,7 @@ async fn without_a_port_and_a_directory_for_notes_maestro_works_and_says_so_once
 }
 
 #[tokio::test]
-async fn maestro_stops_at_once_also_while_daemons_hang() {
+async fn maestro_stops_immediately_even_while_daemons_hang() {
     let site = Site::start().await;
     site.order("pause", &["agg-1", "sampler-[1-4]"]);
     let mut maestro = site.maestro(&WITH_FILE);

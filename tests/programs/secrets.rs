@@ -11,7 +11,7 @@ use crate::site::{HOME, Site, WITH_ETCD, WITH_FILE};
 const PASSWORD: (&str, &str) = ("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]");
 
 #[tokio::test]
-async fn a_wrong_secret_concerns_its_daemon_only_is_told_once_and_may_be_put_right() {
+async fn wrong_secret_affects_one_daemon_is_reported_once_and_can_be_fixed() {
     let mut site = Site::without_daemons();
     let write_secret = |site: &Site, word: &str| {
         site.write_text("top.conf", &format!("secretword={word}\n"));
@@ -36,7 +36,7 @@ async fn a_wrong_secret_concerns_its_daemon_only_is_told_once_and_may_be_put_rig
 }
 
 #[tokio::test]
-async fn a_password_is_in_no_log_and_a_mistake_next_to_it_is_quoted_there_only() {
+async fn password_is_hidden_except_in_logged_excerpt_of_an_error() {
     let site = Site::of(&[PASSWORD]).await;
     let mut maestro = site.maestro(&[&WITH_FILE[..], &["--log-level", "debug"]].concat());
     maestro.until_well().await;
@@ -51,7 +51,7 @@ async fn a_password_is_in_no_log_and_a_mistake_next_to_it_is_quoted_there_only()
 }
 
 #[test]
-fn a_file_with_a_password_that_others_can_read_is_warned_of_once() {
+fn password_file_readable_by_others_gets_one_warning() {
     let site = Site::without_daemons();
     let nobody = FreePort::reserve().endpoint();
     site.write_etcd_yaml("etcd.yaml", &[nobody], "user: maestro\npassword: hunter2\n");

@@ -7,7 +7,7 @@ use maestro::simulation::site::FreePort;
 use crate::site::{Site, WITH_FILE};
 
 #[test]
-fn a_usage_error_is_unknown_with_a_line_on_standard_output() {
+fn usage_error_is_unknown_with_a_line_on_standard_output() {
     let site = Site::without_daemons();
     for line in [
         "status --tolerate 2%",
@@ -26,13 +26,13 @@ fn a_usage_error_is_unknown_with_a_line_on_standard_output() {
 }
 
 #[test]
-fn a_missing_maestro_is_critical_with_json_too() {
+fn missing_maestro_is_critical_with_json_too() {
     let absent = FreePort::reserve();
     assert_eq!(Site::without_daemons().ctrl(&format!("status --json --address {}", absent.endpoint())).code, Some(2));
 }
 
 #[tokio::test]
-async fn a_hung_maestro_is_critical_before_check_nrpe_gives_up() {
+async fn hung_maestro_is_critical_before_check_nrpe_gives_up() {
     let site = Site::without_daemons();
     let maestro = site.configured_maestro(&WITH_FILE).await;
     maestro.process.signal("STOP");
@@ -43,7 +43,7 @@ async fn a_hung_maestro_is_critical_before_check_nrpe_gives_up() {
 }
 
 #[tokio::test]
-async fn a_bar_in_a_reason_does_not_start_performance_data() {
+async fn pipe_character_in_reason_does_not_start_performance_data() {
     let site = Site::without_daemons();
     let maestro = site.configured_maestro(&WITH_FILE).await;
     let ctrl = |line: &str| site.ctrl(&format!("--address {} {line}", maestro.address)).stdout;

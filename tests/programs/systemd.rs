@@ -44,7 +44,7 @@ impl Systemd {
 }
 
 #[tokio::test]
-async fn it_is_told_how_the_cluster_is_and_that_maestro_is_at_work() {
+async fn systemd_receives_cluster_status_and_watchdog_pings() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
     site.load();
@@ -68,7 +68,7 @@ async fn it_is_told_how_the_cluster_is_and_that_maestro_is_at_work() {
 }
 
 #[tokio::test]
-async fn a_systemd_that_reads_nothing_holds_nothing_up() {
+async fn blocked_systemd_socket_does_not_stall_maestro() {
     let site = Site::start().await;
     let (_systemd, _maestro) = Systemd::start(&site, &WITH_FILE);
     let other = Blocking::unbound().unwrap();

@@ -18,7 +18,7 @@ stores: { memory: { daemons: top, plugin: csv, container: second, schema: meminf
 ";
 
 #[tokio::test]
-async fn each_cluster_stores_its_own_on_a_common_aggregator_and_undoes_nothing_of_the_other() {
+async fn clusters_share_an_aggregator_without_interfering() {
     let site = Site::start().await;
     site.write("first.yaml", &[("sampler-[1-8]", "sampler-[1-7]"), ("NETWORK.[1-8]", "NETWORK.[1-7]")]);
     site.write_text("second.yaml", &SECOND.replace("NETWORK", &site.network()));

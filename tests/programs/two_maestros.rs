@@ -5,7 +5,7 @@ use maestro::simulation::site::Proxy;
 use crate::site::{HOME, Site, WITH_ETCD, WITHOUT_SECOND, store};
 
 #[tokio::test]
-async fn the_second_maestro_waits_for_the_end_of_the_first_and_not_for_its_lease() {
+async fn second_maestro_waits_for_first_to_exit_not_for_its_lease() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();
@@ -31,7 +31,7 @@ async fn the_second_maestro_waits_for_the_end_of_the_first_and_not_for_its_lease
 }
 
 #[tokio::test]
-async fn of_two_maestros_on_one_file_the_second_waits_for_the_end_of_the_first() {
+async fn second_maestro_on_same_file_waits_for_first_to_exit() {
     let (site, first) = Site::at_work().await;
     let mut second = site.maestro(&["--ldms_config", "./cluster.yaml"]);
     second.until_waiting().await;
@@ -42,7 +42,7 @@ async fn of_two_maestros_on_one_file_the_second_waits_for_the_end_of_the_first()
 }
 
 #[tokio::test]
-async fn a_maestro_goes_on_without_etcd_until_another_has_taken_over() {
+async fn maestro_continues_without_etcd_until_another_takes_over() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();
@@ -67,7 +67,7 @@ async fn a_maestro_goes_on_without_etcd_until_another_has_taken_over() {
 }
 
 #[tokio::test]
-async fn a_maestro_that_cannot_write_to_etcd_works_all_the_same_and_says_why() {
+async fn maestro_runs_and_reports_why_it_cannot_write_to_etcd() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();

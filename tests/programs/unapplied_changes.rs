@@ -31,12 +31,12 @@ async fn assert_warns_until_reverted(change: &[(&str, &str)], code: &str) {
 }
 
 #[tokio::test]
-async fn a_yaml_file_that_does_not_parse_is_a_warning() {
+async fn yaml_file_that_does_not_parse_is_a_warning() {
     assert_warns_until_reverted(&[("[ meminfo, loadavg ]", "[ meminfo, loadavg")], "CONFIG_INVALID").await;
 }
 
 #[tokio::test]
-async fn a_held_back_change_is_a_warning() {
+async fn held_back_change_is_a_warning() {
     assert_warns_until_reverted(&MISTYPED, "CONFIG_HELD_BACK").await;
 }
 

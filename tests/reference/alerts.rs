@@ -40,7 +40,7 @@ fn every_alert_links_to_a_heading_of_the_installed_guide() {
 }
 
 #[test]
-fn the_page_describes_every_alert() {
+fn page_describes_every_alert() {
     let mut overview = "| Alert | Severity | Fires | Summary |\n|---|---|---|---|\n".to_owned();
     let mut details = String::new();
     for rule in &rules() {

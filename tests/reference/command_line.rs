@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::page::assert_generated;
 
 #[test]
-fn the_page_describes_every_command_and_option() {
+fn page_describes_every_command_and_option() {
     let directory = tempfile::tempdir().unwrap();
     let programs =
         [(env!("CARGO_BIN_EXE_maestro"), "maestro.md"), (env!("CARGO_BIN_EXE_maestro_ctrl"), "maestro_ctrl.md")];

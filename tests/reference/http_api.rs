@@ -35,7 +35,7 @@ fn captures(pattern: &str, text: &str) -> BTreeSet<String> {
 
 /// An axum router cannot list its routes, so they are read from the source.
 #[test]
-fn the_page_lists_every_route_and_parameter() {
+fn page_lists_every_route_and_parameter() {
     assert_eq!(column("Routes", 0), captures(r#"\.route\(\s*"([^"]+)""#, ROUTER));
     let queries = Vec::from_iter(captures(r"(?s)#\[derive\(Deserialize\)\]\nstruct \w+ \{(.*?)\}", ROUTER)).concat();
     let mut parameters = captures(r"(?m)^ +(\w+): ", &queries);
@@ -80,7 +80,7 @@ async fn each_parameter_has_the_documented_type() {
 }
 
 #[tokio::test]
-async fn the_page_lists_the_status_codes_and_headers() {
+async fn page_lists_the_status_codes_and_headers() {
     let server = Server::start(true).await;
     let mut codes = BTreeSet::new();
     for (method, path, headers, code) in [
@@ -160,7 +160,7 @@ fn notifications() -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn the_page_lists_exactly_the_json_fields_and_values() {
+async fn page_lists_exactly_the_json_fields_and_values() {
     let mut types = Types::of_page();
     for (kind, value) in samples::all() {
         types.check(kind, &value, kind);

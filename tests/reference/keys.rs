@@ -199,7 +199,7 @@ fn writing_a_default_changes_nothing() {
 }
 
 #[test]
-fn the_example_of_etcd_yaml_is_valid() {
+fn example_of_etcd_yaml_is_valid() {
     let (config, diagnostics) = etcd_file::read("etcd.yaml", &code_block("etcd_yaml.md", "yaml"));
     assert!(config.is_some() && diagnostics.is_empty(), "{diagnostics:?}");
 }

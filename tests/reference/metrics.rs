@@ -38,7 +38,7 @@ async fn scrape() -> Vec<Metric> {
 }
 
 #[tokio::test]
-async fn the_page_describes_every_metric() {
+async fn page_describes_every_metric() {
     let mut table = "| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n".to_owned();
     for Metric { name, kind, help, labels } in scrape().await {
         let labels: BTreeSet<String> = labels.iter().map(|(label, _)| format!("`{label}`")).collect();
@@ -48,7 +48,7 @@ async fn the_page_describes_every_metric() {
 }
 
 #[tokio::test]
-async fn the_page_lists_every_label_and_its_fixed_values() {
+async fn page_lists_every_label_and_its_fixed_values() {
     let rows = rows("metrics.md", "Labels");
     for Metric { name, labels, .. } in scrape().await {
         for (label, _) in &labels {

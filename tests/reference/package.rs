@@ -22,7 +22,7 @@ fn markdown_files(directory: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn the_installed_documentation_has_the_readme_and_no_broken_link() {
+fn installed_documentation_has_the_readme_and_no_broken_link() {
     let directory = tempfile::tempdir().unwrap();
     let docs = directory.path().canonicalize().unwrap();
     assert!(Command::new(root().join("config/package.sh")).arg("docs").arg(&docs).status().unwrap().success());
@@ -43,7 +43,7 @@ fn the_installed_documentation_has_the_readme_and_no_broken_link() {
 
 /// By default, systemd kills the caller, so the `--notify` program cannot start where the filter lacks `pidfd_open`.
 #[test]
-fn the_service_makes_a_filtered_system_call_fail_instead_of_killing() {
+fn service_fails_filtered_system_calls_instead_of_killing() {
     let unit = fs::read_to_string(root().join("config/maestro.service")).unwrap();
     let section =
         unit.lines().skip_while(|line| *line != "[Service]").skip(1).take_while(|line| !line.starts_with('['));

@@ -1,6 +1,6 @@
 //! Tests the client against a scripted daemon over loopback.
 
-mod strangers;
+mod misbehaving_peers;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -49,7 +49,7 @@ async fn echo(daemon: &mut Peer, count: usize) {
 }
 
 #[tokio::test]
-async fn the_peer_is_known_after_connecting() {
+async fn peer_is_identified_after_connecting() {
     let (client, _daemon) = connected().await;
     assert_eq!((client.numbering(), client.peer_pid()), (Numbering::V45, Some(77)));
 
@@ -58,7 +58,7 @@ async fn the_peer_is_known_after_connecting() {
 }
 
 #[tokio::test]
-async fn answers_come_in_the_order_of_the_commands_however_the_daemon_answers() {
+async fn responses_are_returned_in_command_order() {
     let (mut client, mut daemon) = connected().await;
     let serve = async {
         // Two at a time, the second first.
@@ -102,7 +102,7 @@ async fn requests_in_flight_are_bounded_and_all_are_answered() {
 /// the one before, which a Linux host delays by 40 ms unless it is told not to.
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn small_answers_are_not_held_up_by_delayed_acknowledgements() {
+async fn small_responses_are_not_held_up_by_delayed_acks() {
     const ROUNDS: usize = 40;
     let (mut client, mut daemon) = connected().await;
     let ask = async {
@@ -117,7 +117,7 @@ async fn small_answers_are_not_held_up_by_delayed_acknowledgements() {
 }
 
 #[tokio::test]
-async fn a_request_that_nobody_waits_for_any_longer_disturbs_no_other() {
+async fn abandoned_request_does_not_affect_others() {
     let (mut client, mut daemon) = connected().await;
     let abandoned = timeout(Duration::from_millis(50), client.request(greeting("first"))).await;
     assert!(abandoned.is_err());
@@ -126,7 +126,7 @@ async fn a_request_that_nobody_waits_for_any_longer_disturbs_no_other() {
 }
 
 #[tokio::test]
-async fn a_silent_daemon_fails_the_request_in_time_and_the_connection_with_it() {
+async fn unresponsive_daemon_times_out_request_and_connection() {
     let (mut client, mut daemon) = connected().await;
     let began = Instant::now();
     let within = Duration::from_millis(200);
@@ -145,7 +145,7 @@ async fn a_silent_daemon_fails_the_request_in_time_and_the_connection_with_it() 
 }
 
 #[tokio::test]
-async fn the_end_of_the_connection_is_noticed_while_idle() {
+async fn disconnect_is_detected_while_idle() {
     let (mut client, daemon) = connected().await;
     let pending = client.next();
     drop(daemon);
@@ -154,7 +154,7 @@ async fn the_end_of_the_connection_is_noticed_while_idle() {
 }
 
 #[tokio::test]
-async fn a_reset_fails_the_requests_in_flight_at_once() {
+async fn reset_fails_in_flight_requests_immediately() {
     let (mut client, mut daemon) = connected().await;
     let serve = async move {
         daemon.request().await;
@@ -167,7 +167,7 @@ async fn a_reset_fails_the_requests_in_flight_at_once() {
 }
 
 #[tokio::test]
-async fn what_was_answered_before_the_end_still_counts() {
+async fn responses_received_before_disconnect_are_delivered() {
     let (mut client, mut daemon) = connected().await;
     let serve = async move { echo(&mut daemon, 1).await };
     let (response, ()) = tokio::join!(client.request(greeting("last words")), serve);
@@ -175,7 +175,7 @@ async fn what_was_answered_before_the_end_still_counts() {
 }
 
 #[tokio::test]
-async fn nothing_is_sent_of_commands_of_which_one_does_not_exist() {
+async fn batch_with_unsupported_command_is_not_sent() {
     let (mut client, mut daemon) = connected_to(None).await;
     let error = client.request_all(vec![greeting("x"), Command::new(Verb::MsgEnable)], SOON).await.unwrap_err();
     assert!(matches!(error, ClientError::Encode(EncodeError::Verb(Verb::MsgEnable))), "{error}");
@@ -188,7 +188,7 @@ fn command(line: &str) -> Command {
 }
 
 #[tokio::test]
-async fn what_would_harm_the_daemon_is_not_sent() {
+async fn hazardous_commands_are_not_sent() {
     let (mut client, mut daemon) = connected().await;
     let batch = vec![greeting("x"), command("start name=m interval=0"), greeting("y")];
     let (place, error) = client.objection(&batch).unwrap();
@@ -202,7 +202,7 @@ async fn what_would_harm_the_daemon_is_not_sent() {
 }
 
 #[tokio::test]
-async fn a_directory_in_several_messages_is_one_answer() {
+async fn multi_message_directory_is_one_response() {
     let (mut client, mut daemon) = connected().await;
     let serve = async {
         let LdmsMessage::Dir { xid, flags: 0 } = daemon.message().await else { panic!("no DIR") };
@@ -232,7 +232,7 @@ async fn a_directory_in_several_messages_is_one_answer() {
 }
 
 #[tokio::test]
-async fn a_host_that_accepts_and_is_silent_is_given_up_in_time() {
+async fn connect_times_out_if_host_accepts_but_does_not_respond() {
     let (_listener, mut options) = listen().await;
     options.connect_timeout = Duration::from_millis(200);
     let error = timeout(SOON, Client::connect(options)).await.unwrap().unwrap_err();
@@ -241,7 +241,7 @@ async fn a_host_that_accepts_and_is_silent_is_given_up_in_time() {
 }
 
 #[tokio::test]
-async fn a_port_where_nobody_listens_is_told_with_the_address() {
+async fn refused_connection_is_reported_with_address() {
     let (listener, options) = listen().await;
     let address = listener.local_addr().unwrap();
     drop(listener);

@@ -67,7 +67,7 @@ fn kills(imitation: Imitation, before: &[&str], deadly: &str) {
 }
 
 #[test]
-fn what_kills_daemons_is_withheld() {
+fn fatal_commands_are_withheld() {
     kills(Imitation::V44, &[], "set_stats");
     let sampler = ["load name=meminfo", "config name=meminfo producer=n1 instance=n1/meminfo"];
     for imitation in EVERY_LINE {
@@ -88,7 +88,7 @@ fn what_kills_daemons_is_withheld() {
 }
 
 #[test]
-fn what_does_no_harm_is_sent() {
+fn harmless_commands_are_sent() {
     let mut old = Conversation::new(Imitation::V44);
     for line in ["set_stats summary=true", "xprt_stats"] {
         assert_eq!(old.withholds(line), None, "{line}");
@@ -104,7 +104,7 @@ fn what_does_no_harm_is_sent() {
 }
 
 #[test]
-fn a_push_updater_kills_the_development_head_alone_and_is_withheld_from_it_alone() {
+fn push_updater_is_fatal_and_withheld_only_on_development_branch() {
     for imitation in EVERY_LINE {
         let mut conversation = Conversation::new(imitation);
         conversation.learn();
@@ -133,7 +133,7 @@ fn a_push_updater_kills_the_development_head_alone_and_is_withheld_from_it_alone
 }
 
 #[test]
-fn a_storage_policy_is_not_lost_by_adding_it_twice() {
+fn storage_policy_is_not_lost_by_adding_it_twice() {
     let add = "strgp_add name=p plugin=store_csv container=c schema=meminfo";
     for imitation in EVERY_LINE {
         let mut conversation = Conversation::new(imitation);

@@ -1,7 +1,7 @@
 //! Checks that the simulated ldmsd behaves like a real ldmsd.
 
+mod control_commands;
 mod hazards;
-mod orders;
 mod recorded_clients;
 mod replay;
 pub(crate) mod site;

@@ -75,7 +75,7 @@ async fn replay(recording: &Recording) {
 }
 
 #[tokio::test]
-async fn recorded_clients_are_served_as_by_the_daemon_they_spoke_to() {
+async fn recorded_clients_get_the_recorded_responses() {
     let elsewhere = [
         // Challenges and credentials are new at every connection.
         "ovis",

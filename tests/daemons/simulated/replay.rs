@@ -145,7 +145,7 @@ fn recorded_directory(imitation: Imitation) -> Vec<MetricSet> {
 }
 
 #[test]
-fn main_line_answers_as_recorded() {
+fn main_line_responds_as_recorded() {
     let mut aggregator = Replay::new(Imitation::Main);
     for recording in ["stream-msg-enable", "greeting", "bad-command", "prdcr", "updtr", "strgp", "auth_add-listen"] {
         aggregator.play(recording);
@@ -164,7 +164,7 @@ fn main_line_answers_as_recorded() {
 }
 
 #[test]
-fn older_lines_answer_as_recorded() {
+fn older_lines_respond_as_recorded() {
     for (imitation, line) in [(Imitation::V45, "b45"), (Imitation::V44, "b44")] {
         for subject in ["prdcr-updtr-strgp", "plugn", "advertiser", "prdcr_listen"] {
             Replay::new(imitation).play(&format!("{line}-{subject}"));

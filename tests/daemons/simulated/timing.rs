@@ -109,7 +109,7 @@ fn within(range: RangeInclusive<u64>, what: &str, mut scenario: impl FnMut(u64) 
 }
 
 #[test]
-fn the_first_sample_comes_after_connecting_lookup_and_a_second() {
+fn first_sample_follows_connect_lookup_and_one_second() {
     // Up to a second to connect, a tick to look up, a second of rest, a tick to update.
     for (interval_us, range_ms) in [(SECOND_US, 1_000..=4_000), (5 * SECOND_US, 5_000..=13_000)] {
         within(range_ms, "time to the first sample in ms", |phase_us| {
@@ -125,7 +125,7 @@ fn the_first_sample_comes_after_connecting_lookup_and_a_second() {
 }
 
 #[test]
-fn producers_connect_within_a_second_each_at_its_own_moment() {
+fn producers_connect_at_staggered_times_within_a_second() {
     let mut delays_ms = Vec::new();
     for phase_ms in (0..1_000).step_by(37) {
         let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 300 * MS_US);
@@ -154,7 +154,7 @@ fn stopping_before_starting_costs_two_or_three_samples() {
 }
 
 #[test]
-fn handing_over_without_the_boost_leaves_a_hole_above() {
+fn handover_without_boost_leaves_gap_downstream() {
     within(1..=3, "missed at level 2", |phase_us| {
         let mut cluster = Cluster::new(Imitation::Main, SECOND_US, phase_us);
         cluster.start_producer("b");
@@ -169,7 +169,7 @@ fn handing_over_without_the_boost_leaves_a_hole_above() {
 }
 
 #[test]
-fn the_loss_of_an_aggregator_costs_what_was_measured() {
+fn aggregator_failure_loses_the_measured_number_of_samples() {
     within(1_000..=4_200, "from the kill to the next sample above, in ms", |phase_us| {
         let mut cluster = Cluster::new(Imitation::Main, SECOND_US, phase_us);
         cluster.run_for(phase_us);
@@ -186,7 +186,7 @@ fn the_loss_of_an_aggregator_costs_what_was_measured() {
 }
 
 #[test]
-fn an_updater_that_starts_between_a_multiple_and_its_offset_misses_that_tick() {
+fn updater_started_between_interval_and_offset_misses_that_tick() {
     for (phase_ms, first_ms) in [(20, 1_030), (60, 990)] {
         let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 0);
         cluster.ask("a", named(Verb::UpdtrStop, "u"));
@@ -201,7 +201,7 @@ fn an_updater_that_starts_between_a_multiple_and_its_offset_misses_that_tick() {
 }
 
 #[test]
-fn a_set_of_two_producers_is_kept_from_the_one_that_was_looked_up_first() {
+fn duplicate_set_comes_from_first_producer_looked_up() {
     let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 0);
     cluster.start_producer("b");
     cluster.run_for(10 * SECOND_US);
@@ -213,7 +213,7 @@ fn a_set_of_two_producers_is_kept_from_the_one_that_was_looked_up_first() {
 }
 
 #[test]
-fn a_start_right_behind_a_stop_is_refused() {
+fn start_immediately_after_stop_is_rejected() {
     let mut cluster = Cluster::new(Imitation::V44, SECOND_US, 0);
     cluster.ask("a", named(Verb::PrdcrStop, "s1"));
     assert_eq!(cluster.send("a", named(Verb::PrdcrStart, "s1")), 16);
@@ -224,7 +224,7 @@ fn a_start_right_behind_a_stop_is_refused() {
 }
 
 #[test]
-fn a_restarted_sampler_is_found_again_at_the_reconnect_interval() {
+fn restarted_sampler_reconnects_at_reconnect_interval() {
     let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 0);
     cluster.virtual_cluster.kill("s1");
     cluster.run_for(1_500 * MS_US);

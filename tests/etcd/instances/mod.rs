@@ -1,6 +1,6 @@
 //! Tests how several maestro instances coordinate through a real etcd.
 
-mod lives;
+mod membership;
 mod publications;
 
 use std::collections::BTreeSet;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::*;
 
 #[tokio::test]
-async fn what_one_publishes_the_others_are_told() {
+async fn publications_reach_other_members() {
     let etcd = Etcd::start().await;
     let endpoints = [etcd.endpoint()];
     let mut first = join(&endpoints, 0);
@@ -39,7 +39,7 @@ async fn what_one_publishes_the_others_are_told() {
 }
 
 #[tokio::test]
-async fn a_member_that_was_given_up_writes_nothing() {
+async fn expired_member_writes_nothing() {
     let etcd = Etcd::start().await;
     let deposed = join(&[etcd.endpoint()], 0);
     let since = life_of(&deposed).await;
@@ -69,7 +69,7 @@ async fn a_member_that_was_given_up_writes_nothing() {
 }
 
 #[tokio::test]
-async fn a_write_that_arrives_late_does_not_hide_what_follows() {
+async fn late_write_does_not_hide_later_writes() {
     let etcd = Etcd::start().await;
     let writer = join(&[etcd.endpoint()], 0);
     let since = life_of(&writer).await;
@@ -86,7 +86,7 @@ async fn a_write_that_arrives_late_does_not_hide_what_follows() {
 }
 
 #[tokio::test]
-async fn what_changes_during_an_outage_is_told_after_it() {
+async fn changes_during_outage_are_delivered_afterwards() {
     let mut etcd = Etcd::start().await;
     let mut proxy = Proxy::to(etcd.endpoint()).await;
     let writer = join(&[etcd.endpoint()], 0);
@@ -118,7 +118,7 @@ async fn what_changes_during_an_outage_is_told_after_it() {
 
 /// The lives go on in a thread of their own while this one is busy.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_said_of_thirty_thousand_samplers_comes_and_goes_within_seconds() {
+async fn publications_for_30_000_samplers_are_added_and_removed_in_seconds() {
     const SAMPLERS: usize = 30_000;
     let etcd = Etcd::start().await;
     let join = |member: usize| store(&[etcd.endpoint()]).join("orion", &members()[member], LONG_LEASE).unwrap();

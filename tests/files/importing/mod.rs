@@ -79,7 +79,7 @@ fn without_new_offsets(file: &str, before: &str) -> String {
 }
 
 #[test]
-fn generated_files_are_those_of_the_imported_cluster_again() {
+fn generated_files_round_trip_through_import() {
     let references = references().into_iter().map(|case| format!("tests/fixtures/reference/{case}/input.yaml"));
     for name in references.chain(["config/orion.yaml", "config/advertise.yaml"].map(str::to_owned)) {
         let files = startup_files(&read(&name, &text_of(&name)));
@@ -120,7 +120,7 @@ fn aggregator(number: usize) -> (String, String) {
 }
 
 #[test]
-fn forty_files_written_by_hand_become_a_short_yaml() {
+fn forty_handwritten_files_become_a_short_yaml_file() {
     let files: Vec<(String, String)> = (1..=36).map(sampler).chain((1..=4).map(aggregator)).collect();
     let files: Vec<(&str, &str)> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
     let (yaml, remarks) = imported(&files);
@@ -151,7 +151,7 @@ fn forty_files_written_by_hand_become_a_short_yaml() {
 }
 
 #[test]
-fn one_file_of_all_samplers_is_that_of_every_producer_without_a_file() {
+fn shared_sampler_file_applies_to_every_producer_without_a_file() {
     let sampler = "default_auth plugin=munge\nlisten xprt=sock port=10444\nload name=meminfo\nconfig name=meminfo \
                    producer=${HOSTNAME} instance=${HOSTNAME}/meminfo component_id=${MYCOMPID}\nstart name=meminfo interval=1s\n";
     let (path, text) = aggregator(1);
@@ -167,7 +167,7 @@ fn one_file_of_all_samplers_is_that_of_every_producer_without_a_file() {
 }
 
 #[test]
-fn authentication_on_the_command_line_is_that_of_the_addresses() {
+fn command_line_authentication_applies_to_addresses() {
     let aggregator = "option -x sock:10445 -a munge
 prdcr_add name=n1 host=n1 port=10444 xprt=sock type=active reconnect=1s
 prdcr_start name=n1
@@ -179,7 +179,7 @@ prdcr_start name=n1
 }
 
 #[test]
-fn what_has_no_place_in_the_yaml_is_listed_with_its_place() {
+fn unsupported_settings_are_listed_with_their_position() {
     let (_, remarks) = imported(&[(
         "a.conf",
         "listen xprt=sock port=411 host=a
@@ -219,7 +219,7 @@ updtr_start name=all
 ";
 
 #[test]
-fn a_file_that_a_given_script_starts_counts_once() {
+fn file_that_a_given_script_starts_counts_once() {
     let unit = "[Unit]\nDescription=x\n[Service]\nEnvironmentFile=ldmsd.env\nExecStart=/sbin/ldmsd -x sock:$PORT -c agg.conf\n";
     let files = [
         ("agg.conf", AGGREGATOR),
@@ -239,7 +239,7 @@ fn a_file_that_a_given_script_starts_counts_once() {
 }
 
 #[test]
-fn an_ldmsd_that_reads_a_yaml_is_the_daemon_of_that_yaml() {
+fn ldmsd_started_with_yaml_is_imported_from_that_yaml() {
     let yaml = "daemons:
 - { names: agg, hosts: agg, endpoints: [ { ports: 412, maestro_comm: true } ] }
 - { names: node-1, hosts: node-1, endpoints: [ { names: node-1, ports: 411, maestro_comm: true } ] }
@@ -265,7 +265,7 @@ fn storing(host: &str, updater: &str, path: &str, policy: &str) -> String {
 }
 
 #[test]
-fn aggregators_are_a_group_though_some_names_are_those_of_their_hosts() {
+fn aggregators_form_a_group_even_if_some_are_named_after_hosts() {
     let groups = |updater: &str, path: &str, policy: &str| {
         let of = |host: &str| {
             storing(host, &updater.replace('@', host), &path.replace('@', host), &policy.replace('@', host))
@@ -286,7 +286,7 @@ fn aggregators_are_a_group_though_some_names_are_those_of_their_hosts() {
 }
 
 #[test]
-fn aggregators_that_know_the_same_producers_are_a_group_if_none_is_started_twice() {
+fn aggregators_with_same_producers_form_group_unless_started_twice() {
     let aggregator = |started: &str| {
         let add = "prdcr_add name=node-@ host=node-@ port=411 xprt=sock type=active reconnect=20s\n";
         let updater = AGGREGATOR.split_once("updtr_add").unwrap().1;
@@ -303,14 +303,14 @@ fn aggregators_that_know_the_same_producers_are_a_group_if_none_is_started_twice
 }
 
 #[test]
-fn a_store_is_found_by_its_library_as_a_dump_of_an_ldmsd_names_it() {
+fn store_is_identified_by_library_name_in_ldmsd_dump() {
     let file = storing("agg-1", "all", "/data", "mem").replace("load name=store_csv", "load name=csv plugin=store_csv");
     let (yaml, remarks) = imported(&[("agg-1.conf", &file.replace("config name=store_csv", "config name=csv"))]);
     assert!(yaml.contains("    plugin: csv\n") && yaml.contains("path: /data\n"), "{remarks:?}\n{yaml}");
 }
 
 #[test]
-fn the_host_of_a_daemon_is_its_own_localhost_however_that_is_written() {
+fn localhost_in_any_spelling_means_the_daemons_host() {
     for localhost in ["localhost", "LOCALHOST", "localhost.localdomain", "127.0.0.1", "127.0.1.1", "::1"] {
         let own = AGGREGATOR.replace("host=node-1", &format!("host={localhost}"));
         let of = |host: &str| format!("listen xprt=sock port=412 host={host}\n{own}");
@@ -321,7 +321,7 @@ fn the_host_of_a_daemon_is_its_own_localhost_however_that_is_written() {
 }
 
 #[test]
-fn a_systemd_unit_stands_for_each_instance_or_host_that_has_a_file() {
+fn systemd_unit_applies_to_each_instance_or_host_with_a_file() {
     let unit = |file: &str| format!("[Service]\nEnvironment=FILE={file}\nExecStart=/usr/sbin/ldmsd -c ${{FILE}}\n");
     let sampler = |host: &str| {
         format!("listen xprt=sock port=411 host={host}\nload name=meminfo\nstart name=meminfo interval=1s\n")
@@ -345,7 +345,7 @@ fn a_systemd_unit_stands_for_each_instance_or_host_that_has_a_file() {
 }
 
 #[test]
-fn what_a_command_would_print_is_told_and_not_cut() {
+fn command_substitution_is_reported_and_not_truncated() {
     let text = "env HOSTNAME=$(hostname -s)
 listen xprt=sock port=411 host=${HOSTNAME}-mgmt
 load name=meminfo
@@ -361,7 +361,7 @@ start name=meminfo interval=60s
 }
 
 #[test]
-fn nothing_is_left_out_without_a_word() {
+fn every_omission_is_reported() {
     let text =
         "listen xprt=sock port=412 host=agg-1\nupdtr_add name=all interval=1s offset=100ms\nupdtr_start name=all\n";
     let (_, remarks) = imported(&[("agg.conf", text)]);
@@ -375,7 +375,7 @@ fn nothing_is_left_out_without_a_word() {
 }
 
 #[test]
-fn what_a_start_says_has_no_effect_in_a_file() {
+fn updtr_start_attributes_have_no_effect_in_a_file() {
     let text = AGGREGATOR.replace("updtr_start name=all", "updtr_start name=all interval=4s");
     let (yaml, remarks) = imported(&[("agg.conf", &text)]);
     assert!(yaml.contains("interval: 10s\n"), "{yaml}");
@@ -383,7 +383,7 @@ fn what_a_start_says_has_no_effect_in_a_file() {
 }
 
 #[test]
-fn options_that_differ_between_groups_are_kept_at_each() {
+fn options_that_differ_between_groups_are_kept_per_group() {
     let sampler = "option -m 1M -l /var/log/node-1.log\nlisten xprt=sock port=411 host=node-1\nload name=meminfo\nstart name=meminfo interval=1s\n";
     let aggregator = format!("option -m 2G -P 8\nlisten xprt=sock port=412 host=agg-1\n{AGGREGATOR}");
     let other = sampler.replace("node-1", "node-2");
@@ -394,7 +394,7 @@ fn options_that_differ_between_groups_are_kept_at_each() {
 }
 
 #[test]
-fn files_of_one_name_are_daemons_of_their_own() {
+fn files_with_same_name_are_separate_daemons() {
     let sampler = "load name=meminfo\nconfig name=meminfo producer=${HOSTNAME}\nstart name=meminfo interval=1s\n";
     for paths in [["test.1", "test.2"], ["a/samp.conf", "b/samp.conf"]] {
         let (yaml, _) = imported(&paths.map(|path| (path, sampler)));
@@ -403,7 +403,7 @@ fn files_of_one_name_are_daemons_of_their_own() {
 }
 
 #[test]
-fn what_a_unit_leaves_open_is_told() {
+fn unresolved_unit_settings_are_reported() {
     let unit = "[Service]\nEnvironmentFile=/etc/ldms/site.env\nEnvironment=HOSTNAME=%H\n\
                 ExecStart=/sbin/ldmsd -x ${XPRT}:${PORT} -a ${AUTH} -c ${FILE}\n";
     let (yaml, remarks) = imported(&[("ldmsd.sampler.service", unit)]);
@@ -413,7 +413,7 @@ fn what_a_unit_leaves_open_is_told() {
 }
 
 #[test]
-fn a_script_that_only_writes_files_is_none_of_a_daemon() {
+fn script_that_only_writes_files_defines_no_daemon() {
     let script = "#!/bin/sh\ncat > samp.conf <<EOF\nload name=meminfo\nEOF\nmake test\n";
     let (_, remarks) = imported_from(&[("write.sh", script)], &["write.sh"]);
     assert_remarks(&remarks, &[("write.sh", Omitted, &[])]);

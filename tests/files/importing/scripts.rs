@@ -55,7 +55,7 @@ fn assert_named(script: &str, places: &str, kind: RemarkKind, names: &[&str]) {
 }
 
 #[test]
-fn an_ldmsd_is_found_however_a_script_starts_it() {
+fn ldmsd_is_found_however_a_script_starts_it() {
     for script in [
         "ldmsd -x sock:412 -c a.conf",
         "nohup ldmsd -x sock:412 -c a.conf &",
@@ -85,7 +85,7 @@ fn an_ldmsd_is_found_however_a_script_starts_it() {
 }
 
 #[test]
-fn variables_loops_and_documents_are_those_of_the_shell() {
+fn variables_loops_and_here_documents_follow_shell_rules() {
     let both = [(411, "a"), (412, "b")];
     assert_starts(
         "OPTIONS='-x sock:411 -c a.conf'\nldmsd $OPTIONS\nA=( -x sock:412 )\nA+=(-c b.conf)\nldmsd \"${A[@]}\"",
@@ -115,7 +115,7 @@ fn variables_loops_and_documents_are_those_of_the_shell() {
 }
 
 #[test]
-fn what_a_controller_is_fed_is_the_configuration_of_the_ldmsd_at_that_port() {
+fn controller_input_configures_the_ldmsd_at_that_port() {
     let start = "ldmsd -x sock:411\nldmsd -x sock:412 -c b.conf\n";
     for fed in [
         "ldmsd_controller -p 411 --source a.conf".to_owned(),
@@ -132,7 +132,7 @@ fn what_a_controller_is_fed_is_the_configuration_of_the_ldmsd_at_that_port() {
 }
 
 #[test]
-fn what_is_not_followed_is_named() {
+fn uninterpreted_constructs_are_reported() {
     let file = "F=a.conf\n[ -d /lustre ] && F=b.conf\nldmsd -x sock:411 -c $F";
     assert_named(file, "start:3", NotFollowed, &["`b.conf`", "`F`"]);
     let by_host = "case $HOSTNAME in\n  n*) F=a.conf ;;\n  *) F=b.conf ;;\nesac\nC=$F\nldmsd -x sock:411 -c $C";
@@ -153,7 +153,7 @@ fn what_is_not_followed_is_named() {
 }
 
 #[test]
-fn a_remote_shell_names_the_hosts() {
+fn remote_shell_names_the_hosts() {
     let script = "ssh -p 22 root@head ldmsd -x sock:412 -c b.conf\npdsh -w node-[1-2] 'ldmsd -x sock:411 -c a.conf'";
     let (cluster, missing) = started(script);
     let hosts: Vec<&str> = cluster.daemons.values().map(|daemon| daemon.host.as_str()).collect();
@@ -161,7 +161,7 @@ fn a_remote_shell_names_the_hosts() {
 }
 
 #[test]
-fn a_unit_has_the_variables_of_its_files() {
+fn unit_uses_variables_from_its_environment_files() {
     let unit = "[Unit]\nDescription=x\n[Service]\nExecStart=/sbin/ldmsd -x sock:1\nExecStart=\nEnvironment=\"A=1\" \"OPTIONS=-v INFO -m 1M\"\nEnvironment=HOSTNAME=%H\n\
                 EnvironmentFile=-site.env\nEnvironment=PORT=7\nExecStart=/usr/sbin/ldmsd \\\n  -x sock:${PORT} -c ${FILE} $OPTIONS $UNSET -F\n";
     assert_starts(unit, &[(411, "a")]);
@@ -172,7 +172,7 @@ fn a_unit_has_the_variables_of_its_files() {
 }
 
 #[test]
-fn a_list_of_processes_has_a_daemon_for_each() {
+fn process_list_yields_one_daemon_per_process() {
     let list = "node-1: /opt/ovis/sbin/ldmsd -x sock:411 -c a.conf\nnode-2: ldmsd -x sock:411 -c a.conf\n\
                 agg: ldmsd -x sock:411 -c /etc/ldms/b.conf\nagg: ldmsd -x sock:412 -n top\nnode-3: Connection refused\n";
     let (cluster, missing) = started(list);

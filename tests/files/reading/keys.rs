@@ -32,7 +32,7 @@ daemons:
 ";
 
 #[test]
-fn fewer_hosts_and_more_endpoints_than_daemons_are_shared_in_blocks() {
+fn hosts_and_endpoints_are_distributed_over_daemons_in_blocks() {
     let cluster = read_small("");
     let hosts: Vec<&str> = cluster.daemons.values().map(|daemon| daemon.host.as_str()).collect();
     assert_eq!(hosts, ["node-9", "node-9", "node-1", "node-1", "node-2", "node-2"]);
@@ -46,7 +46,7 @@ fn fewer_hosts_and_more_endpoints_than_daemons_are_shared_in_blocks() {
 }
 
 #[test]
-fn daemons_take_any_option_of_ldmsd() {
+fn daemons_accept_any_ldmsd_option() {
     let cluster = read_small("");
     let daemon = &cluster.daemons[&Name::from("sampler-1")];
     assert_eq!(daemon.options["memory"], "2GB");
@@ -55,7 +55,7 @@ fn daemons_take_any_option_of_ldmsd() {
 }
 
 #[test]
-fn updaters_are_written_in_several_ways() {
+fn updaters_accept_several_notations() {
     let cluster = read_small(
         "
 aggregators:
@@ -86,7 +86,7 @@ aggregators:
 }
 
 #[test]
-fn different_inline_plugins_of_one_name_have_keys_of_their_own() {
+fn inline_plugins_with_same_name_get_distinct_keys() {
     let cluster = read_small(
         "
 samplers:
@@ -115,7 +115,7 @@ samplers:
 }
 
 #[test]
-fn endpoints_that_advertise_are_collected_from_only_by_groups_that_do_not_listen() {
+fn advertising_endpoints_are_polled_only_by_non_listening_groups() {
     let sections = "
 aggregators:
   - daemons: agg-[1-2]
@@ -142,7 +142,7 @@ samplers:
 }
 
 #[test]
-fn peers_may_say_that_their_endpoints_advertise_themselves() {
+fn peers_can_declare_advertising_endpoints() {
     let cluster = read_small(
         "
 aggregators:
@@ -221,7 +221,7 @@ plugins:
 }
 
 #[test]
-fn members_of_groups_are_in_the_order_in_which_people_count() {
+fn group_members_are_in_natural_order() {
     let cluster = read_small(
         "
 aggregators: [ { daemons: 'agg-[2,1]' } ]

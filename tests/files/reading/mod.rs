@@ -6,7 +6,7 @@ use maestro::cluster::{Collision, PluginConfig, ProducerKind};
 use maestro::notation::Name;
 use maestro::spec::{Diagnostic, read_cluster_with};
 
-use crate::mistakes::{assert_diagnostic, assert_wording};
+use crate::diagnostics::{assert_diagnostic, assert_wording};
 use crate::{text_of, users_example};
 
 fn names<'n>(names: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
@@ -14,7 +14,7 @@ fn names<'n>(names: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
 }
 
 #[test]
-fn the_reference_configurations_are_warned_of_only_with_cause() {
+fn reference_configurations_get_only_justified_warnings() {
     let warned = |path: &str| read_cluster_with(path, &text_of(&format!("tests/fixtures/{path}")), &|_| true).1;
     // Each of its levels has the offset of the samplers.
     let is_collision = |warning: &Diagnostic| warning.message.contains(Collision::SIMULTANEOUS);
@@ -49,7 +49,7 @@ fn the_reference_configurations_are_warned_of_only_with_cause() {
 }
 
 #[test]
-fn the_users_example_pairs_names_hosts_and_endpoints_as_people_count() {
+fn user_example_pairs_names_hosts_and_endpoints_in_natural_order() {
     let cluster = users_example();
     assert_eq!(cluster.daemons.len(), 15);
     for number in 1..=10 {
@@ -65,7 +65,7 @@ fn the_users_example_pairs_names_hosts_and_endpoints_as_people_count() {
 }
 
 #[test]
-fn what_is_left_out_has_a_sensible_value() {
+fn omitted_keys_have_sensible_defaults() {
     let yaml = "
 daemons:
   - names: node-[1-4]
@@ -92,7 +92,7 @@ aggregators:
 }
 
 #[test]
-fn the_users_samplers_advertise_and_so_are_no_active_producers() {
+fn user_example_samplers_advertise_and_are_not_active_producers() {
     let cluster = users_example();
     let first = &cluster.groups[&Name::from("l1-aggs-[11-14]")];
     assert!(first.producers.is_empty());
@@ -120,7 +120,7 @@ fn the_users_samplers_advertise_and_so_are_no_active_producers() {
 }
 
 #[test]
-fn the_users_plugins_are_taken_as_written() {
+fn user_example_plugins_are_kept_as_written() {
     let cluster = users_example();
     assert_eq!(names(cluster.plugins.keys()), ["meminfo", "procstat", "store_csv", "store_sos", "vmstat"]);
     let meminfo = &cluster.plugins[&Name::from("meminfo")];
@@ -136,7 +136,7 @@ fn the_users_plugins_are_taken_as_written() {
 }
 
 #[test]
-fn a_missing_secret_file_is_a_warning() {
+fn missing_secret_file_is_a_warning() {
     let path = "tests/fixtures/reference/auth-current/input.yaml";
     let (cluster, diagnostics) = read_cluster_with(path, &text_of(path), &|_| false);
     assert!(cluster.is_some());
@@ -149,7 +149,7 @@ fn a_missing_secret_file_is_a_warning() {
 }
 
 #[test]
-fn the_examples_of_config_are_sound() {
+fn config_examples_are_valid() {
     for (name, daemons) in [("orion.yaml", 12), ("advertise.yaml", 6), ("small.yaml", 7)] {
         let (cluster, diagnostics) = read_cluster_with(name, &text_of(&format!("config/{name}")), &|_| false);
         assert_eq!(diagnostics, [], "{name}");
@@ -164,7 +164,7 @@ fn the_examples_of_config_are_sound() {
 }
 
 #[test]
-fn a_cluster_of_100_000_daemons_is_read() {
+fn cluster_of_100_000_daemons_is_read() {
     let text = "daemons:
   - names: &s s-[1-100000]
     hosts: node-[1-50000]

@@ -121,7 +121,7 @@ fn is_one_of(line: &str, commands: &str) -> bool {
 }
 
 #[test]
-fn the_table_names_the_command_of_each_key() {
+fn table_names_the_command_of_each_key() {
     let table = table();
     let mut with_command: BTreeSet<_> = table.iter().filter(|(_, commands)| !commands.is_empty()).collect();
     let mut wrong = Vec::new();

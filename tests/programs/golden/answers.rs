@@ -32,7 +32,7 @@ const ELSEWHERE: &str = "daemons:
 ";
 
 #[test]
-fn answers_without_etcd() {
+fn output_without_etcd() {
     let site = Site::without_daemons();
     let mut seen = Transcript::of(&site);
     let port = FreePort::reserve();
@@ -130,7 +130,7 @@ fn answers_without_etcd() {
 }
 
 #[tokio::test]
-async fn answers_with_etcd() {
+async fn output_with_etcd() {
     let site = Site::without_daemons();
     let _etcd = site.start_etcd().await;
     let mut seen = Transcript::of(&site);

@@ -132,7 +132,7 @@ async fn changes(etcd: &Etcd, site: &Site, seen: &mut Transcript<'_>, known: &mu
 }
 
 #[tokio::test]
-async fn a_cluster_at_work() {
+async fn running_cluster() {
     let site = &Site::of(&CALM).await;
     let etcd = site.start_etcd().await;
     let (mut kept, mut known) = (Transcript::of(site), BTreeSet::new());

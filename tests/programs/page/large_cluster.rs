@@ -76,7 +76,7 @@ async fn conditions_with_one_code_fold_into_a_line_that_expands() {
 }
 
 #[tokio::test]
-async fn the_legend_counts_the_squares_and_a_square_selects_one_node() {
+async fn legend_counts_the_squares_and_a_square_selects_one_node() {
     with_large_cluster(async |page| {
         for (tone, count) in [("well", 4_896), ("alarm", 3), ("warning", 1), ("drained", 100), ("unknown", 0)] {
             assert_eq!(page.count(&format!(".squares [data-tone={tone}]")).await, count, "{tone}");
@@ -93,7 +93,7 @@ async fn the_legend_counts_the_squares_and_a_square_selects_one_node() {
 }
 
 #[tokio::test]
-async fn the_node_table_sorts_by_column_and_reaches_the_last_row() {
+async fn node_table_sorts_by_column_and_reaches_the_last_row() {
     with_large_cluster(async |page| {
         open_table(page).await;
         assert_eq!(page.texts(ROWS).await[8..10], ["sampler-9", "sampler-10"]);
@@ -114,7 +114,7 @@ async fn the_node_table_sorts_by_column_and_reaches_the_last_row() {
 }
 
 #[tokio::test]
-async fn the_node_table_filters_by_state_and_by_name() {
+async fn node_table_filters_by_state_and_by_name() {
     with_large_cluster(async |page| {
         open_table(page).await;
         assert_eq!(filter(page, "down").await, ["sampler-9", "sampler-10", "sampler-11"]);
@@ -135,7 +135,7 @@ async fn the_node_table_filters_by_state_and_by_name() {
 }
 
 #[tokio::test]
-async fn the_node_table_fits_a_phone_without_breaking_names() {
+async fn node_table_fits_a_phone_without_breaking_names() {
     with_large_cluster(async |page| {
         page.resize(390, 844).await;
         open_table(page).await;

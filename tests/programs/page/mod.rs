@@ -36,7 +36,7 @@ fn knowing(status: Status) -> Overview {
 }
 
 #[tokio::test]
-async fn a_page_that_stays_open_shows_what_fails_and_what_maestro_does() {
+async fn open_page_shows_failures_and_maestro_actions() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
     let looking = async {
@@ -81,7 +81,7 @@ async fn a_page_that_stays_open_shows_what_fails_and_what_maestro_does() {
 }
 
 #[tokio::test]
-async fn a_cluster_without_a_store_is_red() {
+async fn cluster_without_a_store_is_red() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 1);
     status.groups.truncate(1);
@@ -95,7 +95,7 @@ async fn a_cluster_without_a_store_is_red() {
 }
 
 #[tokio::test]
-async fn a_drain_is_shown_from_its_first_hand_over_to_its_end() {
+async fn drain_is_shown_from_its_first_hand_over_to_its_end() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
     for (left, tone) in [(2, "moving"), (0, "drained")] {
@@ -108,7 +108,7 @@ async fn a_drain_is_shown_from_its_first_hand_over_to_its_end() {
 }
 
 #[tokio::test]
-async fn a_paused_aggregator_is_marked_on_its_tile() {
+async fn paused_aggregator_is_marked_on_its_tile() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
     status.paused = vec![exempted("agg-2", status.at_ms)];
@@ -117,7 +117,7 @@ async fn a_paused_aggregator_is_marked_on_its_tile() {
 }
 
 #[tokio::test]
-async fn what_daemons_say_is_text_and_never_a_part_of_the_page() {
+async fn text_from_daemons_is_never_interpreted_as_html() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
     status.groups[0].aggregators[1].state = down("<b id=foreign>no</b>");

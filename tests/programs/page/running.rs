@@ -5,7 +5,7 @@ use super::browser::Browser;
 use crate::site::Site;
 
 #[tokio::test]
-async fn the_page_shows_a_killed_aggregator_until_it_has_its_work_again_and_finds_samplers() {
+async fn page_shows_killed_aggregator_until_failback_and_finds_samplers() {
     let (site, maestro) = Site::at_work().await;
     let mut page = Browser::open(&format!("http://{}/", maestro.address), WALL.0, WALL.1).await;
     page.until("h1", "All 8 producers are collected").await;

@@ -29,7 +29,7 @@ fn named(editions: &[(u32, &str)]) -> Vec<(u32, String)> {
 }
 
 #[tokio::test]
-async fn a_save_that_changes_something_makes_an_edition() {
+async fn save_with_changes_creates_edition() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     assert_eq!(editions(&store).await, []);
@@ -49,7 +49,7 @@ async fn a_save_that_changes_something_makes_an_edition() {
 }
 
 #[tokio::test]
-async fn the_configuration_of_another_program_is_an_edition_too() {
+async fn configuration_from_another_program_is_an_edition() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save_as(&store, "anna", &samplers("node-2"), "first", None).await;
@@ -66,7 +66,7 @@ async fn the_configuration_of_another_program_is_an_edition_too() {
 }
 
 #[tokio::test]
-async fn a_save_that_does_not_end_makes_no_edition() {
+async fn unfinished_save_creates_no_edition() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save_as(&store, "anna", &samplers("node-2"), "first", None).await;
@@ -84,7 +84,7 @@ async fn a_save_that_does_not_end_makes_no_edition() {
 }
 
 #[tokio::test]
-async fn an_edition_tells_of_what_readers_had_even_if_somebody_has_deleted_keys_by_hand() {
+async fn edition_reflects_readers_view_despite_manually_deleted_keys() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save_as(&store, "anna", &samplers("node-2"), "first", None).await;
@@ -97,7 +97,7 @@ async fn an_edition_tells_of_what_readers_had_even_if_somebody_has_deleted_keys_
 }
 
 #[tokio::test]
-async fn the_last_editions_are_kept_however_large_one_is() {
+async fn latest_editions_are_kept_regardless_of_size() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let large = "é23456789\n".repeat(400_000);
@@ -114,7 +114,7 @@ async fn the_last_editions_are_kept_however_large_one_is() {
 }
 
 #[tokio::test]
-async fn nothing_is_left_of_a_deleted_cluster_and_others_stay() {
+async fn deleting_a_cluster_removes_all_its_keys_and_no_others() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion2", &samplers("node-2")).await;

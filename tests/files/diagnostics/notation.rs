@@ -20,7 +20,7 @@ fn assert_mistakes(golden: &str, parse: fn(&str) -> Option<Mistake>, cases: &[(&
 }
 
 #[test]
-fn malformed_hostlists_are_rejected_at_the_mistake() {
+fn malformed_hostlists_are_rejected_at_the_error_position() {
     let cases = [
         ("", 0, None),
         ("a,,b", 2, None),
@@ -41,7 +41,7 @@ fn malformed_hostlists_are_rejected_at_the_mistake() {
 }
 
 #[test]
-fn malformed_regular_expressions_are_rejected_at_the_mistake() {
+fn malformed_regular_expressions_are_rejected_at_the_error_position() {
     let cases = [
         ("*.rdma", 0, Some("`*`")),
         ("a|+", 2, Some("`+`")),

@@ -30,7 +30,7 @@ async fn met_by_a_stranger(body: FrameBody) -> ClientError {
 }
 
 #[tokio::test]
-async fn a_peer_without_the_secret_may_send_nothing_but_its_part_of_the_authentication() {
+async fn unauthenticated_peer_may_send_only_authentication_messages() {
     let error = met_by_a_stranger(endless(1000)).await;
     assert!(matches!(error, ClientError::Handshake(SessionError::OutOfTurn)), "{error}");
     let error = met_by_a_stranger(endless(100_000)).await;
@@ -41,7 +41,7 @@ async fn a_peer_without_the_secret_may_send_nothing_but_its_part_of_the_authenti
 }
 
 #[tokio::test]
-async fn the_reason_of_a_refusal_is_one_line_and_short() {
+async fn rejection_reason_is_one_short_line() {
     let (listener, options) = listen().await;
     let refuse = async {
         let (mut stream, _) = listener.accept().await.unwrap();
@@ -57,7 +57,7 @@ async fn the_reason_of_a_refusal_is_one_line_and_short() {
 }
 
 #[tokio::test]
-async fn an_answer_that_nobody_has_asked_for_ends_the_connection_before_it_takes_much_memory() {
+async fn unsolicited_response_closes_connection_before_using_much_memory() {
     let (mut client, mut daemon) = connected().await;
     daemon.send(endless(100_000)).await;
     let reason = timeout(SOON, client.next()).await.unwrap().unwrap_err();
@@ -66,7 +66,7 @@ async fn an_answer_that_nobody_has_asked_for_ends_the_connection_before_it_takes
 
 /// More than all connections together may hold: some of them have to wait.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn large_answers_of_many_daemons_at_the_same_time_all_arrive() {
+async fn large_concurrent_responses_all_arrive() {
     const DAEMONS: usize = 16;
     const BYTES: usize = 20 << 20;
     let text = "x".repeat(BYTES);
@@ -90,7 +90,7 @@ async fn large_answers_of_many_daemons_at_the_same_time_all_arrive() {
 }
 
 #[tokio::test]
-async fn a_host_whose_name_cannot_be_resolved_is_reached_where_it_was_last() {
+async fn unresolvable_host_is_reached_at_its_last_address() {
     let (listener, mut options) = listen().await;
     options.last_addresses = vec![std::mem::replace(&mut options.host, "no-such-host.invalid".into()).parse().unwrap()];
     let both = async { tokio::join!(Client::connect(options.clone()), Peer::accept(&listener, "none", None)) };

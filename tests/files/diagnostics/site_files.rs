@@ -5,7 +5,7 @@ use maestro::spec::{Severity, report};
 use super::{CLUSTER, assert_cases, assert_diagnostic, assert_each_is_told_once, diagnostics, said_of};
 
 #[test]
-fn sections_that_hold_values_for_others_are_no_mistake() {
+fn sections_for_shared_values_are_accepted() {
     let shared = |section: &str| CLUSTER.replace("ports: 10002", "ports: *port").replacen("daemons:", section, 1);
     assert_eq!(said_of(&shared("defaults:\n  port: &port 10002\ndaemons:")), []);
     assert_eq!(diagnostics("daemons:", "x-plugins: { a: 1 }\ndaemons:"), []);
@@ -26,7 +26,7 @@ fn each_key_is_listed_once() {
 
 #[test]
 #[rustfmt::skip]
-fn what_is_to_be_filled_in_is_told_where_it_is() {
+fn template_placeholders_are_reported_with_position() {
     assert_each_is_told_once("site_files/blank-values", &[
         ("ports: 10002", "ports:", "6:9: error", &["`ports`", "`ports:`"]),
         ("endpoints: *eps", "endpoints:", "17:9: error", &["`endpoints`", "`endpoints:`"]),
@@ -34,7 +34,7 @@ fn what_is_to_be_filled_in_is_told_where_it_is() {
 }
 
 #[test]
-fn plugins_of_which_a_daemon_has_one() {
+fn plugins_limited_to_one_per_daemon() {
     let with = |library: &str| {
         let second = format!(
             "plugins: [ a, b ]\nplugins:\n  a: {{ name: {library}, interval: 1s }}\n  b: {{ name: {library}, interval: 5s }}\n"
@@ -59,7 +59,7 @@ fn sizes_have_units() {
 
 #[test]
 #[rustfmt::skip]
-fn what_no_host_is_called() {
+fn invalid_host_names() {
     assert_each_is_told_once("site_files/hosts", &[
         ("hosts: node-9", "hosts: 'node-{1..4}'", "9:12: warning", &["`{`", "`node-[1-8]`"]),
         ("hosts: node-9", "hosts: 'node-1;node-2'", "9:12: warning", &["`;`", "`node-1,node-2`"]),
@@ -72,13 +72,13 @@ fn what_no_host_is_called() {
 }
 
 #[test]
-fn a_file_for_ldmsd_alone_needs_one_thing_more() {
+fn missing_maestro_comm_is_a_warning() {
     let said = said_of(&CLUSTER.replace("\n        maestro_comm: true", ""));
     assert_cases("site_files/no-maestro-comm", &[(said, "10:7: warning", &["`maestro_comm: true`"])]);
 }
 
 #[test]
-fn one_port_for_two_daemons_is_an_error_only_if_both_are_used() {
+fn shared_port_is_an_error_only_if_both_daemons_are_used() {
     let same = CLUSTER.replace("hosts: node-[1-4]", "hosts: node-1").replacen(
         "ports: 10002\n        maestro_comm: true",
         "ports: 10002\n      - { ports: '[10003-10006]', maestro_comm: true }",

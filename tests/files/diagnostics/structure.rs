@@ -4,7 +4,7 @@ use super::{assert_cases, assert_each_is_told_once, said_of};
 
 #[test]
 #[rustfmt::skip]
-fn a_misspelt_key_is_told_and_what_it_says_is_not_missed() {
+fn misspelled_key_is_reported_without_follow_up_errors() {
     assert_each_is_told_once("shape/misspelt-keys", &[
         ("daemons:\n  -", "daemon:\n  -", "1:1: error", &["`daemon`", "`daemons`"]),
         ("aggregators:", "agregators:", "14:1: error", &["`agregators`", "`aggregators`"]),
@@ -22,7 +22,7 @@ fn a_misspelt_key_is_told_and_what_it_says_is_not_missed() {
 
 #[test]
 #[rustfmt::skip]
-fn an_unknown_key_is_a_warning() {
+fn unknown_key_is_a_warning() {
     assert_each_is_told_once("shape/unknown-keys", &[
         ("stores:", "storage:", "27:1: warning", &["`storage`"]),
         ("reconnect: 1s", "reconnect: 1s\n        colour: red", "19:9: warning", &["`colour`"]),
@@ -31,7 +31,7 @@ fn an_unknown_key_is_a_warning() {
 
 #[test]
 #[rustfmt::skip]
-fn what_must_be_there_is_asked_for() {
+fn missing_required_keys_are_reported() {
     assert_each_is_told_once("shape/missing-keys", &[
         ("    hosts: node-9\n", "", "8:5: error", &["`hosts`", "`hosts: …`"]),
         ("        ports: 10002\n", "", "5:9: error", &["`ports`", "`ports: …`"]),
@@ -51,7 +51,7 @@ fn what_must_be_there_is_asked_for() {
 
 #[test]
 #[rustfmt::skip]
-fn a_mapping_in_the_place_of_a_list_is_told() {
+fn mapping_instead_of_list_is_reported() {
     assert_each_is_told_once("shape/mapping-for-list", &[
         ("  - daemons: *samplers\n    plugins: [ meminfo1 ]", "  samplers-[1-4]: { plugins: [ meminfo1 ] }", "22:3: error", &["`samplers`", "`- `"]),
         ("[ meminfo1 ]", "{ meminfo1: { interval: 1s } }", "23:16: error", &["`plugins`", "`meminfo1:`"]),
@@ -65,7 +65,7 @@ fn a_mapping_in_the_place_of_a_list_is_told() {
 
 #[test]
 #[rustfmt::skip]
-fn names_before_the_entries_of_a_list_are_told() {
+fn names_before_list_entries_are_reported() {
     assert_each_is_told_once("shape/named-items", &[
         ("[ meminfo1 ]", "\n      - vmstat: { interval: 1s }", "24:9: error", &["`name`", "`name: vmstat`"]),
         ("plugins:\n  meminfo1: {", "plugins:\n  x: y\n  meminfo1: {", "25:6: error", &["`key: value`"]),
@@ -75,7 +75,7 @@ fn names_before_the_entries_of_a_list_are_told() {
 
 #[test]
 #[rustfmt::skip]
-fn a_list_or_mapping_in_the_place_of_a_value_is_told() {
+fn list_or_mapping_instead_of_scalar_is_reported() {
     assert_each_is_told_once("shape/single-values", &[
         ("name: meminfo,", "name: [ meminfo ],", "25:21: error", &["`name`"]),
         ("container: c", "container: { path: c }", "28:65: error", &["`container`"]),
@@ -85,7 +85,7 @@ fn a_list_or_mapping_in_the_place_of_a_value_is_told() {
 
 #[test]
 #[rustfmt::skip]
-fn one_thing_excludes_another() {
+fn mutually_exclusive_keys_are_reported() {
     assert_each_is_told_once("shape/conflicts", &[
         ("schema: meminfo", "schema: meminfo, regex: mem.*, decomposition: /d", "28:61: error", &["`s`", "`schema`", "`regex`"]),
         ("schema: meminfo", "regex: mem.*", "28:44: error", &["`s`", "`regex`", "`decomposition`"]),

@@ -77,7 +77,7 @@ fn wide_ranges() {
 }
 
 #[test]
-fn many_wide_ranges_are_refused_before_they_take_memory() {
+fn many_wide_ranges_are_rejected_before_using_memory() {
     let entry = |n: usize| {
         let wide = |name: &str| format!("\"{name}{n}-[1-1000000]\"");
         let endpoint = format!("{{ names: {}, ports: 1 }}", wide("e"));
@@ -119,7 +119,7 @@ fn long_lines() {
 }
 
 #[test]
-fn many_mistakes() {
+fn many_errors() {
     let daemon = "  - { nmaes: a, hosts: b, endpoints: [ { names: c, ports: 1 } ] }\n";
     let begin = worked();
     let printed = said_of(&format!("daemons:\n{}", daemon.repeat(20_000)));

@@ -3,17 +3,17 @@
 //! The tests check the position, the severity, and the keys and values that a diagnostic names. The files in
 //! `tests/golden/files` check the wording; `GOLDEN=write cargo test --test files` updates them.
 
-mod bounds;
-mod doubts;
 mod etcd_file;
 mod files;
 mod names;
 mod notation;
 mod references;
-mod shape;
+mod resource_limits;
 mod site_files;
+mod structure;
 mod syntax;
 mod values;
+mod warnings;
 
 use maestro::spec::{Diagnostic, Position, Severity, read_cluster_with, report};
 
@@ -108,12 +108,12 @@ fn assert_each_is_told_once(golden: &str, mistakes: &[Mistake<'_>]) {
 }
 
 #[test]
-fn the_cluster_itself_is_sound() {
+fn base_cluster_is_valid() {
     assert_eq!(diagnostics("daemons", "daemons"), []);
 }
 
 #[test]
-fn a_message_shows_the_place_and_the_way_out() {
+fn diagnostic_shows_position_and_fix() {
     let [diagnostic] = &diagnostics("reconnect: 1s", "reconnect: 1x")[..] else { panic!("not one diagnostic") };
     let message = &diagnostic.message;
     let help = diagnostic.help.as_ref().unwrap();
@@ -126,14 +126,14 @@ fn a_message_shows_the_place_and_the_way_out() {
 }
 
 #[test]
-fn an_authentication_domain_of_two_meanings_is_warned_of() {
+fn ambiguous_authentication_domain_is_a_warning() {
     let auths = "maestro_comm: true\n        auth: { name: x, plugin: munge }\n      \
                  - { names: 'o-[1-4]', ports: 2, auth: { name: x, plugin: naive } }";
     assert_each_is_told_once("ambiguous-domain", &[("maestro_comm: true", auths, "9:18: warning", &["`x`", "line 5"])]);
 }
 
 #[test]
-fn a_plugin_without_an_interval_is_only_warned_of() {
+fn plugin_without_interval_is_only_a_warning() {
     assert_each_is_told_once(
         "no-interval",
         &[("name: meminfo, interval: 1s", "name: meminfo", "23:16: warning", &["`meminfo1`", "`interval`"])],
@@ -141,7 +141,7 @@ fn a_plugin_without_an_interval_is_only_warned_of() {
 }
 
 #[test]
-fn all_mistakes_are_reported_in_the_order_of_the_file() {
+fn all_errors_are_reported_in_file_order() {
     let text = CLUSTER
         .replace("hosts: node-9", "hosts: node-[9")
         .replace("reconnect: 1s", "type: x")

@@ -4,7 +4,7 @@ use super::{assert_each_is_told_once, diagnostics};
 
 #[test]
 #[rustfmt::skip]
-fn times() {
+fn durations() {
     assert_each_is_told_once("values/durations", &[
         ("- interval: 1s", "- interval: 1 sec", "20:23: error", &["`interval`", "`sec`", "`1.5s`"]),
         ("- interval: 1s", "- interval: '1,5s'", "20:23: error", &["`interval`", "`,5s`", "`1.5s`"]),
@@ -48,7 +48,7 @@ fn options_of_ldmsd() {
 
 #[test]
 #[rustfmt::skip]
-fn values_with_blanks() {
+fn values_with_spaces() {
     assert_each_is_told_once("values/spaces", &[
         ("[ 'path=/data/${STORE}' ]", "[ { path: /the data } ]", "26:45: error", &["`path`", "`/the data`"]),
         ("    endpoints:\n", "    environment: { SITE: the lab }\n    endpoints:\n", "4:26: warning", &["`SITE=the lab`"]),
@@ -56,7 +56,7 @@ fn values_with_blanks() {
 }
 
 #[test]
-fn words_in_another_case_are_none() {
+fn keywords_are_case_sensitive() {
     let clean = diagnostics("ports: 10002", "ports: 10002\n        xprt: Sock\n        auth: None");
     assert_eq!(clean, diagnostics("ports: 10002", "ports: 10002"));
     for (old, new) in [
@@ -80,7 +80,7 @@ fn permissions() {
 
 #[test]
 #[rustfmt::skip]
-fn words() {
+fn keywords() {
     assert_each_is_told_once("values/keywords", &[
         ("maestro_comm: true", "maestro_comm: maybe", "7:23: error", &["`maestro_comm`", "`true`"]),
         ("reconnect: 1s", "reconnect: 1s\n        cache_ip: always", "19:19: error", &["`cache_ip`", "`true`"]),

@@ -4,7 +4,7 @@ use super::assert_each_is_told_once;
 
 #[test]
 #[rustfmt::skip]
-fn a_bad_hostlist_is_told_once_wherever_its_aliases_are() {
+fn invalid_hostlist_is_reported_once_despite_aliases() {
     assert_each_is_told_once("names/hostlists", &[
         ("&aggs agg-[1-2]", "&aggs agg-[1-x]", "8:25: error", &["`x`", "`agg-[1-x]`"]),
         ("&aggs agg-[1-2]", "&aggs agg 1", "8:21: error", &["`agg 1`"]),
@@ -20,7 +20,7 @@ fn a_bad_hostlist_is_told_once_wherever_its_aliases_are() {
 
 #[test]
 #[rustfmt::skip]
-fn no_endpoint_is_called_as_the_share_of_a_sampler() {
+fn endpoint_cannot_be_named_like_a_sampler_share() {
     assert_each_is_told_once("names/reserved", &[
         ("names: agg-[1-2]-ep", "names: 'agg~[1-2]'", "11:16: error", &["`agg~1`", "`NAME~1`"]),
     ]);
@@ -40,7 +40,7 @@ fn counts_that_do_not_divide_show_both_expansions() {
 
 #[test]
 #[rustfmt::skip]
-fn a_name_is_given_once() {
+fn duplicate_names_are_rejected() {
     assert_each_is_told_once("names/duplicates", &[
         ("&aggs agg-[1-2]", "&aggs agg-1,agg-1", "8:12: error", &["`agg-1`", "line 8"]),
         ("names: agg-[1-2]-ep", "names: sampler-[1-2]-ep", "11:16: error", &["`sampler-1-ep`", "`sampler-2-ep`", "line 5"]),
@@ -56,7 +56,7 @@ fn a_name_is_given_once() {
 
 #[test]
 #[rustfmt::skip]
-fn two_daemons_do_not_listen_on_one_port() {
+fn two_daemons_cannot_share_a_port() {
     assert_each_is_told_once("names/shared-port", &[
         ("ports: '[10101-10102]'", "ports: 10101", "11:16: error", &["`agg-2-ep`", "`agg-1-ep`", "`node-9`", "`agg-1`", "`agg-2`"]),
     ]);

@@ -6,7 +6,7 @@ use crate::http::get;
 use crate::site::{SLOWER, Site, WITH_ETCD};
 
 #[tokio::test]
-async fn a_file_is_followed_and_a_mistake_in_it_changes_nothing() {
+async fn file_is_watched_and_invalid_edit_changes_nothing() {
     let (site, mut maestro) = Site::at_work().await;
     let counters = site.at_rest().await;
     // Without etcd, a new one is compared with the one that maestro has in force.
@@ -26,7 +26,7 @@ async fn a_file_is_followed_and_a_mistake_in_it_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_signal_has_etcd_yaml_read_again() {
+async fn signal_reloads_etcd_yaml() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
     site.load();

@@ -8,7 +8,7 @@ use crate::http::get;
 use crate::site::{HOME, MISTYPED, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with, list};
 
 #[tokio::test]
-async fn without_etcd_or_its_cluster_maestro_works_with_its_copy_and_then_takes_what_is_loaded() {
+async fn maestro_uses_cached_copy_until_etcd_has_the_configuration() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
     let arguments = [&WITH_ETCD[..], &["--prefix", "cluster"]].concat();
@@ -44,7 +44,7 @@ async fn without_etcd_or_its_cluster_maestro_works_with_its_copy_and_then_takes_
 
 /// maestro has nothing to write while all is well.
 #[tokio::test]
-async fn a_full_etcd_is_told_before_maestro_has_to_write() {
+async fn full_etcd_is_reported_before_maestro_has_to_write() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();
@@ -58,7 +58,7 @@ async fn a_full_etcd_is_told_before_maestro_has_to_write() {
 }
 
 #[tokio::test]
-async fn an_old_copy_gives_way_to_what_another_maestro_has_had_in_force_since() {
+async fn stale_copy_yields_to_newer_configuration_of_another_maestro() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
     site.load();
@@ -81,7 +81,7 @@ async fn an_old_copy_gives_way_to_what_another_maestro_has_had_in_force_since() 
 }
 
 #[tokio::test]
-async fn without_a_copy_and_as_one_of_several_maestro_waits_for_etcd_and_says_so() {
+async fn maestro_waits_for_etcd_without_a_copy_or_as_one_of_several() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
     site.load();
@@ -109,7 +109,7 @@ async fn without_a_copy_and_as_one_of_several_maestro_waits_for_etcd_and_says_so
 }
 
 #[tokio::test]
-async fn maestro_ctrl_finds_maestro_by_etcd_and_also_while_that_is_away() {
+async fn maestro_ctrl_discovers_maestro_through_etcd_and_during_outage() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
     site.load();

@@ -9,7 +9,7 @@ const FOLLOWER: Option<Role> = Some(Role::Follower);
 const SUSPENDED: Option<Role> = Some(Role::Suspended);
 
 #[tokio::test]
-async fn the_first_leads_and_who_returns_follows() {
+async fn first_member_leads_and_rejoining_member_follows() {
     let etcd = Etcd::start().await;
     let endpoints = [etcd.endpoint()];
     let second = join(&endpoints, 1);
@@ -36,7 +36,7 @@ async fn the_first_leads_and_who_returns_follows() {
 }
 
 #[tokio::test]
-async fn who_has_lost_its_place_writes_nothing() {
+async fn member_that_lost_its_lease_writes_nothing() {
     let etcd = Etcd::start().await;
     let key = StateKey { kind: StateKind::Daemons, name: "sampler-1".to_owned(), part: None };
     let mut state = store_of(&etcd).state("orion").unwrap();
@@ -57,7 +57,7 @@ async fn who_has_lost_its_place_writes_nothing() {
 }
 
 #[tokio::test]
-async fn the_place_of_a_member_is_taken_once() {
+async fn member_slot_is_acquired_only_once() {
     let etcd = Etcd::start().await;
     let one = join(&[etcd.endpoint()], 0);
     let since = life_of(&one).await;
@@ -76,7 +76,7 @@ async fn the_place_of_a_member_is_taken_once() {
 }
 
 #[tokio::test]
-async fn a_member_that_is_given_up_begins_anew() {
+async fn expired_member_rejoins() {
     let etcd = Etcd::start().await;
     let membership = join(&[etcd.endpoint()], 0);
     let since = life_of(&membership).await;
@@ -85,7 +85,7 @@ async fn a_member_that_is_given_up_begins_anew() {
 }
 
 #[tokio::test]
-async fn without_etcd_a_place_is_given_up_before_etcd_gives_it_to_another() {
+async fn disconnected_member_steps_down_before_its_lease_expires() {
     let etcd = Etcd::start().await;
     let mut proxy = Proxy::to(etcd.endpoint()).await;
     let first = join(&[proxy.endpoint()], 0);
@@ -118,7 +118,7 @@ async fn without_etcd_a_place_is_given_up_before_etcd_gives_it_to_another() {
 }
 
 #[tokio::test]
-async fn a_lost_member_of_etcd_costs_nobody_its_place() {
+async fn leases_survive_loss_of_an_etcd_member() {
     let mut etcd = Etcd::start_cluster().await;
     let endpoints = etcd.each_ref().map(Etcd::endpoint);
     let first = join(&endpoints, 0);
@@ -143,7 +143,7 @@ async fn a_lost_member_of_etcd_costs_nobody_its_place() {
 }
 
 #[tokio::test]
-async fn a_member_of_etcd_that_hangs_is_passed_over() {
+async fn hung_etcd_member_is_skipped() {
     let etcd = Etcd::start_cluster().await;
     let endpoints = etcd.each_ref().map(Etcd::endpoint);
     let membership = join(&endpoints, 0);
@@ -159,7 +159,7 @@ async fn a_member_of_etcd_that_hangs_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_majority_of_etcd_is_needed() {
+async fn etcd_quorum_is_required() {
     let mut etcd = Etcd::start_cluster().await;
     let membership = join(&etcd.each_ref().map(Etcd::endpoint), 0);
     life_of(&membership).await;
@@ -188,7 +188,7 @@ async fn longest_doubt(membership: &Membership) -> Duration {
 }
 
 #[tokio::test]
-async fn a_member_joins_and_stays_alive_while_an_answer_takes_more_than_half_of_a_lease() {
+async fn member_joins_and_stays_alive_with_latency_over_half_a_lease() {
     let etcd = Etcd::start().await;
     let proxy = Proxy::to(etcd.endpoint()).await;
     proxy.delay_each_way(DELAY_EACH_WAY);
@@ -201,7 +201,7 @@ async fn a_member_joins_and_stays_alive_while_an_answer_takes_more_than_half_of_
 }
 
 #[tokio::test]
-async fn a_member_of_etcd_that_hangs_is_passed_over_while_the_others_are_slow() {
+async fn hung_etcd_member_is_skipped_while_others_are_slow() {
     let etcd = Etcd::start_cluster().await;
     let mut proxies = Vec::new();
     for member in &etcd {
@@ -239,7 +239,7 @@ async fn until_alive(claim: &LiveKey) {
 }
 
 #[tokio::test]
-async fn a_maestro_that_works_alone_and_members_exclude_each_other() {
+async fn standalone_maestro_and_members_exclude_each_other() {
     let etcd = Etcd::start().await;
     let endpoints = [etcd.endpoint()];
     let mut alone = store(&endpoints).claim("orion", LEASE).unwrap();

@@ -108,52 +108,52 @@ impl Machine {
     }
 
     /// Starts to keep the daemons, with some environment variables.
-    pub(crate) fn keep(&self, environment: &[(&str, &str)]) -> Keeper {
+    pub(crate) fn keep(&self, environment: &[(&str, &str)]) -> Supervisor {
         self.start(Command::new(MAESTRO_CTRL), &FROM_FILE, environment)
     }
 
     /// Starts to keep the daemons where few files may be open at first.
-    pub(crate) fn keep_with_few_open_files(&self, environment: &[(&str, &str)]) -> Keeper {
+    pub(crate) fn keep_with_few_open_files(&self, environment: &[(&str, &str)]) -> Supervisor {
         let mut command = Command::new("prlimit");
         command.args(["--nofile=256:", MAESTRO_CTRL]);
         self.start(command, &FROM_FILE, environment)
     }
 
     /// Starts to keep the daemons of the only cluster in etcd.
-    pub(crate) fn keep_from_etcd(&self, etcd: &str) -> Keeper {
+    pub(crate) fn keep_from_etcd(&self, etcd: &str) -> Supervisor {
         self.start(Command::new(MAESTRO_CTRL), &["--cluster", etcd], &[])
     }
 
-    pub(crate) fn keep_on_a_terminal(&self) -> Keeper {
+    pub(crate) fn keep_on_a_terminal(&self) -> Supervisor {
         // The tests themselves may run under nohup, which is inherited.
         let mut command = Command::new("env");
         command.args(["--default-signal=HUP", MAESTRO_CTRL]);
         self.start(command, &FROM_FILE, &[])
     }
 
-    pub(crate) fn keep_under_nohup(&self) -> Keeper {
+    pub(crate) fn keep_under_nohup(&self) -> Supervisor {
         let mut command = Command::new("nohup");
         command.arg(MAESTRO_CTRL);
         self.start(command, &FROM_FILE, &[])
     }
 
     /// Runs maestro, which starts the aggregators of this machine.
-    pub(crate) fn maestro_that_starts_aggregators(&self) -> Keeper {
+    pub(crate) fn maestro_that_starts_aggregators(&self) -> Supervisor {
         self.run(Command::new(MAESTRO), "--start-aggregators", &FROM_FILE, &[])
     }
 
-    fn start(&self, command: Command, source: &[&str], environment: &[(&str, &str)]) -> Keeper {
+    fn start(&self, command: Command, source: &[&str], environment: &[(&str, &str)]) -> Supervisor {
         self.run(command, "--local", source, environment)
     }
 
-    fn run(&self, mut command: Command, action: &str, source: &[&str], environment: &[(&str, &str)]) -> Keeper {
+    fn run(&self, mut command: Command, action: &str, source: &[&str], environment: &[(&str, &str)]) -> Supervisor {
         let log = tempfile::NamedTempFile::new_in(self.site.path()).unwrap();
         let path = env::join_paths([self.path("sbin"), "/usr/bin".into(), "/bin".into()]).unwrap();
         command.current_dir(self.site.path());
         command.args([action, "--local_path", "files"]).args(source);
         command.env("PATH", path).env_remove("HOSTNAME").envs(environment.iter().copied());
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log.reopen().unwrap()).process_group(0);
-        Keeper { process: Process::start(&mut command, "cargo builds it"), log: log.keep().unwrap().1 }
+        Supervisor { process: Process::start(&mut command, "cargo builds it"), log: log.keep().unwrap().1 }
     }
 
     /// The processes of the daemons, once all of them are up by their own words.
@@ -205,12 +205,12 @@ impl Drop for Machine {
 }
 
 /// The process that keeps the daemons.
-pub(crate) struct Keeper {
+pub(crate) struct Supervisor {
     process: Process,
     log: PathBuf,
 }
 
-impl Keeper {
+impl Supervisor {
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap()
     }
@@ -222,7 +222,7 @@ impl Keeper {
         self.log().lines().filter(matches).map(str::to_owned).collect()
     }
 
-    /// Waits until [`Keeper::events`] finds a line.
+    /// Waits until [`Supervisor::events`] finds a line.
     pub(crate) async fn until_event(&self, code: &Code, words: &[&str]) {
         let look = async || self.events(code, words).pop();
         eventually(&format!("{code} with {words:?}"), PATIENCE, look).await;

@@ -4,7 +4,7 @@ use super::assert_each_is_told_once;
 
 #[test]
 #[rustfmt::skip]
-fn what_is_not_there_is_told_with_what_is() {
+fn undefined_name_is_reported_with_defined_names() {
     assert_each_is_told_once("references/unknown-names", &[
         ("- daemons: *aggs\n", "- daemons: agg-[1-3]\n", "15:14: error", &["`agg-3`", "`agg-[1-2]`"]),
         ("daemons: *samplers", "daemons: smapler-1", "22:14: error", &["`smapler-1`", "`sampler-1`"]),
@@ -23,7 +23,7 @@ fn what_is_not_there_is_told_with_what_is() {
 
 #[test]
 #[rustfmt::skip]
-fn what_is_something_else_is_told_too() {
+fn name_of_wrong_kind_is_reported() {
     assert_each_is_told_once("references/wrong-kind", &[
         ("s: { daemons: *aggs", "s: { daemons: *samplers", "28:17: error", &["`sampler-1`"]),
         ("s: { daemons: *aggs", "s: { daemons: agg-1", "28:17: error", &["`agg-2`", "`daemons: \"agg-[1-2]\"`"]),

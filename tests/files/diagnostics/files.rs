@@ -5,7 +5,7 @@ use maestro::spec::{Diagnostic, Severity, decode};
 use super::{assert_cases, said_of};
 
 #[test]
-fn a_text_that_is_no_configuration_is_told_once() {
+fn non_configuration_text_is_reported_once() {
     let errors = |text: &str| -> Vec<Diagnostic> {
         said_of(text).into_iter().filter(|diagnostic| diagnostic.severity == Severity::Error).collect()
     };
@@ -42,7 +42,7 @@ fn sections_may_be_empty() {
 }
 
 #[test]
-fn bytes_that_are_no_text_are_told_with_their_place() {
+fn invalid_text_bytes_are_reported_with_position() {
     let error = |bytes: &[u8]| vec![*decode("f", bytes.to_vec()).unwrap_err()];
     assert_cases(
         "files/encoding",

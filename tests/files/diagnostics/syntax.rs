@@ -4,7 +4,7 @@ use super::{CLUSTER, assert_cases, assert_each_is_told_once, said_of};
 
 #[test]
 #[rustfmt::skip]
-fn wrong_indentation_is_told_with_the_right_one() {
+fn wrong_indentation_is_reported_with_correct_indentation() {
     assert_each_is_told_once("syntax/indentation", &[
         ("    hosts: node-9\n", "   hosts: node-9\n", "9:4: error", &["line 8", "3 spaces", "4 spaces"]),
         ("        ports: 10002\n", "       ports: 10002\n", "6:8: error", &["line 5", "7 spaces", "8 spaces"]),
@@ -16,7 +16,7 @@ fn wrong_indentation_is_told_with_the_right_one() {
 
 #[test]
 #[rustfmt::skip]
-fn tabs_are_pointed_at() {
+fn tabs_are_reported_with_position() {
     assert_each_is_told_once("syntax/tabs", &[
         ("    hosts: node-9\n", "\thosts: node-9\n", "9:1: error", &[]),
         ("        ports: 10002\n", "    \tports: 10002\n", "6:5: error", &[]),
@@ -25,7 +25,7 @@ fn tabs_are_pointed_at() {
 
 #[test]
 #[rustfmt::skip]
-fn a_missing_colon_is_told_where_it_is_missing() {
+fn missing_colon_is_reported_with_position() {
     assert_each_is_told_once("syntax/colons", &[
         ("    hosts: node-9\n", "    hosts node-9\n", "9:5: error", &["`hosts`", "`hosts: …`"]),
         ("hosts: node-9", "hosts:node-9", "9:5: error", &["`hosts:`", "`hosts: …`"]),
@@ -37,7 +37,7 @@ fn a_missing_colon_is_told_where_it_is_missing() {
 
 #[test]
 #[rustfmt::skip]
-fn an_unknown_anchor_is_told_with_its_name() {
+fn unknown_anchor_is_reported_by_name() {
     assert_each_is_told_once("syntax/anchors", &[
         ("endpoints: *eps", "endpoints: *epz", "17:20: error", &["`&epz`", "`*eps`"]),
         ("- daemons: *aggs\n", "- daemons: *agg\n", "15:14: error", &["`&agg`", "`*aggs`"]),
@@ -48,7 +48,7 @@ fn an_unknown_anchor_is_told_with_its_name() {
 
 #[test]
 #[rustfmt::skip]
-fn brackets_and_quotation_marks_need_their_ends() {
+fn unclosed_brackets_and_quotes_are_errors() {
     assert_each_is_told_once("syntax/brackets", &[
         ("[ 'path=/data/${STORE}' ] }", "[ 'path=/data/${STORE}' ]", "26:8: error", &["`{`", "`}`"]),
         ("[ meminfo1 ]", "[ meminfo1", "23:14: error", &["`[`", "`]`"]),
@@ -60,7 +60,7 @@ fn brackets_and_quotation_marks_need_their_ends() {
 }
 
 #[test]
-fn a_second_document_is_no_part_of_the_file() {
+fn second_document_is_not_part_of_the_configuration() {
     assert_cases(
         "syntax/second-document",
         &[(said_of(&format!("{CLUSTER}---\n{CLUSTER}")), "29:1: error", &["`---`"])],

@@ -31,7 +31,7 @@ fn files() -> Vec<(String, String)> {
 }
 
 #[test]
-fn every_file_reads_as_the_same_cluster_with_the_same_keys() {
+fn every_file_round_trips_with_same_keys() {
     for (name, yaml) in files() {
         assert_kept(&read(&name, &yaml), &name);
     }
@@ -40,7 +40,7 @@ fn every_file_reads_as_the_same_cluster_with_the_same_keys() {
 
 /// A key that is forgotten in the YAML or in etcd is missed here.
 #[test]
-fn each_key_reads_as_it_was_written() {
+fn each_key_round_trips() {
     for case in yaml_keys::CASES {
         let name = format!("{:?}", case.key);
         assert_kept(&read(&name, &case.applied_to(yaml_keys::CLUSTER)), &name);
@@ -52,7 +52,7 @@ fn each_key_reads_as_it_was_written() {
 }
 
 #[test]
-fn a_cluster_from_etcd_gets_the_same_keys_when_it_is_loaded_again() {
+fn cluster_from_etcd_reloads_with_same_keys() {
     for (name, yaml) in files() {
         let keys = layout::write(&read(&name, &yaml));
         let from_etcd = layout::read(&keys).unwrap();
@@ -61,7 +61,7 @@ fn a_cluster_from_etcd_gets_the_same_keys_when_it_is_loaded_again() {
 }
 
 #[test]
-fn equal_updaters_keep_their_times_as_written() {
+fn equal_updaters_keep_their_durations_as_written() {
     let yaml = "daemons:
 - { names: \"node-[1-2]\", hosts: \"node-[1-2]\", endpoints: [ { names: \"node-[1-2]\", ports: 411, maestro_comm: true } ] }
 - { names: agg, hosts: agg, endpoints: [ { ports: 412, maestro_comm: true } ] }
@@ -80,7 +80,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 
     #[test]
-    fn any_file_reads_as_the_same_cluster_with_the_same_keys(yaml in generated::yaml()) {
+    fn arbitrary_file_round_trips_with_same_keys(yaml in generated::yaml()) {
         let (cluster, _) = read_cluster_with("generated.yaml", &yaml, &|_| true);
         prop_assume!(cluster.is_some());
         assert_kept(&cluster.unwrap(), "generated.yaml");
@@ -106,7 +106,7 @@ plugins:
 "##;
 
 #[test]
-fn values_that_yaml_would_read_otherwise_are_kept() {
+fn values_that_yaml_would_reinterpret_are_preserved() {
     let cluster = read("unusual.yaml", UNUSUAL);
     assert_kept(&cluster, "unusual.yaml");
     // Also for readers that go by YAML 1.1.
@@ -126,7 +126,7 @@ daemons:
 "#;
 
 #[test]
-fn variables_that_count_along_stay_in_one_entry() {
+fn sequentially_numbered_variables_stay_in_one_entry() {
     let cluster = read("by_node.yaml", BY_NODE);
     assert_kept(&cluster, "by_node.yaml");
     let written = spec::write(&cluster);
@@ -136,7 +136,7 @@ fn variables_that_count_along_stay_in_one_entry() {
 }
 
 #[test]
-fn looks_as_people_write_it() {
+fn output_is_idiomatic_yaml() {
     let orion = text_of("config/orion.yaml");
     let written = spec::write(&read("orion.yaml", &orion));
     let expected = "daemons:

@@ -4,7 +4,7 @@ use super::{CLUSTER, assert_cases, assert_each_is_told_once, diagnostics, said_o
 
 #[test]
 #[rustfmt::skip]
-fn times_that_are_no_times() {
+fn implausible_durations() {
     assert_each_is_told_once("doubts/unlikely-durations", &[
         ("interval: 1s }", "interval: 1000 }", "25:40: warning", &["`interval: 1000`", "`1s`", "1000 microseconds"]),
         ("reconnect: 1s", "reconnect: 5", "18:20: warning", &["`reconnect: 5`", "`5s`", "5 microseconds"]),
@@ -16,7 +16,7 @@ fn times_that_are_no_times() {
 
 #[test]
 #[rustfmt::skip]
-fn levels_that_tick_together() {
+fn levels_that_update_simultaneously() {
     assert_each_is_told_once("doubts/offsets", &[
         ("- interval: 1s", "- interval: 1s\n            offset: 0ms", "21:21: warning", &["`offset`"]),
         ("- interval: 1s", "- interval: 1s\n            offset: 50ms", "21:21: warning", &["`offset`", "50 ms"]),
@@ -26,7 +26,7 @@ fn levels_that_tick_together() {
 
 #[test]
 #[rustfmt::skip]
-fn metric_sets_with_one_name() {
+fn metric_sets_with_same_name() {
     assert_each_is_told_once("doubts/set-names", &[
         ("name: meminfo, interval: 1s", "name: meminfo, interval: 1s, config: { instance: site/meminfo }", "23:16: warning", &["`site/meminfo`", "`instance`", "4 daemons"]),
     ]);
@@ -50,7 +50,7 @@ fn options_with_a_value_for_each_daemon() {
 
 #[test]
 #[rustfmt::skip]
-fn daemons_that_are_forgotten() {
+fn unused_daemons() {
     assert_each_is_told_once("doubts/forgotten-daemons", &[
         ("endpoints: *eps", "endpoints: sampler-[1-3]-ep", "22:14: warning", &["`sampler-4`", "`peers`"]),
         ("\n        updaters:\n          - interval: 1s", "", "17:7: warning", &["`agg-[1-2]`", "`updaters: [ { interval: 1s } ]`"]),
@@ -61,7 +61,7 @@ fn daemons_that_are_forgotten() {
 
 #[test]
 #[rustfmt::skip]
-fn updaters_and_stores_that_wait_for_nothing() {
+fn updaters_and_stores_that_match_nothing() {
     assert_each_is_told_once("doubts/no-match", &[
         ("- interval: 1s", "- interval: 1s\n            producers: node-.*", "21:24: warning", &["`producers`", "`sampler-[1-4]-ep`"]),
         ("- interval: 1s", "- interval: 1s\n            sets: [ { regex: memifno, field: schema } ]", "21:19: warning", &["`sets`", "`meminfo`"]),
@@ -74,7 +74,7 @@ fn updaters_and_stores_that_wait_for_nothing() {
 
 #[test]
 #[rustfmt::skip]
-fn stores_that_cannot_store_all() {
+fn stores_that_cannot_store_all_data() {
     assert_each_is_told_once("doubts/store-producers", &[
         ("schema: meminfo,", "schema: meminfo, producers: 'nid[1-2]',", "28:45: warning", &["`producers`", "`sampler-[1-4]-ep`"]),
     ]);
@@ -101,7 +101,7 @@ fn stores_that_cannot_store_all() {
 
 #[test]
 #[rustfmt::skip]
-fn data_that_are_stored_by_nobody_or_garbled_or_twice() {
+fn unstored_garbled_or_duplicated_data() {
     assert_each_is_told_once("doubts/stored-data", &[
         ("plugins: [ meminfo1 ]", "plugins: [ meminfo1, { name: vmstat, interval: 1s } ]", "22:14: warning", &["`vmstat`", "`sampler-[1-4]`", "`schema: vmstat`", "`stores`"]),
         ("${STORE}", "all", "28:45: warning", &["`agg-[1-2]`", "`/data/all`", "`path: /data/all/${STORE}`", "`environment: { STORE: \"store-[1-2]\" }`"]),
@@ -115,7 +115,7 @@ fn data_that_are_stored_by_nobody_or_garbled_or_twice() {
 }
 
 #[test]
-fn data_that_two_levels_store() {
+fn data_stored_at_two_levels() {
     let text = CLUSTER
         .replace(
             "aggregators:\n",
@@ -128,7 +128,7 @@ fn data_that_two_levels_store() {
 
 #[test]
 #[rustfmt::skip]
-fn values_for_other_daemons_than_there_are() {
+fn value_counts_that_do_not_match_the_daemons() {
     assert_each_is_told_once("doubts/value-counts", &[
         ("interval: 1s }", "interval: 1s, config: { component_id: '[1-3]' } }", "23:16: error", &["`component_id`", "`[1-4]`", "3 values", "4 daemons"]),
         ("hosts: node-[1-4]", "hosts: node-[1-4]\n    environment: { LDMS_COMPONENT_ID: '[1-5]' }", "4:39: error", &["`LDMS_COMPONENT_ID`", "`[1-4]`", "5 values", "4 daemons"]),

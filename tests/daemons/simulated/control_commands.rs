@@ -45,7 +45,7 @@ const SAMPLES: [&str; 3] = [
 ];
 
 #[tokio::test]
-async fn a_sampler_that_advertises_itself_waits_in_standby() {
+async fn advertising_sampler_waits_in_standby() {
     let simulation = Simulation::start("main").await;
     let (mut sampler, mut aggregator) = (connect(&simulation.sampler).await, connect(&simulation.aggregator).await);
     let updater = ["updtr_add name=u interval=200000", "updtr_prdcr_add name=u regex=.*", "updtr_start name=u"];
@@ -72,7 +72,7 @@ async fn a_sampler_that_advertises_itself_waits_in_standby() {
 }
 
 #[tokio::test]
-async fn faults_show_in_the_answers() {
+async fn injected_faults_appear_in_responses() {
     let simulation = Simulation::start("main").await;
     let fault = |words: &str| {
         for fault in ["off", words] {
@@ -113,7 +113,7 @@ async fn faults_show_in_the_answers() {
 }
 
 #[tokio::test]
-async fn orders_that_make_no_sense_are_refused() {
+async fn invalid_control_commands_are_rejected() {
     let simulation = Simulation::start("main").await;
     let refused = |order: &str, arguments: &[&str]| {
         let output = simulation.order(order, arguments);
