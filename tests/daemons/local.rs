@@ -7,13 +7,13 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
-use supervisor::{Supervisor, Machine, has_words, is_alive, kill_daemon};
 use maestro::desired::startup::{OptionError, StartupError};
 use maestro::facts::catalog::events::supervision::{
     LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, LdmsdStartedElsewhere, SigtermIgnored, SupervisionStarted,
     VariablesIgnored,
 };
 use maestro::simulation::site::{Etcd, Process};
+use supervisor::{Machine, Supervisor, has_words, is_alive, kill_daemon};
 
 /// Makes the first daemon an aggregator of the second.
 const AGGREGATES: &str = "
@@ -252,7 +252,12 @@ async fn configuration_loads_no_foreign_code_into_a_daemon() {
     let mut supervisor = machine.keep(&[]);
     machine.until_it_logs("agg", "preloads <> finds </opt/ovis/lib>").await;
     assert_eq!(supervisor.log().matches("LD_PRELOAD").count(), 1, "{}", supervisor.log());
-    assert_eq!(supervisor.events(&VariablesIgnored::CODE, &["LD_PRELOAD", "agg,sampler-1"]).len(), 1, "{}", supervisor.log());
+    assert_eq!(
+        supervisor.events(&VariablesIgnored::CODE, &["LD_PRELOAD", "agg,sampler-1"]).len(),
+        1,
+        "{}",
+        supervisor.log()
+    );
     supervisor.signal("TERM");
     assert_eq!(supervisor.exit_code().await, Some(0));
 }
