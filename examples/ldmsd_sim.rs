@@ -21,7 +21,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use clap::{Args, Parser, Subcommand};
 use maestro::simulation::control::{self, ControlRequest, socket_path};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::simulation::{Fault, FaultKind, NodeConfig, SimulatedCluster, config_of_word, configs_of_file, now_us};
 use tokio::net::UnixListener;
 
@@ -111,7 +111,7 @@ struct Up {
     daemon: Vec<String>,
     /// The line of development that the daemons imitate.
     #[arg(long = "version", value_enum, default_value = "main")]
-    imitation: Imitation,
+    imitation: LdmsVersion,
 }
 
 #[derive(Debug, Args)]

@@ -68,7 +68,7 @@ FUNCTIONS = [
     ("a group of which nobody tells counts as such", "src/status/join.rs", "add_unknown_groups", "", ["lib"]),
     ("stores whose aggregator is lost are named", "src/status/conditions/aggregators.rs", "lost_stores", "NameSet::default()", WORLDS),
     ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "too_much", "None", ["lib", "programs"]),
-    ("nor does it while maestro is stopped", "src/runtime/in_force.rs", "former", "Ok(None)", ["programs"]),
+    ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "former", "Ok(None)", ["programs"]),
     ("one maestro of a host works on a file", "src/runtime/file_claim.rs", "on",
      "UnixListener::bind(std::env::temp_dir().join(format!(\"{:?}\", std::time::Instant::now())))"
      ".map(|listener| FileClaim { _listener: listener }).map_err(|_| Box::default())", ["programs"]),

@@ -128,8 +128,8 @@ async fn run(arguments: &Arguments) -> Result<u8, Failure> {
         output::print(&serde_json::json!(sets), arguments.table);
         return Ok(0);
     };
-    if matches!(client.objection(std::slice::from_ref(&command)), Some((_, ClientError::Hazard(_)))) {
-        client.survey().await?;
+    if matches!(client.first_unsendable(std::slice::from_ref(&command)), Some((_, ClientError::Hazard(_)))) {
+        client.query_hazard_context().await?;
     }
     let verb = command.verb;
     let response = client.request(command).await?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{LeaseCheck, Observed, Order, Outcome, Scope};
 use crate::desired::Change;
-use crate::ldmsd::hazards::{HazardAt, Known};
+use crate::ldmsd::hazards::{HazardAt, HazardContext};
 use crate::ldmsd::{Command, Numbering, Request, Response, Verb};
 use crate::notation::excerpt;
 
@@ -67,7 +67,7 @@ pub(super) struct ExecutionResult {
 }
 
 impl Execution {
-    pub(super) fn new(order: Order, lease: LeaseCheck, hazards: &Known, numbering: Numbering) -> Execution {
+    pub(super) fn new(order: Order, lease: LeaseCheck, hazards: &HazardContext, numbering: Numbering) -> Execution {
         let Order { changes, scope, .. } = order;
         let has_slow_commands = changes.iter().flat_map(|change| &change.steps).any(|step| is_slow(step.command.verb));
         Execution {
@@ -205,7 +205,7 @@ pub(super) fn is_slow(verb: Verb) -> bool {
 
 /// Returns the outcomes as far as they are known before anything is sent. A change is refused if one of its commands is
 /// withheld, does not exist in the daemon's LDMS version, or would harm the daemon.
-fn predict_outcomes(changes: &[Change], hazards: &Known, numbering: Numbering) -> Vec<Outcome> {
+fn predict_outcomes(changes: &[Change], hazards: &HazardContext, numbering: Numbering) -> Vec<Outcome> {
     let mut outcomes: Vec<Outcome> =
         changes.iter().map(|change| unsendable_outcome(change, numbering).unwrap_or(Outcome::Applied)).collect();
     // Whether a command is harmful depends on the commands before it, so the check restarts after each refusal.

@@ -6,10 +6,10 @@ use litemap::LiteMap;
 
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{
-    AtStart, NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater,
-    PublishedSet,
+    NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PublishedSet,
+    StartupSettings,
 };
-use crate::ldmsd::status::{CollectedSet, SenderStats, SetMemory, Stored};
+use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory};
 use crate::notation::Name;
 
 /// The parts of a daemon to query. The default scope is empty.
@@ -59,7 +59,7 @@ pub struct Collected {
     /// The aggregator's memory for metric sets; `None` if it was not reported.
     pub memory: Option<SetMemory>,
     /// The progress of each storage policy; `None` if it was not requested, or if the query would crash the daemon.
-    pub stored: Option<BTreeMap<Name, Stored>>,
+    pub stored: Option<BTreeMap<Name, PolicyStats>>,
     /// The statistics of the storage policies that were asked for their sent rows, and have statistics.
     pub senders: BTreeMap<Name, SenderStats>,
 }
@@ -70,7 +70,7 @@ pub struct Observed {
     /// The number of configuration commands that the daemon has received since it started.
     pub cfg_cntr: Option<u64>,
     /// Whether the daemon is from the development branch after LDMS 4.5.
-    pub development_line: Option<bool>,
+    pub is_development_branch: Option<bool>,
     pub version: Option<String>,
     pub producers: Option<BTreeMap<Name, ObservedProducer>>,
     /// The producers that were queried by name; `None` for a producer that the daemon does not have.
@@ -83,13 +83,13 @@ pub struct Observed {
     pub published: Option<LiteMap<String, PublishedSet>>,
     /// The newest sample of each plugin that has metric sets.
     pub newest: Option<LiteMap<Name, NewestSample>>,
-    pub at_start: Option<AtStart>,
+    pub at_start: Option<StartupSettings>,
 }
 
 impl Observed {
     /// Merges this result into the cached state of the daemon. Returns whether the cached state has changed.
     pub fn update(self, cached: &mut Observation) -> bool {
-        let mut has_changed = update_field(&mut cached.development_line, self.development_line);
+        let mut has_changed = update_field(&mut cached.is_development_branch, self.is_development_branch);
         has_changed |= update_field(&mut cached.version, self.version);
         has_changed |= update_field(&mut cached.producers, self.producers);
         for (name, producer) in self.some_producers {

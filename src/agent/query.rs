@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::{Observed, Scope, Sections};
-use crate::ldmsd::observation::{AtStart, ObservedProducer, PluginSets};
+use crate::ldmsd::observation::{ObservedProducer, PluginSets, StartupSettings};
 use crate::ldmsd::status::{DaemonVersion, ProducerCounts, SetInfo, SetMemory};
 use crate::ldmsd::{Attribute, Command, Numbering, Observation, Response, Verb};
 use crate::notation::excerpt;
@@ -150,7 +150,7 @@ impl StatusQuery {
             .filter_map(|name| Some((name.clone(), parse_named_producer(responses.next()?)?)))
             .collect();
         if self.queries_branch {
-            observed.development_line = responses.next().map(|response| response.code != NOT_IMPLEMENTED);
+            observed.is_development_branch = responses.next().map(|response| response.code != NOT_IMPLEMENTED);
         }
         if self.queries_version {
             observed.version = responses.next().and_then(parse_version);
@@ -215,8 +215,8 @@ struct Threads {
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "kilobytes of memory")]
-fn startup_resources(threads: Threads, memory: Option<SetMemory>) -> AtStart {
-    AtStart {
+fn startup_resources(threads: Threads, memory: Option<SetMemory>) -> StartupSettings {
+    StartupSettings {
         memory_kb: memory.map(|memory| memory.total_kb as i64),
         worker_threads: threads.worker.as_ref().map(Vec::len),
         storage_threads: threads.storage.as_ref().map(Vec::len),

@@ -29,7 +29,7 @@ use super::execution::Execution;
 use super::query::{Fingerprint, StatusQuery, full_scope};
 use super::{AgentSettings, DownReason, FailureKind, LeaseCheck, Message, Order, Report, Scope, Sections};
 use crate::ldmsd::Numbering;
-use crate::ldmsd::hazards::Known;
+use crate::ldmsd::hazards::HazardContext;
 use crate::notation::{MonoTime, Name};
 
 mod exchange;
@@ -63,7 +63,7 @@ pub struct Session {
     sections: Sections,
     stage: Stage,
     /// The daemon state that decides whether a command would harm the daemon.
-    hazards: Known,
+    hazards: HazardContext,
     /// The counters as of the last status query. Each probe is compared with them.
     fingerprint: Fingerprint,
     /// The version is queried only once, because it cannot change while the daemon runs.
@@ -115,7 +115,7 @@ impl Session {
     pub fn new(settings: Arc<AgentSettings>, sections: Sections, connection: ConnectionInfo, now: MonoTime) -> Session {
         Session {
             settings,
-            hazards: Known::new(connection.numbering),
+            hazards: HazardContext::new(connection.numbering),
             connection,
             sections,
             stage: Stage::FirstProbe,

@@ -14,7 +14,7 @@ use super::store_progress::StoreProgress;
 use crate::agent::Collected;
 use crate::cluster::Ticks;
 use crate::ldmsd::observation::ObservedPolicy;
-use crate::ldmsd::status::{CollectedSet, SenderStats, SetMemory, SetState, Stored, StoredSet};
+use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory, SetState, StoredSet};
 use crate::notation::Name;
 use crate::notation::shared::Dense;
 use crate::notation::time::{MonoTime, WallTime};
@@ -225,7 +225,7 @@ impl SetCopies {
 
     /// Records the progress of the running `policies`. Call this after [`SetCopies::record`] for the same poll. A
     /// policy that has stored nothing may be absent from `stored`.
-    pub fn record_stored(&mut self, policies: &BTreeMap<Name, ObservedPolicy>, stored: &BTreeMap<Name, Stored>) {
+    pub fn record_stored(&mut self, policies: &BTreeMap<Name, ObservedPolicy>, stored: &BTreeMap<Name, PolicyStats>) {
         let mut previous_by_policy = std::mem::take(&mut self.store_progress);
         self.reports_progress_per_set = stored.values().any(|stored| stored.sets.is_some());
         for policy in policies.values().filter(|policy| policy.running) {
@@ -309,7 +309,7 @@ fn intern_schema(schemas: &mut HashSet<Arc<str>>, name: &str, previous: Option<&
 }
 
 /// Returns what a policy has stored of one set. If the daemon reports only a total, that total stands in for each set.
-fn stored_of_set(stored: &Stored, set: &str) -> Option<StoredSet> {
+fn stored_of_set(stored: &PolicyStats, set: &str) -> Option<StoredSet> {
     match &stored.sets {
         Some(sets) => sets.get(set).copied(),
         None => Some(StoredSet { samples: stored.samples, ..StoredSet::default() }),

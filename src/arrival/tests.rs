@@ -13,7 +13,7 @@ use crate::facts::catalog::storage::{
     DecompositionNoRows, DecompositionRequired, SchemaMismatch, StoreSite, StoreStalled,
 };
 use crate::ldmsd::Observation;
-use crate::ldmsd::status::{CollectedSet, SetMemory, SetState, Stored, StoredSet};
+use crate::ldmsd::status::{CollectedSet, PolicyStats, SetMemory, SetState, StoredSet};
 use crate::notation::Name;
 use crate::notation::time::{MonoTime, WallTime};
 use crate::spec;
@@ -171,7 +171,7 @@ fn store_problems(stored_of_others: impl Fn(u64) -> Option<StoredSet>) -> Vec<Mi
             let stored = if is_first_node { stored_samples(second) } else { stored_of_others(second)? };
             Some((set.instance.clone(), stored))
         });
-        let stored = Stored { samples: 0, sets: Some(stored_sets.collect()) };
+        let stored = PolicyStats { samples: 0, sets: Some(stored_sets.collect()) };
         let now = copies.polled_at.unwrap() + SECOND;
         copies.record(Collected { sets, ..Collected::default() }, now);
         copies.record_stored(&policies, &[("meminfo".into(), stored)].into());

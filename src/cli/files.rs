@@ -87,7 +87,7 @@ pub fn warn_if_secrets_exposed(path: &Path) {
     // A pipe cannot be read twice, and opening a named one again would block.
     if path.is_file()
         && restrict_access_command(path).is_some()
-        && input::read_text(path, SizeLimit::CONFIGURATION).is_ok_and(|yaml| secrets::are_in(&yaml))
+        && input::read_text(path, SizeLimit::CONFIGURATION).is_ok_and(|yaml| secrets::appear_in(&yaml))
     {
         warn_if_exposed(path, "passwords");
     }
@@ -163,7 +163,7 @@ pub async fn reload_etcd_file_on_hangup(
         };
         let read = etcd_file(Some(path)).and_then(|(options, members)| {
             store.reconfigure(&options)?;
-            copies.iter().for_each(|copies| copies.follow_etcd(&options.endpoints));
+            copies.iter().for_each(|copies| copies.set_etcd_endpoints(&options.endpoints));
             Ok(members)
         });
         match read {

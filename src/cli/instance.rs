@@ -1,6 +1,6 @@
 //! Identifies this instance of maestro among the `maestro_members` of etcd.yaml.
 
-use crate::local::{ThisHost, hosts_here};
+use crate::local::{ThisHost, local_hosts};
 use crate::notation::Name;
 use crate::peers::find_self;
 use crate::spec::etcd_file::Member;
@@ -17,7 +17,7 @@ pub async fn own_member(members: &[Member], named: Option<&str>) -> anyhow::Resu
     // With `--member`, no host names need to be resolved.
     let candidates = if named.is_none() { members } else { &[] };
     let hosts = candidates.iter().map(|member| member.host.as_str()).collect();
-    let machine = ThisHost::ask()?;
-    let here = hosts_here(hosts, &machine).await;
+    let machine = ThisHost::query()?;
+    let here = local_hosts(hosts, &machine).await;
     Ok(Some(find_self(members, named, &machine.to_string(), |host| here.contains(host))?))
 }

@@ -24,7 +24,7 @@ use tracing_subscriber::{Layer, Registry};
 
 use super::output::errln;
 use crate::facts::catalog::events::service::{LogOverflowed, LogWriteFailed};
-use crate::facts::{ClusterEvent, Facts, Logged};
+use crate::facts::{ClusterEvent, EventLogLayer, Facts};
 
 /// How much is logged. The names are those of the Python program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -105,7 +105,7 @@ fn install(logging: Logging, writer: impl for<'w> MakeWriter<'w> + Send + Sync +
     let filter = Targets::new().with_target("maestro", level).with_target(TARGET, level.max(LevelFilter::WARN));
     let lines = lines(logging.format, writer, io::stderr().is_terminal());
     let recorded_targets = Targets::new().with_target("maestro", LevelFilter::INFO);
-    let recorder = facts.map(|facts| Logged(facts).with_filter(recorded_targets));
+    let recorder = facts.map(|facts| EventLogLayer(facts).with_filter(recorded_targets));
     tracing_subscriber::registry().with(lines.with_filter(filter)).with(recorder).init();
 }
 

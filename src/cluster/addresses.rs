@@ -52,7 +52,7 @@ fn name_by_address(host: &str, Endpoint { port, xprt, .. }: &Endpoint) -> String
 impl Cluster {
     /// Returns a copy of the cluster in which the daemons in `previous` have their previous control endpoints. Each of
     /// these endpoints must specify its host.
-    pub fn with_some_as_before(&self, previous: &BTreeMap<Name, Endpoint>) -> Cluster {
+    pub fn with_previous_endpoints(&self, previous: &BTreeMap<Name, Endpoint>) -> Cluster {
         let mut cluster = self.clone();
         let mut renamed: BTreeMap<Name, Name> = BTreeMap::new();
         for (name, endpoint) in previous {
@@ -95,7 +95,7 @@ mod tests {
   - {{ names: a, hosts: a, endpoints: [ {{ names: a-ep, ports: 1, maestro_comm: true }} ] }}
 aggregators: [ {{ daemons: a, peers: [ {{ daemons: 's-[1-2]', updaters: [ {{ interval: 1s }} ] }} ] }} ]"
             );
-            spec::sound(&yaml)
+            spec::parse_valid(&yaml)
         };
         let previous = read("h-[1-2]", "411");
         let endpoints = previous.daemons.iter().filter_map(|(name, daemon)| {
@@ -104,7 +104,7 @@ aggregators: [ {{ daemons: a, peers: [ {{ daemons: 's-[1-2]', updaters: [ {{ int
         });
         let endpoints = endpoints.collect();
         for other in [read("h-[1-2]", "412"), read("x-[1-2]", "412")] {
-            let moved = other.with_some_as_before(&endpoints);
+            let moved = other.with_previous_endpoints(&endpoints);
             let addresses = |cluster: &Cluster| -> Vec<_> {
                 let endpoints = |daemon: &Daemon| {
                     let all = daemon.endpoints.iter();

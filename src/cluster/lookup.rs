@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Cluster, Daemon};
 use crate::document::diagnostic::nearest;
 use crate::notation::hostlist::Hostlist;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{Name, excerpt};
 
 /// The memory limit for the names of one request, since any client can send names. The names of 30,000 nodes take 3 MB.
@@ -21,10 +21,7 @@ pub struct UnknownNames(String);
 ///
 /// # Errors
 /// Returns [`UnknownNames`] if a name matches no daemon, or if the hostlists are too large.
-pub fn daemons_named<'c, S: AsRef<str>>(
-    cluster: &'c Cluster,
-    hostlists: &[S],
-) -> Result<Vec<&'c Daemon>, UnknownNames> {
+pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) -> Result<Vec<&'c Daemon>, UnknownNames> {
     let mut requested = BTreeSet::new();
     let mut parse_error = None;
     let mut bytes = 0;
@@ -69,7 +66,7 @@ pub fn daemons_named<'c, S: AsRef<str>>(
     let others = unknown.len() - 1;
     let first = unknown.iter().map(|name| Name::from(name.as_str())).min();
     let first = first.map(|name| excerpt(&name)).unwrap_or_default();
-    let names = if others > 0 { format!("{first} (and {})", many(others, "more unknown name")) } else { first };
+    let names = if others > 0 { format!("{first} (and {})", pluralize(others, "more unknown name")) } else { first };
     let range = unknown.iter().find_map(|name| range_in(name)).map(|range| format!("; write a range as `{range}`"));
     let near = || {
         let names = cluster.daemons.values().flat_map(|daemon| [daemon.name.as_str(), &daemon.host]);
@@ -134,8 +131,8 @@ mod tests {
 
     fn named(names: &[&str]) -> Result<Vec<String>, UnknownNames> {
         let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK.31", "top.example");
-        let cluster = spec::sound(&yaml.replace("NETWORK", "10.0.0"));
-        Ok(daemons_named(&cluster, names)?.into_iter().map(|daemon| daemon.name.to_string()).collect())
+        let cluster = spec::parse_valid(&yaml.replace("NETWORK", "10.0.0"));
+        Ok(find_daemons(&cluster, names)?.into_iter().map(|daemon| daemon.name.to_string()).collect())
     }
 
     #[test]

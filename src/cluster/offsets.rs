@@ -207,7 +207,7 @@ samplers: [ {{ daemons: 's-[1-2]', plugins: [ m ] }} ]
 plugins: {{ m: {{ name: meminfo, {sampler} }} }}
 "
         );
-        spec::sound(&yaml)
+        spec::parse_valid(&yaml)
     }
 
     /// Returns the offsets of the sampler and the two levels, in milliseconds.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{AggregatorGroup, Producer};
 use crate::notation::Name;
-use crate::notation::alternation::telling_apart;
+use crate::notation::alternation::distinguishing_patterns;
 
 /// Ends an expression so that it also matches the shares of a split producer.
 const OPTIONAL_SHARE_SUFFIX: &str = "(~[0-9]+)?$";
@@ -33,7 +33,7 @@ fn by_expression(written: &[String], producers: &BTreeMap<Name, Producer>) -> Ve
         Some(names) => format!("{names}{OPTIONAL_SHARE_SUFFIX}"),
         None => expression,
     };
-    expressions.extend(telling_apart(&own, &others).into_iter().map(with_shares));
+    expressions.extend(distinguishing_patterns(&own, &others).into_iter().map(with_shares));
     expressions
 }
 
@@ -55,7 +55,7 @@ aggregators: [ {{ daemons: a, peers: [ {{ daemons: 'n-[1-12]', updaters: [ {{ in
 stores: {{ s: {{ daemons: a, plugin: {{ name: store_csv }}, schema: meminfo, producers: {producers} }} }}
 "
             );
-            let cluster = Arc::new(spec::sound(&yaml)).in_full();
+            let cluster = Arc::new(spec::parse_valid(&yaml)).resolved_for_daemons();
             let expressions = cluster.groups[&Name::from("a")].stores[&Name::from("s")].producers.clone();
             let compiled = regex::RegexSet::new(&expressions).unwrap();
             let names = ["n-1-7", "n-2-7", "n-11-7", "n-1-7~2", "n-11-7~2"];

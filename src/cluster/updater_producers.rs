@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use super::{AggregatorGroup, Producer, ProducerKind, Updater};
-use crate::notation::alternation::telling_apart;
+use crate::notation::alternation::distinguishing_patterns;
 use crate::notation::{Name, regex};
 
 /// The default expression, if the YAML specifies none.
@@ -37,7 +37,7 @@ pub(super) fn narrow_to_entries(group: &mut AggregatorGroup) {
         }
         let names = |producers: &[&'_ Producer]| producers.iter().map(|producer| producer.name.to_string()).collect();
         let (own, others): (Vec<String>, Vec<String>) = (names(&own), names(&others));
-        let mut expressions = telling_apart(&own, &others);
+        let mut expressions = distinguishing_patterns(&own, &others);
         expressions.extend(is_for_advertised.then(|| ADVERTISED.to_owned()));
         expressions
     };
@@ -76,7 +76,7 @@ mod tests {
 aggregators: [ {{ daemons: a, peers: [ {peers} ]{further} }} ]
 "
         );
-        let cluster = Arc::new(spec::sound(&yaml)).in_full();
+        let cluster = Arc::new(spec::parse_valid(&yaml)).resolved_for_daemons();
         let updaters = &cluster.groups[&Name::from("a")].updaters;
         updaters.iter().map(|updater| updater.producers.join(" ")).collect()
     }
@@ -121,9 +121,9 @@ aggregators:
   - daemons: a
     peers: [ { daemons: 'n-[1-11]', updaters: [ { interval: 1s, producers: [ 'n-[1-2].x-7', 'n-1', '^n-[1-2].*' ] } ] } ]
 ";
-        let cluster = Arc::new(spec::sound(yaml));
+        let cluster = Arc::new(spec::parse_valid(yaml));
         let producers = |cluster: &Cluster| cluster.groups[&Name::from("a")].updaters[0].producers.clone();
         assert_eq!(producers(&cluster), ["n-1.x-7", "n-2.x-7", "n-1", "^n-[1-2].*"]);
-        assert_eq!(producers(&cluster.in_full()), ["^n-1\\.x-7$", "^n-2\\.x-7$", "n-1", "^n-[1-2].*"]);
+        assert_eq!(producers(&cluster.resolved_for_daemons()), ["^n-1\\.x-7$", "^n-2\\.x-7$", "n-1", "^n-[1-2].*"]);
     }
 }

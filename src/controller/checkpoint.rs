@@ -23,7 +23,7 @@ use super::daemon::{Activity, Reconciler};
 use super::daemons::Daemons;
 use super::view::{Health, Outage};
 use crate::cluster::{Cluster, Daemon};
-use crate::desired::{DaemonRecord, Inventory, Site};
+use crate::desired::{DaemonRecord, IndexedCluster, Inventory};
 use crate::notation::{Name, Shared, WallTime};
 
 /// Keeps one part of a group's list below 1 MiB, even with names of the maximum length.
@@ -146,7 +146,7 @@ impl Checkpoint {
     }
 
     /// Returns the objects that a previous run may have created on a daemon, and that the configuration no longer has.
-    pub(super) fn leftovers(&self, site: &Site, daemon: &Name) -> Inventory {
+    pub(super) fn leftovers(&self, site: &IndexedCluster, daemon: &Name) -> Inventory {
         let record = self.daemons.get(daemon);
         let mut leftovers = record.map(|record| Inventory::clone(&record.has)).unwrap_or_default();
         leftovers.remove(&Inventory::wanted(site, daemon));
@@ -175,7 +175,7 @@ impl Checkpoint {
     /// Returns the daemons for which `is_own` holds, unless they have only been renamed.
     pub(super) fn forget_removed(
         &mut self,
-        previous: &Site,
+        previous: &IndexedCluster,
         cluster: &Cluster,
         is_own: impl Fn(&Name) -> bool,
         now: WallTime,
@@ -221,7 +221,7 @@ impl Checkpoint {
 
     /// Updates the record of a daemon. While the daemon is [`Activity::Busy`], a higher command counter alone is not
     /// written.
-    pub(super) fn record_daemon(&mut self, site: &Site, daemons: &Daemons, name: &Name, activity: Activity) {
+    pub(super) fn record_daemon(&mut self, site: &IndexedCluster, daemons: &Daemons, name: &Name, activity: Activity) {
         let Some(reconciler) = daemons.get(name) else { return };
         let record = self.current_record(site, name, reconciler);
         let previous = self.daemons.get(name);
@@ -241,7 +241,7 @@ impl Checkpoint {
         }
     }
 
-    fn current_record(&mut self, site: &Site, name: &Name, reconciler: &Reconciler) -> DaemonRecord {
+    fn current_record(&mut self, site: &IndexedCluster, name: &Name, reconciler: &Reconciler) -> DaemonRecord {
         let leftovers = reconciler.leftovers();
         let lists_leftovers = |parts: &Parts| {
             leftovers.producers.iter().any(|producer| parts.values().any(|part| part.names.contains(producer)))
@@ -259,7 +259,7 @@ impl Checkpoint {
 
     /// Retires the producers of the groups that the configuration no longer has. The other groups are updated when they
     /// are planned.
-    pub(super) fn retire_removed_groups(&mut self, site: &Site, daemons: &Daemons) {
+    pub(super) fn retire_removed_groups(&mut self, site: &IndexedCluster, daemons: &Daemons) {
         let removed: Vec<Name> =
             self.groups.keys().filter(|group| !site.cluster.groups.contains_key(*group)).cloned().collect();
         for group in &removed {
@@ -268,7 +268,13 @@ impl Checkpoint {
     }
 
     /// Adds advertised producers to the retired producers of a group, and drops those that no aggregator has any more.
-    pub(super) fn retire(&mut self, site: &Site, daemons: &Daemons, group: &Name, advertised: &BTreeSet<Name>) {
+    pub(super) fn retire(
+        &mut self,
+        site: &IndexedCluster,
+        daemons: &Daemons,
+        group: &Name,
+        advertised: &BTreeSet<Name>,
+    ) {
         self.record_homes(site, daemons, group, &self.homes(group), advertised);
     }
 
@@ -276,7 +282,7 @@ impl Checkpoint {
     /// retired while an aggregator may have them.
     pub(super) fn record_homes(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         daemons: &Daemons,
         group: &Name,
         homes: &BTreeMap<Name, Name>,
@@ -338,7 +344,7 @@ fn is_worth_writing(previous: &DaemonRecord, current: &DaemonRecord, activity: A
 
 /// Returns whether an aggregator may have a producer that its current group does not. Only one that is up can show
 /// otherwise.
-fn may_have_leftover(site: &Site, daemons: &Daemons, aggregator: &Name, producer: &Name) -> bool {
+fn may_have_leftover(site: &IndexedCluster, daemons: &Daemons, aggregator: &Name, producer: &Name) -> bool {
     if site.group_of(aggregator).is_some_and(|group| group.producers.contains_key(producer)) {
         return false;
     }

@@ -40,7 +40,7 @@ impl Configuration {
     #[must_use]
     pub(super) fn replace(&mut self, state: &ClusterState, cluster: Arc<Cluster>, now: MonoTime) -> ConfigChange {
         self.received_at = now;
-        let previous = std::mem::replace(&mut self.cluster, cluster.in_full());
+        let previous = std::mem::replace(&mut self.cluster, cluster.resolved_for_daemons());
         // While removed aggregators or split producers are in effect, the cluster in effect has to be rebuilt.
         if Arc::ptr_eq(&state.site.cluster, &previous)
             && let Some(affected) = self.cluster.rescheduled_since(&previous)
@@ -89,7 +89,7 @@ pub(super) fn removal_event(daemons: &BTreeSet<Name>, labels: &BTreeSet<Name>) -
 mod tests {
     use super::*;
     use crate::controller::fakes::{at, name, two_level_cluster, two_levels};
-    use crate::desired::Site;
+    use crate::desired::IndexedCluster;
 
     #[test]
     fn changed_plugin_interval_affects_only_its_samplers() {
@@ -97,13 +97,13 @@ mod tests {
         let mut configuration = Configuration::default();
         let first = configuration.replace(&state, two_level_cluster("a-[1-2]", "1s"), at(1).mono);
         assert!(matches!(first, ConfigChange::Full { .. }));
-        state.site = Site::of(Arc::clone(configuration.cluster()));
+        state.site = IndexedCluster::of(Arc::clone(configuration.cluster()));
 
         match configuration.replace(&state, two_level_cluster("a-[1-2]", "2s"), at(2).mono) {
             ConfigChange::Plugins { daemons, .. } => assert_eq!(daemons, ["s-1", "s-2", "s-3", "s-4"].map(name)),
             full => panic!("{full:?}"),
         }
-        state.site = Site::of(Arc::clone(configuration.cluster()));
+        state.site = IndexedCluster::of(Arc::clone(configuration.cluster()));
         let grown = configuration.replace(&state, two_level_cluster("a-[1-3]", "2s"), at(3).mono);
         assert!(matches!(grown, ConfigChange::Full { .. }));
     }

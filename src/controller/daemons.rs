@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::daemon::Reconciler;
 use super::view::{DaemonView, DaemonViews, Health, SourceView};
-use crate::desired::{Site, note_what_left};
+use crate::desired::{IndexedCluster, record_removed_objects};
 use crate::ldmsd::Observation;
 use crate::notation::Name;
 
@@ -50,7 +50,7 @@ impl Daemons {
 
     /// Stops managing a daemon. If `site` still has the daemon, its last state stands in until another instance
     /// publishes.
-    pub(super) fn release(&mut self, name: &Name, site: &Site) {
+    pub(super) fn release(&mut self, name: &Name, site: &IndexedCluster) {
         if let Some(daemon) = self.managed.remove(name)
             && site.cluster.daemons.contains_key(name)
         {
@@ -59,8 +59,12 @@ impl Daemons {
     }
 
     /// Records what each daemon has to delete after a change of the configuration, and forgets removed remote daemons.
-    pub(super) fn reconfigure(&mut self, before: &Site, after: &Site) {
-        note_what_left(before, after, self.managed.iter_mut().map(|(name, daemon)| (name, daemon.to_prune_mut())));
+    pub(super) fn reconfigure(&mut self, before: &IndexedCluster, after: &IndexedCluster) {
+        record_removed_objects(
+            before,
+            after,
+            self.managed.iter_mut().map(|(name, daemon)| (name, daemon.to_prune_mut())),
+        );
         for daemon in self.managed.values_mut() {
             daemon.reconfigure(before, after);
         }
@@ -68,7 +72,7 @@ impl Daemons {
     }
 
     /// Returns the producers of an aggregator whose hosts have changed address and whose daemons are down.
-    pub(super) fn moved_and_down(&self, site: &Site, aggregator: &Name) -> BTreeSet<Name> {
+    pub(super) fn moved_and_down(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
         let Some(reconciler) = self.get(aggregator) else { return BTreeSet::new() };
         let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
         let is_down = |name: &Name| group.producers.get(name).is_some_and(|producer| !self.is_up(&producer.daemon));
@@ -77,7 +81,7 @@ impl Daemons {
 
     /// Returns the producers of an aggregator that are waiting for their next attempt to connect, although their
     /// daemons are up. A daemon about which nothing is published counts as up.
-    pub(super) fn disconnected_and_up(&self, site: &Site, aggregator: &Name) -> Vec<Name> {
+    pub(super) fn disconnected_and_up(&self, site: &IndexedCluster, aggregator: &Name) -> Vec<Name> {
         let Some(reconciler) = self.get(aggregator) else { return Vec::new() };
         let Some(group) = site.group_of(aggregator) else { return Vec::new() };
         let is_up = |name: &&Name| group.producers.get(*name).is_some_and(|producer| self.may_be_up(&producer.daemon));
@@ -112,7 +116,10 @@ impl DaemonViews for Daemons {
 }
 
 /// Returns the aggregators that may collect from a daemon, each with the daemon's producer name on that aggregator.
-pub(super) fn collectors<'a>(site: &'a Site, daemon: &Name) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
+pub(super) fn collectors<'a>(
+    site: &'a IndexedCluster,
+    daemon: &Name,
+) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
     site.relations.collected_by(daemon).iter().flat_map(|(group, producer)| {
         let group = site.cluster.groups.get(group).into_iter();
         group.flat_map(|group| &group.aggregators).map(move |aggregator| (aggregator, producer))

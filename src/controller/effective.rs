@@ -11,7 +11,7 @@ use regex::RegexSet;
 
 use super::state::ClusterState;
 use crate::cluster::{AggregatorGroup, Cluster, Updater};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::notation::Name;
 use crate::notation::regex::escape;
 
@@ -26,7 +26,7 @@ pub(super) struct EffectiveCluster {
 /// work.
 pub(super) fn effective_cluster(
     configured: &Arc<Cluster>,
-    previous: &Site,
+    previous: &IndexedCluster,
     has_work: impl Fn(&Name) -> bool,
 ) -> EffectiveCluster {
     let is_configured = |daemon: &Name| configured.groups.values().any(|group| group.aggregators.contains(daemon));
@@ -79,7 +79,7 @@ pub(super) fn has_finished_removal(state: &ClusterState) -> bool {
 
 /// Returns, for each group, the producers of advertising daemons that `previous` had and the current cluster does not.
 /// An aggregator keeps such a producer until it restarts.
-pub(super) fn removed_advertisers(state: &ClusterState, previous: &Site) -> Vec<(Name, BTreeSet<Name>)> {
+pub(super) fn removed_advertisers(state: &ClusterState, previous: &IndexedCluster) -> Vec<(Name, BTreeSet<Name>)> {
     let is_removed = |daemon: &Name| !state.site.cluster.daemons.contains_key(daemon);
     let mut removed = Vec::new();
     for (group, planner) in &state.planners {
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn removed_aggregator_and_its_downstream_producer_stay_while_it_has_work() {
-        let previous = Site::of(two_level_cluster("a-[1-3]", "1s"));
+        let previous = IndexedCluster::of(two_level_cluster("a-[1-3]", "1s"));
         let configured = two_level_cluster("a-[1-2]", "1s");
         let busy = effective_cluster(&configured, &previous, |name| *name == "a-3");
         assert_eq!(busy.removed, [name("a-3")].into());
@@ -128,7 +128,7 @@ mod tests {
         assert!(busy.cluster.groups[&name("top")].producers.contains_key(&name("a-3-ep")));
         assert!(busy.cluster.daemons.contains_key(&name("a-3")));
 
-        let idle = effective_cluster(&configured, &Site::of(busy.cluster), |_| false);
+        let idle = effective_cluster(&configured, &IndexedCluster::of(busy.cluster), |_| false);
         assert_eq!(idle, EffectiveCluster { cluster: configured, removed: BTreeSet::new() });
     }
 
@@ -138,7 +138,7 @@ mod tests {
         let mut configured = Cluster::clone(&previous);
         configured.groups.remove(&name("a-[1-3]"));
         let configured = Arc::new(configured);
-        let effective = effective_cluster(&configured, &Site::of(previous), |_| true);
+        let effective = effective_cluster(&configured, &IndexedCluster::of(previous), |_| true);
         assert_eq!(effective, EffectiveCluster { cluster: configured, removed: BTreeSet::new() });
     }
 }

@@ -26,7 +26,7 @@ use super::sample_flow::{longest_arrival_interval, longest_sampling_interval};
 use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::failover::{AggregatorResponding, AggregatorUnresponsive, explain_unresponsive};
 use crate::notation::{MonoTime, Name};
@@ -138,7 +138,7 @@ impl FailureDetector {
     #[must_use]
     pub(super) fn on_silence(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         views: &dyn DaemonViews,
         daemon: &Name,
         silence: Silence,
@@ -160,7 +160,7 @@ impl FailureDetector {
     #[must_use]
     pub(super) fn on_disconnected(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         views: &dyn DaemonViews,
         daemon: &Name,
         error: AgentError,
@@ -188,7 +188,7 @@ impl FailureDetector {
     /// Records that the agent of an aggregator has timed out. The first timeout sets the deadline for the verdict.
     fn on_timeout(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         views: &dyn DaemonViews,
         aggregator: &Name,
         error: AgentError,
@@ -222,7 +222,7 @@ impl FailureDetector {
 
     /// Judges each suspect by the latest evidence in `views`.
     #[must_use]
-    pub(super) fn poll(&mut self, site: &Site, views: &dyn DaemonViews, now: MonoTime) -> Verdicts {
+    pub(super) fn poll(&mut self, site: &IndexedCluster, views: &dyn DaemonViews, now: MonoTime) -> Verdicts {
         let mut verdicts = Verdicts::default();
         if self.suspects.is_empty() {
             return verdicts;
@@ -278,7 +278,7 @@ impl FailureDetector {
     }
 
     /// Returns whether several members of an aggregator's group, and at least half, became unresponsive together.
-    fn may_be_cut_off(&self, site: &Site, views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
+    fn may_be_cut_off(&self, site: &IndexedCluster, views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
         let Some(group) = site.group_of(aggregator) else { return false };
         let suspects = group.aggregators.iter().filter_map(|member| self.suspects.get(member));
         let unresponsive = suspects.filter(|suspect| now < suspect.since + CORRELATION_WINDOW).count();
@@ -288,7 +288,7 @@ impl FailureDetector {
 
     /// Returns whether no member of a suspect's group responds. A group of one does not count: its aggregator cannot
     /// lose producers by a wrong verdict.
-    fn is_group_unresponsive(&self, site: &Site, views: &dyn DaemonViews, suspect: &Name) -> bool {
+    fn is_group_unresponsive(&self, site: &IndexedCluster, views: &dyn DaemonViews, suspect: &Name) -> bool {
         let Some(group) = site.group_of(suspect) else { return false };
         group.aggregators.len() > 1 && !group.aggregators.iter().any(|member| self.responds(views, member))
     }
@@ -309,7 +309,7 @@ impl Suspect {
 
     /// Applies the table in the module documentation, and records a proof of life. Returns whether the suspect has
     /// failed.
-    fn judge(&mut self, site: &Site, evidence: Option<Evidence>, now: MonoTime) -> bool {
+    fn judge(&mut self, site: &IndexedCluster, evidence: Option<Evidence>, now: MonoTime) -> bool {
         match evidence {
             Some(Evidence::Failed) => return true,
             Some(Evidence::Alive { fetched_after })
@@ -335,7 +335,7 @@ impl Suspect {
         Failure { daemon: aggregator.clone(), error, since: self.since }
     }
 
-    fn warn(&mut self, site: &Site, aggregator: &Name) -> Option<ClusterEvent> {
+    fn warn(&mut self, site: &IndexedCluster, aggregator: &Name) -> Option<ClusterEvent> {
         let Phase::TimedOut { error, reported_in, .. } = &mut self.phase else { return None };
         // A new configuration may have removed the suspect from its group.
         let group = site.relations.group_of(aggregator).unwrap_or(aggregator);
@@ -387,13 +387,18 @@ impl Suspect {
     }
 }
 
-fn is_aggregator_up(site: &Site, views: &dyn DaemonViews, daemon: &Name) -> bool {
+fn is_aggregator_up(site: &IndexedCluster, views: &dyn DaemonViews, daemon: &Name) -> bool {
     site.relations.group_of(daemon).is_some() && views.is_up(daemon)
 }
 
 /// Returns the newest sample that has arrived downstream from a suspect, if the next one is not overdue yet because the
 /// intervals are long. The missing evidence then says nothing about the suspect.
-fn unexpired_sample(site: &Site, views: &dyn DaemonViews, suspect: &Name, now: MonoTime) -> Option<ProofOfLife> {
+fn unexpired_sample(
+    site: &IndexedCluster,
+    views: &dyn DaemonViews,
+    suspect: &Name,
+    now: MonoTime,
+) -> Option<ProofOfLife> {
     let proofs = collectors(site, suspect).filter_map(|(downstream, producer)| {
         let view = views.running(downstream, producer).filter(|view| view.state() == CollectionState::Fresh)?;
         let interval = fetch_interval(site.group_of(downstream)?)?.max(longest_sampling_interval(site));
@@ -406,7 +411,7 @@ fn unexpired_sample(site: &Site, views: &dyn DaemonViews, suspect: &Name, now: M
 
 /// Returns what the downstream aggregators have shown about a suspect since it became unresponsive. A downstream
 /// aggregator that is down, or has not fetched since, gives no evidence.
-fn evidence(site: &Site, views: &dyn DaemonViews, suspect: &Name, since: MonoTime) -> Option<Evidence> {
+fn evidence(site: &IndexedCluster, views: &dyn DaemonViews, suspect: &Name, since: MonoTime) -> Option<Evidence> {
     let mut evidence = None;
     for (downstream, producer) in collectors(site, suspect) {
         let Some(producer) = views.running(downstream, producer) else { continue };

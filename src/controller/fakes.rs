@@ -14,7 +14,7 @@ use super::update_schedule::UpdateSchedule;
 use super::view::Flow;
 use crate::agent::{Collected, DownReason, FailureKind, Observed};
 use crate::cluster::Cluster;
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ProducerState, SetState};
 use crate::ldmsd::status::{self, CollectedSet};
@@ -112,7 +112,7 @@ aggregators:
 
 /// Returns the state of [`two_level_cluster`] with `a-[1-2]`, before any daemon has responded.
 pub(super) fn two_levels() -> ClusterState {
-    let site = Site::of(two_level_cluster("a-[1-2]", "1s").in_full());
+    let site = IndexedCluster::of(two_level_cluster("a-[1-2]", "1s").resolved_for_daemons());
     let mut state = ClusterState { schedule: UpdateSchedule::of(&site), site, ..ClusterState::default() };
     for (name, target) in targets::all(&state, &Checkpoint::default()) {
         let mut reconciler = Reconciler::new(target);

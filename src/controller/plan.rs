@@ -10,7 +10,7 @@ use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonView, DaemonViews, Health};
 use crate::cluster::{AggregatorGroup, Daemon, Share};
-use crate::desired::{Assignment, Site};
+use crate::desired::{Assignment, IndexedCluster};
 use crate::facts::{ClusterEvent, Moving};
 use crate::notation::time::earlier;
 use crate::notation::{MonoTime, Name, NameSet, Now};
@@ -21,7 +21,7 @@ pub(super) struct PlanContext<'a> {
     /// The name of the group.
     pub(super) name: &'a Name,
     pub(super) group: &'a AggregatorGroup,
-    pub(super) site: &'a Site,
+    pub(super) site: &'a IndexedCluster,
     pub(super) schedule: &'a UpdateSchedule,
     pub(super) views: &'a dyn DaemonViews,
     pub(super) drains: &'a Drains,

@@ -14,7 +14,7 @@ use super::group::{GroupPlanner, shares_of};
 use super::plan::PlanContext;
 use super::state::ClusterState;
 use super::view::SetsView;
-use crate::cluster::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, whole_of};
+use crate::cluster::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, parse_share_name};
 use crate::notation::Name;
 use crate::notation::alternation::names_in;
 use crate::placement::{Aggregator, Weight, cut, lightest_share};
@@ -41,7 +41,7 @@ impl ProducerSplits {
             for (producer, shares) in splits {
                 let Some(whole) = group.producers.get(producer).cloned() else { continue };
                 for (number, sets) in shares {
-                    let share = whole.cut(*number, Share { of: producer.clone(), sets: Arc::new(sets.clone()) });
+                    let share = whole.to_share(*number, Share { of: producer.clone(), sets: Arc::new(sets.clone()) });
                     group.producers.insert(share.name.clone(), share);
                 }
                 if !state.is_running(name, producer) {
@@ -104,7 +104,7 @@ impl ProducerSplits {
         let mut found: BTreeMap<Name, Shares> = BTreeMap::new();
         let observed = group.aggregators.iter().filter_map(|aggregator| context.views.observed(aggregator));
         for updater in observed.flat_map(|observed| observed.updaters.values()) {
-            let mut shares = updater.producers.iter().filter_map(whole_of);
+            let mut shares = updater.producers.iter().filter_map(parse_share_name);
             let Some((producer, number)) = shares.next() else { continue };
             if shares.next().is_none() {
                 let sets = updater.matches.iter().flat_map(|(_, regex)| names_in(regex));
@@ -116,7 +116,7 @@ impl ProducerSplits {
                     .extend(sets.map(|set| (set, String::new())));
             }
         }
-        for (producer, number) in context.checkpoint.homes(context.name).keys().filter_map(whole_of) {
+        for (producer, number) in context.checkpoint.homes(context.name).keys().filter_map(parse_share_name) {
             found.entry(producer).or_default().entry(number).or_default();
         }
         let known = self.groups.entry(context.name.clone()).or_default();

@@ -13,7 +13,7 @@ use super::update_schedule::{fetch_interval, interval_of, slowest_interval};
 use super::view::{DaemonViews, Flow};
 use crate::arrival::{ProducerProgress, SetCopy, is_late};
 use crate::cluster::{AggregatorGroup, UpdaterMode};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::notation::{MonoTime, Name, Now};
 
 /// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
@@ -140,7 +140,7 @@ pub(super) fn witness_sets(state: &ClusterState, connection: &Connection, since:
 
 /// Returns the longest time that the configuration allows between two arrivals of a sampler's data on any level: the
 /// interval of the sampler's fastest plugin, plus the fetch interval of each level.
-pub(super) fn longest_arrival_interval(site: &Site) -> Duration {
+pub(super) fn longest_arrival_interval(site: &IndexedCluster) -> Duration {
     let cluster = &site.cluster;
     let mut fetch_intervals: BTreeMap<u32, Duration> = BTreeMap::new();
     for (name, group) in &cluster.groups {
@@ -151,7 +151,7 @@ pub(super) fn longest_arrival_interval(site: &Site) -> Duration {
 }
 
 /// Returns the longest time between two samples of any sampler, which is the interval of its fastest plugin.
-pub(super) fn longest_sampling_interval(site: &Site) -> Duration {
+pub(super) fn longest_sampling_interval(site: &IndexedCluster) -> Duration {
     let cluster = &site.cluster;
     let intervals = cluster.samplers.values().filter_map(|group| {
         group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::placement::Band;
+use crate::placement::Tolerance;
 
 /// The load that is balanced over the aggregators of a group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub struct Settings {
     pub standby: bool,
     pub rebalance: Rebalance,
     /// The imbalance that is tolerated before metric sets move only to even out the load.
-    pub band: Band,
+    pub band: Tolerance,
     /// The maximum number of simultaneous handovers in one group.
     pub max_handovers: usize,
     /// The maximum number of daemons that one call of `handle` reconciles. The default takes a few milliseconds.
@@ -42,7 +42,7 @@ impl Default for Settings {
             return_delay: Duration::from_secs(5),
             standby: false,
             rebalance: Rebalance::default(),
-            band: Band::default(),
+            band: Tolerance::default(),
             max_handovers: 500,
             max_daemons_per_step: 256,
         }

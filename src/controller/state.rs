@@ -13,7 +13,7 @@ use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonViews};
 use crate::arrival::PluginStats;
 use crate::cluster::{AggregatorGroup, StoragePolicy};
-use crate::desired::{Assignment, Site, Subject};
+use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::notation::Name;
 use crate::status::Refusal;
 
@@ -22,7 +22,7 @@ use crate::status::Refusal;
 pub(super) struct ClusterState {
     pub(super) settings: Settings,
     /// The cluster in effect ([`super::effective`]), with its lookup tables.
-    pub(super) site: Site,
+    pub(super) site: IndexedCluster,
     pub(super) schedule: UpdateSchedule,
     pub(super) shard: Shard,
     pub(super) drains: Drains,

@@ -31,7 +31,7 @@ pub(super) fn status(
         },
         groups: groups(state, inputs, failure_detector, now),
         samplers: samplers(state),
-        refusals: Refusal::together(&refusals),
+        refusals: Refusal::merge(&refusals),
         ..Status::default()
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::cluster::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::notation::time::fraction;
 use crate::notation::{Interval, Name, WallTime};
 
@@ -34,7 +34,7 @@ pub(super) struct UpdateSchedule {
 }
 
 impl UpdateSchedule {
-    pub(super) fn of(site: &Site) -> UpdateSchedule {
+    pub(super) fn of(site: &IndexedCluster) -> UpdateSchedule {
         let groups = site.cluster.groups.keys().map(|name| (name.clone(), ticks_from(site, name)));
         UpdateSchedule { groups: groups.collect() }
     }
@@ -56,7 +56,7 @@ impl UpdateSchedule {
 }
 
 /// Returns the ticks of a group and of all groups downstream of it.
-fn ticks_from(site: &Site, first: &Name) -> BTreeSet<Ticks> {
+fn ticks_from(site: &IndexedCluster, first: &Name) -> BTreeSet<Ticks> {
     let mut ticks = BTreeSet::new();
     let mut visited = BTreeSet::from([first]);
     let mut to_visit = vec![first];

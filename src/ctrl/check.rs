@@ -4,9 +4,9 @@ use super::Selection;
 use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::cluster::Cluster;
-use crate::desired::startup::wrong_options;
+use crate::desired::startup::invalid_options;
 use crate::notation::hostlist;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 
 /// Validates a cluster YAML file and prints a summary. Warnings go to standard error.
 ///
@@ -15,7 +15,7 @@ use crate::notation::words::many;
 pub fn check(selection: &Selection) -> anyhow::Result<()> {
     let ldms_config = selection.yaml()?;
     let cluster = cli::read_cluster(ldms_config)?;
-    for (error, daemons) in wrong_options(&cluster) {
+    for (error, daemons) in invalid_options(&cluster) {
         errln!(
             "{}: warning: {} would not start from a generated configuration file: {error}",
             ldms_config.display(),
@@ -29,9 +29,13 @@ pub fn check(selection: &Selection) -> anyhow::Result<()> {
 /// Returns a summary such as `12 daemons, including 4 aggregators in 2 groups`.
 pub(super) fn describe_size(cluster: &Cluster) -> String {
     let aggregators: usize = cluster.groups.values().map(|group| group.aggregators.len()).sum();
-    let daemons = many(cluster.daemons.len(), "daemon");
+    let daemons = pluralize(cluster.daemons.len(), "daemon");
     if aggregators == 0 {
         return format!("{daemons}, no aggregators");
     }
-    format!("{daemons}, including {} in {}", many(aggregators, "aggregator"), many(cluster.groups.len(), "group"))
+    format!(
+        "{daemons}, including {} in {}",
+        pluralize(aggregators, "aggregator"),
+        pluralize(cluster.groups.len(), "group")
+    )
 }

@@ -14,10 +14,10 @@ use crate::cli;
 use crate::cli::output::errln;
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED, Removal};
 use crate::forecast::consequences::{Change, Loss, predict_changes};
-use crate::notation::secrets::{HIDDEN, hide, is_secret, is_secret_of_auth};
-use crate::notation::words::many;
+use crate::notation::secrets::{HIDDEN, hide, is_secret, is_secret_auth_option};
+use crate::notation::words::pluralize;
 use crate::notation::{Name, printable};
-use crate::placement::Situation;
+use crate::placement::PlacementInput;
 use crate::store::{Difference, Tree, layout};
 
 /// The exit status with `--exit-code` if anything would change.
@@ -38,7 +38,7 @@ struct ActiveConfiguration {
     cluster: String,
     tree: Tree,
     /// The current placement by group. Empty if maestro does not respond, and `None` if no maestro is running.
-    running: Option<BTreeMap<Name, Situation>>,
+    running: Option<BTreeMap<Name, PlacementInput>>,
     /// The advice on how to confirm a large removal. `None` if the safeguard against large removals does not apply.
     advice: Option<&'static str>,
 }
@@ -119,7 +119,7 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     print(&if options.json { json(&report)? } else { styled(report.lines()) })?;
     let name = &report.cluster;
     let KeyCounts { changed, added, removed } = report.keys;
-    errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", many(changed, "key"));
+    errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
     if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
         errln!("{name}: {}", large_removal_message(removal, DEFAULT_MAX_REMOVED, advice));
     }
@@ -237,7 +237,7 @@ fn holds_secret(key: &str) -> bool {
     // `auth` must follow a section and an object name. `daemons/auth/addr` is only the address of a daemon that is
     // named `auth`.
     let is_secret_option = match steps[..] {
-        [_, _, .., "auth", option] | [_, _, .., "auth", "conf", option] => is_secret_of_auth(option),
+        [_, _, .., "auth", option] | [_, _, .., "auth", "conf", option] => is_secret_auth_option(option),
         _ => false,
     };
     is_secret_option || steps.last().is_some_and(|step| is_secret(step))
@@ -254,7 +254,7 @@ mod tests {
     const YAML: &str = include_str!("../../tests/fixtures/programs/cluster.yaml");
 
     fn read(yaml: &str) -> Cluster {
-        spec::sound(&yaml.replace("NETWORK", "127.1.1"))
+        spec::parse_valid(&yaml.replace("NETWORK", "127.1.1"))
     }
 
     fn active() -> ActiveConfiguration {

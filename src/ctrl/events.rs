@@ -13,10 +13,10 @@ use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
 use crate::cli::time::parse_time_ago;
 use crate::cluster::UnknownNames;
-use crate::facts::{Asked, Code, Gap, LoggedEvent, in_ms, now_ms, select, utc};
-use crate::http::AskError;
+use crate::facts::{Code, EventFilter, Gap, LoggedEvent, in_ms, now_ms, select, utc};
+use crate::http::QueryError;
 use crate::notation::printable::printable_lines;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::runtime::{read_event_log, read_from_etcd};
 
 /// How often `--follow` polls maestro.
@@ -71,7 +71,7 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
         Vec::new()
     };
     let mut events = match query(maestro, arguments.since, &arguments.names).await {
-        Err(error) if !matches!(error.downcast_ref(), Some(AskError::Refused(_))) => {
+        Err(error) if !matches!(error.downcast_ref(), Some(QueryError::Refused(_))) => {
             let events = match read_saved_events(maestro, arguments).await {
                 Ok(events) => events,
                 Err(unknown) if unknown.is::<UnknownNames>() => return Err(unknown),
@@ -145,7 +145,7 @@ async fn read_saved_events(maestro: &Finder, arguments: &EventsArguments) -> any
     let prefix = maestro.prefix.clone();
     let filter = match arguments.names.as_slice() {
         [] => None,
-        names => Some(Asked::of(&read_from_etcd(&store, prefix.clone()).await?.1, names)?),
+        names => Some(EventFilter::of(&read_from_etcd(&store, prefix.clone()).await?.1, names)?),
     };
     let events = read_event_log(&store, prefix).await?;
     Ok(select(events, arguments.since, filter.as_ref()))
@@ -169,7 +169,7 @@ pub(super) fn format_event(event: &LoggedEvent, time: &str) -> String {
         let (from, until) = (utc(*from_ms), utc(*until_ms));
         lines.push(format!(
             "  lost: about {} from {}, between {from} and {until}",
-            many(*samples, "sample"),
+            pluralize(*samples, "sample"),
             samplers.excerpt()
         ));
     }
@@ -193,7 +193,7 @@ mod tests {
     #[test]
     fn first_line_ends_with_the_code() {
         let code = Code::lookup("SAMPLER_DOWN").unwrap();
-        let down = LoggedEvent { code, ..LoggedEvent::told(true, "text".into()) };
+        let down = LoggedEvent { code, ..LoggedEvent::from_text(true, "text".into()) };
         assert_eq!(format_event(&down, "10:00"), "10:00 ! text [SAMPLER_DOWN]\n");
         let up = LoggedEvent { is_warning: false, is_resolved: true, ..down };
         assert_eq!(format_event(&up, "10:00"), "10:00   text [SAMPLER_DOWN resolved]\n");
@@ -206,15 +206,17 @@ mod tests {
         };
         let lost = LoggedEvent {
             moves: vec![Moving { from: "agg-2".into(), to: "agg-1".into(), producers: names("node", 4..=6) }],
-            ..LoggedEvent::told(true, "aggregator agg-2 connection lost".into())
+            ..LoggedEvent::from_text(true, "aggregator agg-2 connection lost".into())
         };
         let text = "10:00:00 ! aggregator agg-2 connection lost\n             agg-2 -> agg-1: node-[4-6]\n";
         assert_eq!(format_event(&lost, "10:00:00"), text);
-        let many =
-            LoggedEvent { daemons: names("node", 1..=5_000), ..LoggedEvent::told(false, "node-1 answers now".into()) };
+        let many = LoggedEvent {
+            daemons: names("node", 1..=5_000),
+            ..LoggedEvent::from_text(false, "node-1 answers now".into())
+        };
         assert_eq!(format_event(&many, "10:00:00"), "10:00:00   node-1 answers now\n             node-[1-5000]\n");
         let gap = Gap { samples: 9, from_ms: 5_000, until_ms: 9_000, samplers: names("node", 1..=3) };
-        let over = LoggedEvent { gap: Some(Box::new(gap)), ..LoggedEvent::told(false, "collected again".into()) };
+        let over = LoggedEvent { gap: Some(Box::new(gap)), ..LoggedEvent::from_text(false, "collected again".into()) };
         let text = "10:00:00   collected again\n             lost: about 9 samples from node-[1-3], between \
                     1970-01-01T00:00:05Z and 1970-01-01T00:00:09Z\n";
         assert_eq!(format_event(&over, "10:00:00"), text);

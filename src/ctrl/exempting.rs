@@ -11,14 +11,14 @@ use super::Selection;
 use super::target::{self, ExemptionTarget};
 use crate::cli;
 use crate::cli::output::errln;
-use crate::cluster::{EVERY_DAEMON, Exemption, ExemptionMap, daemons_named};
+use crate::cluster::{EVERY_DAEMON, Exemption, ExemptionMap, find_daemons};
 use crate::facts::now_ms;
-use crate::http::{AskError, with_names};
+use crate::http::{QueryError, resolve_addresses};
 use crate::notation::hostlist::{self, Hostlist};
 use crate::notation::printable::shell_quoted;
-use crate::notation::words::fitted;
+use crate::notation::words::truncated_hostlist;
 use crate::notation::{Name, NameSet};
-use crate::runtime::{ExemptionStore, Typed, Update};
+use crate::runtime::{ExemptionStore, HistoryEntry, Update};
 use crate::status::Status;
 use crate::status::exempted::terms;
 use crate::store::{ExemptionChanges, StateKind, UnreadableFile};
@@ -63,9 +63,9 @@ impl ExemptionTarget {
             words.push(joinable.join(","));
         }
         for word in &mut words {
-            *word = with_names(std::mem::take(word), &self.cluster).await;
+            *word = resolve_addresses(std::mem::take(word), &self.cluster).await;
         }
-        Ok(daemons_named(&self.cluster, &words)?.into_iter().map(|daemon| daemon.name.clone()).collect())
+        Ok(find_daemons(&self.cluster, &words)?.into_iter().map(|daemon| daemon.name.clone()).collect())
     }
 
     /// Like [`ExemptionTarget::daemons`], but also accepts daemons that have left the configuration and still have an
@@ -137,7 +137,9 @@ impl ExemptionTarget {
                     response.body
                 }
                 // A spare instance without etcd may have a state directory of its own.
-                Err(error) if self.is_in_files() && matches!(error.downcast_ref(), Some(AskError::Waiting { .. })) => {
+                Err(error)
+                    if self.is_in_files() && matches!(error.downcast_ref(), Some(QueryError::Waiting { .. })) =>
+                {
                     bail!("the active maestro may not see this change: {error}");
                 }
                 Err(error) => {
@@ -252,10 +254,10 @@ fn in_effect(stored: &ExemptionMap) -> ExemptionMap {
     entries
 }
 
-fn history_entry(kind: StateKind, changes: &ExemptionChanges) -> Typed {
+fn history_entry(kind: StateKind, changes: &ExemptionChanges) -> HistoryEntry {
     let now_ms = now_ms();
     let describe = |(entry, names): (&Option<Exemption>, NameSet)| {
-        let names = fitted(&names, Some(HISTORY_NAMES_WIDTH));
+        let names = truncated_hostlist(&names, Some(HISTORY_NAMES_WIDTH));
         match entry {
             None if kind == StateKind::Paused => format!("resumed {names}"),
             None => format!("undrained {names}"),
@@ -276,7 +278,7 @@ fn history_entry(kind: StateKind, changes: &ExemptionChanges) -> Typed {
         }
         what.extend([if what.is_empty() { "" } else { "; " }, &part]);
     }
-    Typed { at_ms: now_ms, by: cli::operator(), what }
+    HistoryEntry { at_ms: now_ms, by: cli::operator(), what }
 }
 
 fn with_advice(error: anyhow::Error) -> anyhow::Error {

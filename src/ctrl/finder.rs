@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
 use super::known_instances::KnownInstances;
-use crate::http::AskError;
+use crate::http::QueryError;
 use crate::notation::address::{host_and_port, is_loopback};
 use crate::runtime::cluster_name;
 use crate::store::{EtcdStore, Instance, StoreError};
@@ -112,7 +112,7 @@ impl Finder {
             Ok(response) => return Ok(response),
             Err(errors) => errors,
         };
-        let is_refused = matches!(errors.last(), Some(AskError::Refused(_)));
+        let is_refused = matches!(errors.last(), Some(QueryError::Refused(_)));
         if !is_refused && matches!(self.route, Route::LocalEtcd(_) | Route::Search) {
             return self.find_through_etcd(path, errors.iter().map(ToString::to_string).collect()).await;
         }
@@ -171,7 +171,7 @@ impl Finder {
         match outcome {
             Ok(response) => Ok(Response { etcd_error, ..response }),
             Err(mut errors) => {
-                if let Some(refusal) = errors.pop_if(|error| matches!(error, AskError::Refused(_))) {
+                if let Some(refusal) = errors.pop_if(|error| matches!(error, QueryError::Refused(_))) {
                     return Err(refusal.into());
                 }
                 reasons.extend(errors.iter().map(ToString::to_string));
@@ -232,9 +232,9 @@ pub(super) async fn query_any<T: DeserializeOwned>(
     addresses: &[String],
     path: &str,
     cluster: Option<&str>,
-) -> Result<Response<T>, Vec<AskError>> {
+) -> Result<Response<T>, Vec<QueryError>> {
     let query_one = async |address: &String| {
-        let body = http::ask(address, path, cluster, TIMEOUT).await?;
+        let body = http::get_json(address, path, cluster, TIMEOUT).await?;
         Ok(Response { body, address: address.clone(), etcd_error: None })
     };
     let mut untried = addresses.iter();
@@ -244,7 +244,7 @@ pub(super) async fn query_any<T: DeserializeOwned>(
         pending.extend(untried.next().map(&query_one));
         match timeout(INSTANCE_HEAD_START, pending.next()).await {
             Ok(Some(Ok(response))) => return Ok(response),
-            Ok(Some(Err(error @ AskError::Refused(_)))) => {
+            Ok(Some(Err(error @ QueryError::Refused(_)))) => {
                 errors.push(error);
                 return Err(errors);
             }

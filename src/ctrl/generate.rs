@@ -15,10 +15,10 @@ use super::target::read_cluster;
 use super::{Selection, printing};
 use crate::cli::output::{errln, outln};
 use crate::cluster::Cluster;
-use crate::desired::startup::{MARK, StartupError, StartupFiles, enough_memory};
+use crate::desired::startup::{MARK, StartupError, StartupFiles, default_memory_variable};
 use crate::local::replace_private;
 use crate::notation::Name;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::spec::diagnostic::nearest;
 
 /// How many file names the warning about stale files lists.
@@ -64,7 +64,7 @@ pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&s
     })?;
     outln!("LDMSD v4 config files generated");
     let written = written.into_inner();
-    errln!("{}: {} written, {} unchanged", directory.display(), many(written, "file"), names.len() - written);
+    errln!("{}: {} written, {} unchanged", directory.display(), pluralize(written, "file"), names.len() - written);
     if daemon.is_none() {
         warn_about_stale_files(directory, &names);
     }
@@ -74,7 +74,7 @@ pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&s
 /// Adds the required memory size to each daemon's environment, because whoever starts ldmsd may not know it.
 fn with_enough_memory(mut cluster: Cluster) -> Cluster {
     for daemon in cluster.daemons.values_mut() {
-        if let Some((variable, size)) = enough_memory(daemon) {
+        if let Some((variable, size)) = default_memory_variable(daemon) {
             daemon.environment.insert(variable.to_owned(), size.to_owned());
         }
     }

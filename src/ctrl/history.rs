@@ -15,10 +15,10 @@ use crate::cli::output::outln;
 use crate::cluster::{Cluster, changes};
 use crate::facts::utc;
 use crate::notation::printable;
-use crate::notation::words::many;
-use crate::runtime::{Typed, typed};
+use crate::notation::words::pluralize;
+use crate::runtime::{HistoryEntry, read_command_history};
 use crate::spec;
-use crate::store::{Draft, Edition, Origin, SaveTerms, layout};
+use crate::store::{Edition, EditionDraft, Origin, SaveOptions, layout};
 
 /// The arguments of `maestro_ctrl history`.
 #[derive(Debug, Clone, Args)]
@@ -36,7 +36,7 @@ struct EditionReport<'e> {
     #[serde(flatten)]
     edition: &'e Edition,
     /// The drain and pause commands that were run while this configuration was active, newest first.
-    commands: Vec<&'e Typed>,
+    commands: Vec<&'e HistoryEntry>,
 }
 
 /// Prints the recent configurations of a cluster and its drain and pause commands, newest first.
@@ -46,7 +46,7 @@ struct EditionReport<'e> {
 pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
     let target = target::for_reading(selection).await?;
     let editions = editions(&target).await?;
-    let command_log = typed(&target.store, &target.prefix).await?;
+    let command_log = read_command_history(&target.store, &target.prefix).await?;
     let mut next_ms = u64::MAX;
     let all = editions.iter().map(|edition| {
         let while_present = edition.origin.at_ms..std::mem::replace(&mut next_ms, edition.origin.at_ms);
@@ -59,7 +59,7 @@ pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> any
         return Ok(ExitCode::SUCCESS);
     }
     let width = editions.first().map_or(0, |newest| newest.number.to_string().len());
-    let command = |Typed { at_ms, by, what }: &&Typed| {
+    let command = |HistoryEntry { at_ms, by, what }: &&HistoryEntry| {
         printable(&format!("{:width$}  {} by {by}: {what}", "", utc(*at_ms))).into_owned() + "\n"
     };
     let format_entry = |entry: &EditionReport<'_>| {
@@ -75,7 +75,7 @@ fn format_edition(edition: &Edition, width: usize) -> String {
     let mark = if *is_present { "  <- active" } else { "" };
     let mut text = format!("{number:width$}  {}{mark}\n", describe_origin(origin));
     if !summary.is_empty() {
-        let keys = format!("{} changed, {added} added, {removed} removed", many(*changed, "key"));
+        let keys = format!("{} changed, {added} added, {removed} removed", pluralize(*changed, "key"));
         text += &format!("{:width$}  {}; {keys}\n", "", printable(summary));
     }
     text
@@ -147,9 +147,9 @@ pub async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> a
         outln!("{}", changes(&present, &cluster));
     }
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
-    let draft = Draft { origin, yaml: &yaml, cluster: &cluster };
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
     // A limit of 100% also keeps the running maestro from holding back the rollback.
-    let terms = SaveTerms { objection: None, max_removed: Some(100), draft: Some(&draft) };
+    let terms = SaveOptions { objection: None, max_removed: Some(100), draft: Some(&draft) };
     save(store, prefix, &layout::write(&cluster), terms).await?;
     Ok(ExitCode::SUCCESS)
 }

@@ -15,7 +15,7 @@ use crate::agent::Sections;
 use crate::agent::query::{StatusQuery, full_scope};
 use crate::cli::output::errln;
 use crate::cluster::AuthDomain;
-use crate::import::{ConfigurationFile, Limit, MAX_DAEMONS, Remark, RemarkKind, shown_daemon};
+use crate::import::{ConfigurationFile, Limit, MAX_DAEMONS, Remark, RemarkKind, render_running_daemon};
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions, Observation};
 use crate::local::replace_private;
@@ -110,8 +110,8 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
         bail!("{}\nthe generated YAML file is invalid. Correct the errors above manually", spec::report(&diagnostics));
     }
     diagnostics.iter().for_each(|warning| errln!("{warning}"));
-    let inputs = words::many(files.len() + running.len(), if running.is_empty() { "file" } else { "source" });
-    errln!("imported {} from {inputs}", words::many(cluster.daemons.len(), "daemon"));
+    let inputs = words::pluralize(files.len() + running.len(), if running.is_empty() { "file" } else { "source" });
+    errln!("imported {} from {inputs}", words::pluralize(cluster.daemons.len(), "daemon"));
     if failed_queries == 0 && !remarks.iter().any(Remark::is_missing) {
         return Ok(());
     }
@@ -147,7 +147,7 @@ async fn query_live(arguments: &ImportArguments) -> anyhow::Result<(Vec<Configur
             let observation = observe(options).await;
             let observation =
                 observation.map_err(|error| anyhow!("{host}:{port}: {}{error}", RemarkKind::Omitted.prefix()))?;
-            anyhow::Ok(shown_daemon((&host, port), &auth, &observation))
+            anyhow::Ok(render_running_daemon((&host, port), &auth, &observation))
         }));
     }
     let mut running = Vec::new();

@@ -9,8 +9,8 @@ use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::cluster::{Cluster, DEFAULT_MAX_REMOVED, Removal};
 use crate::facts::now_ms;
-use crate::notation::words::many;
-use crate::store::{Draft, EtcdStore, Origin, SaveTerms, Tree, layout};
+use crate::notation::words::pluralize;
+use crate::store::{EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
 
 /// Reads a cluster YAML file, and writes the keys that have changed to etcd. The prefix defaults to the name of the
 /// file.
@@ -32,9 +32,9 @@ pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Res
     };
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
     let origin = Origin { file: Some(path.display().to_string()), ..origin() };
-    let draft = Draft { origin, yaml: &yaml, cluster: &cluster };
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
     let EtcdTarget { store, prefix, .. } = target::for_loading(selection, &cluster).await?;
-    save(&store, &prefix, &tree, SaveTerms { objection: Some(&objection), max_removed, draft: Some(&draft) }).await
+    save(&store, &prefix, &tree, SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) }).await
 }
 
 /// Returns the origin of a configuration that the current user loads now.
@@ -56,7 +56,7 @@ pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: 
 ///
 /// # Errors
 /// `terms` reject the change, the write fails, or SIGINT or SIGTERM interrupts it.
-pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: SaveTerms<'_>) -> anyhow::Result<()> {
+pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: SaveOptions<'_>) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let stop = async {
@@ -66,9 +66,14 @@ pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: Sa
         }
     };
     let bar = Bar::new();
-    let saving = store.save_on_terms(prefix, tree, terms, |progress| bar.show(&progress), stop);
+    let saving = store.save_with_options(prefix, tree, terms, |progress| bar.show(&progress), stop);
     let report = bar.show_if_slow(saving).await?;
-    errln!("{prefix}: {} changed, {} added, {} removed", many(report.changed, "key"), report.added, report.removed);
+    errln!(
+        "{prefix}: {} changed, {} added, {} removed",
+        pluralize(report.changed, "key"),
+        report.added,
+        report.removed
+    );
     outln!("LDMS cluster configuration saved to etcd cluster.");
     Ok(())
 }

@@ -19,7 +19,7 @@ use crate::facts::catalog::events::supervision::{SupervisionStarted, Supervision
 use crate::facts::{ClusterEvent, Facts};
 use crate::local::{self, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
 use crate::notation::Name;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 
 /// The maximum number of host names in an error message.
 const MAX_HOSTS_SHOWN: usize = 5;
@@ -35,7 +35,7 @@ const MAX_HOSTS_SHOWN: usize = 5;
 pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
     let program = &find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?;
     let cluster = &read_cluster(selection).await?;
-    let machine = ThisHost::ask()?;
+    let machine = ThisHost::query()?;
     let residents = local::residents(cluster.daemons.values().collect(), &machine).await;
     if residents.is_empty() {
         bail!("no daemon is configured for this host, {machine}; {}", describe_hosts(cluster));
@@ -53,7 +53,7 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     if let Some(withheld) = withheld_variables(residents.iter().copied()) {
         withheld.log();
     }
-    let status = format!("supervising {} of {}", daemons.len(), many(cluster.daemons.len(), "daemon"));
+    let status = format!("supervising {} of {}", daemons.len(), pluralize(cluster.daemons.len(), "daemon"));
     ClusterEvent::from(SupervisionStarted { local: daemons.len(), all: cluster.daemons.len(), directory }).log();
     let notify_systemd = || {
         // The notification is optional, because the process may not run under systemd.
@@ -64,7 +64,7 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     let here = residents.iter().map(|daemon| (daemon.name.clone(), (*daemon).clone()));
     let (_configured, clusters) = watch::channel(Arc::new(Cluster { daemons: here.collect(), ..cluster.clone() }));
     tokio::spawn(local::watch_disks(clusters, facts.clone()));
-    local::keep(daemons, stop_signals()?, &facts, notify_systemd).await?;
+    local::supervise(daemons, stop_signals()?, &facts, notify_systemd).await?;
     ClusterEvent::from(SupervisionStopped {}).log();
     Ok(())
 }

@@ -40,7 +40,7 @@ pub use local::local;
 pub use nodes::{NodesArguments, names, nodes};
 pub use pause::{PauseArguments, ResumeArguments, pause, resume};
 pub use plan::{PlanArguments, plan};
-pub use status::{EXIT_UNKNOWN, StatusArguments, escape_for_nagios, status, stories_told};
+pub use status::{EXIT_UNKNOWN, StatusArguments, escape_for_nagios, format_daemon_details, status};
 
 pub use history::{HistoryArguments, RollbackArguments, history, rollback};
 pub use selection::{LocalCluster, LocalSource, Selection};

@@ -7,7 +7,7 @@ use form_urlencoded::Serializer;
 use serde::de::DeserializeOwned;
 
 use super::finder::Finder;
-use crate::http::AskError;
+use crate::http::QueryError;
 use crate::notation::hostlist::{self, Hostlist};
 use crate::notation::{Name, excerpt};
 
@@ -43,7 +43,7 @@ fn short_lists(words: &[String]) -> anyhow::Result<Vec<String>> {
         return Ok(vec![joined]);
     }
     // maestro would refuse these names, too.
-    let refusal = |reason: String| AskError::Refused(excerpt(&reason));
+    let refusal = |reason: String| QueryError::Refused(excerpt(&reason));
     let all = Hostlist::parse(&joined).map_err(|error| refusal(error.message))?;
     if all.bytes() > MAX_EXPANDED_BYTES {
         bail!(refusal(format!("{} names are more than any cluster has", all.count())));

@@ -13,10 +13,10 @@ use crate::cluster::Exemption;
 use crate::facts::catalog::explain_down_reason;
 use crate::facts::{clock, now_ms, utc};
 use crate::notation::printable;
-use crate::notation::words::lasting;
+use crate::notation::words::format_elapsed;
 use crate::status::nodes::describe_exemption;
 use crate::status::text::table;
-use crate::status::{DaemonState, Node, Only, Status};
+use crate::status::{DaemonState, Node, NodeFilter, Status};
 
 /// The arguments of `maestro_ctrl nodes`.
 #[derive(Debug, Clone, Args)]
@@ -60,7 +60,7 @@ enum Output {
 /// # Errors
 /// No maestro responds, or a name is not in the cluster.
 pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow::Result<ExitCode> {
-    let only = Only { down: arguments.down, late: arguments.late, drained: arguments.drained };
+    let only = NodeFilter { down: arguments.down, late: arguments.late, drained: arguments.drained };
     let output = if arguments.json { Some(Output::Json) } else { arguments.output };
     let nodes = query_nodes(&selection.finder(), &arguments.names, only).await?;
     if nodes.is_empty() && output.is_none() {
@@ -69,7 +69,7 @@ pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow:
     let text = match output {
         Some(Output::Name) => nodes.iter().map(|node| format!("{}\n", printable(&node.name))).collect(),
         Some(Output::Json) => json(&nodes)?,
-        None if only == (Only { drained: true, ..Only::default() }) => drain_table(&nodes, now_ms()),
+        None if only == (NodeFilter { drained: true, ..NodeFilter::default() }) => drain_table(&nodes, now_ms()),
         None => node_table(&nodes, false, now_ms()),
         Some(Output::Wide) => node_table(&nodes, true, now_ms()),
     };
@@ -77,19 +77,19 @@ pub async fn nodes(selection: &Selection, arguments: &NodesArguments) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
-async fn query_nodes(maestro: &Finder, names: &[String], only: Only) -> anyhow::Result<Vec<Node>> {
+async fn query_nodes(maestro: &Finder, names: &[String], only: NodeFilter) -> anyhow::Result<Vec<Node>> {
     Ok(select(query_by_names(maestro, &request_path(only), names).await?, only))
 }
 
 /// Earlier releases ignore `drained`, and omit drained samplers if `down` or `late` is set. So a request for drained
 /// samplers fetches all samplers.
-fn request_path(only: Only) -> String {
-    let Only { down, late, .. } = if only.drained { Only::default() } else { only };
+fn request_path(only: NodeFilter) -> String {
+    let NodeFilter { down, late, .. } = if only.drained { NodeFilter::default() } else { only };
     format!("/nodes?down={down}&late={late}")
 }
 
 /// Filters and sorts the response of any release. Earlier releases send no `tone`.
-fn select(mut nodes: Vec<Node>, only: Only) -> Vec<Node> {
+fn select(mut nodes: Vec<Node>, only: NodeFilter) -> Vec<Node> {
     for node in &mut nodes {
         node.tone = node.assess();
     }
@@ -106,7 +106,7 @@ fn select(mut nodes: Vec<Node>, only: Only) -> Vec<Node> {
 pub async fn names(selection: &Selection) -> anyhow::Result<()> {
     let maestro = selection.finder();
     let status: Status = maestro.query("/status").await?;
-    let samplers = query_nodes(&maestro, &[], Only::default()).await?.into_iter().map(|node| node.name);
+    let samplers = query_nodes(&maestro, &[], NodeFilter::default()).await?.into_iter().map(|node| node.name);
     let all = status.aggregators().map(|one| one.name.clone()).chain(samplers);
     print(&all.map(|name| format!("{}\n", printable(&name))).collect::<String>())?;
     Ok(())
@@ -119,7 +119,7 @@ fn node_table(nodes: &[Node], is_wide: bool, now_ms: u64) -> String {
         let mut cells = vec![
             node.name.to_string(),
             state(node, now_ms),
-            or_dash(node.newest_age_s.map(|age_s| lasting(age_s.saturating_mul(1_000)))),
+            or_dash(node.newest_age_s.map(|age_s| format_elapsed(age_s.saturating_mul(1_000)))),
             or_dash(node.aggregator.as_ref().map(ToString::to_string)),
         ];
         if is_wide {
@@ -139,7 +139,7 @@ fn drain_table(nodes: &[Node], now_ms: u64) -> String {
         Some(vec![
             node.name.to_string(),
             state(node, now_ms) + paused,
-            or_dash(drain.since_ms.map(|since_ms| format!("{} ago", lasting(now_ms.saturating_sub(since_ms))))),
+            or_dash(drain.since_ms.map(|since_ms| format!("{} ago", format_elapsed(now_ms.saturating_sub(since_ms))))),
             or_dash(Some(drain.by.clone())),
             drain_end(drain, now_ms),
             or_dash(Some(drain.reason.clone())),
@@ -166,7 +166,7 @@ fn state(node: &Node, now_ms: u64) -> String {
         DaemonState::Down { .. } => "down",
     };
     match node.since_ms {
-        Some(since_ms) => format!("{state} for {}", lasting(now_ms.saturating_sub(since_ms))),
+        Some(since_ms) => format!("{state} for {}", format_elapsed(now_ms.saturating_sub(since_ms))),
         None => state.to_owned(),
     }
 }
@@ -221,9 +221,9 @@ mod tests {
     #[test]
     fn drained_filter_works_with_a_maestro_that_ignores_it() {
         let tones = |only| select(earlier_response(), only).iter().map(|node| node.tone).collect::<Vec<_>>();
-        let drained = Only { drained: true, ..Only::default() };
-        let down_or_drained = Only { down: true, ..drained };
-        assert_eq!(request_path(down_or_drained), request_path(Only::default()));
+        let drained = NodeFilter { drained: true, ..NodeFilter::default() };
+        let down_or_drained = NodeFilter { down: true, ..drained };
+        assert_eq!(request_path(down_or_drained), request_path(NodeFilter::default()));
         assert_eq!(tones(drained), [Tone::Drained]);
         assert_eq!(tones(down_or_drained), [Tone::Alarm, Tone::Drained]);
     }

@@ -12,11 +12,11 @@ use super::Selection;
 use super::printing::{json, print};
 use crate::cli;
 use crate::cli::output::errln;
-use crate::forecast::{AggregatorForecast, Assumed, Collected, Forecast, Move, State, Why, configured};
+use crate::forecast::{AggregatorForecast, Collected, Forecast, Move, MoveReason, Scenario, State, configured};
 use crate::notation::printable::printable_lines;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{Name, hostlist};
-use crate::placement::Situation;
+use crate::placement::PlacementInput;
 use crate::spec::diagnostic::nearest;
 
 /// The exit status if something would move.
@@ -49,13 +49,13 @@ pub struct PlanArguments {
 /// No maestro responds, no group has a plan yet, the YAML file is invalid, or an aggregator is unknown.
 pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::Result<ExitCode> {
     let cluster = arguments.ldms_config.as_deref().map(cli::read_cluster).transpose()?;
-    let now: BTreeMap<Name, Situation> = selection.finder().query("/placement").await?;
+    let now: BTreeMap<Name, PlacementInput> = selection.finder().query("/placement").await?;
     if now.is_empty() {
         bail!("maestro reports no aggregator groups, so there is nothing to plan. Check `maestro_ctrl status`");
     }
     let waiting = now.values().filter(|situation| !situation.is_placed).flat_map(|situation| &situation.candidates);
     let waiting: BTreeSet<Name> = waiting.map(|each| each.name.clone()).collect();
-    let mut groups: BTreeMap<Name, Assumed> = match &cluster {
+    let mut groups: BTreeMap<Name, Scenario> = match &cluster {
         Some(cluster) => configured(&now, cluster),
         None => now.into_iter().map(|(name, situation)| (name, situation.into())).collect(),
     };
@@ -66,7 +66,7 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
         groups.values_mut().for_each(|group| group.drain(aggregator));
     }
     groups.values_mut().for_each(|group| group.lost.extend(lost.iter().cloned()));
-    let is_waiting = |group: &Assumed| group.situation.candidates.iter().any(|each| waiting.contains(&each.name));
+    let is_waiting = |group: &Scenario| group.situation.candidates.iter().any(|each| waiting.contains(&each.name));
     let (unplanned, planned): (BTreeMap<_, _>, BTreeMap<_, _>) =
         groups.into_iter().partition(|(_, group)| is_waiting(group));
     for name in unplanned.keys() {
@@ -93,7 +93,7 @@ pub(super) struct PlanText<'a>(pub(super) &'a BTreeMap<Name, Forecast>);
 impl fmt::Display for PlanText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, forecast) in self.0.iter().filter(|(_, forecast)| !forecast.uncollected.is_empty()) {
-            let producers = many(forecast.uncollected.len(), "producer");
+            let producers = pluralize(forecast.uncollected.len(), "producer");
             let names = forecast.uncollected.excerpt();
             writeln!(f, "NOT COLLECTED: {producers} ({names}), because group {name} would have no aggregator left")?;
         }
@@ -174,12 +174,12 @@ fn remark(state: State, after: Collected) -> &'static str {
 fn reason(moved: &Move) -> String {
     let from = moved.from.as_ref().map_or("", Name::as_str);
     match moved.why {
-        Why::Down => format!("failover from {from}, which is down (about 1 s of samples is lost)"),
-        Why::Drained => format!("handover from {from}, which is drained (no samples are lost)"),
-        Why::Gone => format!("{from} is removed from the group"),
-        Why::Home => "return to the preferred aggregator (no samples are lost)".to_owned(),
-        Why::Balance => "rebalancing (no samples are lost)".to_owned(),
-        Why::New => "producers that have no aggregator yet".to_owned(),
+        MoveReason::Down => format!("failover from {from}, which is down (about 1 s of samples is lost)"),
+        MoveReason::Drained => format!("handover from {from}, which is drained (no samples are lost)"),
+        MoveReason::Gone => format!("{from} is removed from the group"),
+        MoveReason::Home => "return to the preferred aggregator (no samples are lost)".to_owned(),
+        MoveReason::Balance => "rebalancing (no samples are lost)".to_owned(),
+        MoveReason::New => "producers that have no aggregator yet".to_owned(),
     }
 }
 
@@ -189,7 +189,7 @@ struct Summary<'a>(&'a Forecast);
 impl fmt::Display for Summary<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Forecast { producers, uncollected, above_best_percent, .. } = self.0;
-        write!(f, "{} of {} would move", self.0.moving(), many(*producers, "producer"))?;
+        write!(f, "{} of {} would move", self.0.moving(), pluralize(*producers, "producer"))?;
         match uncollected.len() {
             0 => write!(f, "; the highest aggregator load would be {above_best_percent}% above the optimum"),
             count => write!(f, "; {count} would not be collected"),
@@ -220,28 +220,28 @@ fn named<'a>(hostlists: &[String], known: impl IntoIterator<Item = &'a Name>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forecast::Assumed;
+    use crate::forecast::Scenario;
     use crate::golden;
-    use crate::placement::{Advertised, Candidate, Situation, Unit, Weight};
+    use crate::placement::{Advertised, Candidate, PlacementInput, Unit, Weight};
 
     /// Returns a group whose aggregators have four producers each.
-    fn group(aggregators: u16) -> Assumed {
+    fn group(aggregators: u16) -> Scenario {
         let candidate = |number| Candidate {
             is_up: true,
             is_schedulable: true,
             ..Candidate::named(&Name::from(format!("a-{number}")))
         };
         let unit = |number| Unit { weight: Weight::unit(), home: Some(number), owner: Some(number), standby: None };
-        Assumed::from(Situation {
+        Scenario::from(PlacementInput {
             candidates: (1..=aggregators).map(candidate).collect(),
             producers: (1..=4 * aggregators).map(|number| Name::from(format!("node-{number}"))).collect(),
             units: (0..4 * aggregators).map(|number| unit(number / 4)).collect(),
             is_placed: true,
-            ..Situation::default()
+            ..PlacementInput::default()
         })
     }
 
-    fn text(groups: &[(&str, &Assumed)]) -> String {
+    fn text(groups: &[(&str, &Scenario)]) -> String {
         PlanText(&groups.iter().map(|(name, group)| (Name::from(*name), group.forecast())).collect()).to_string()
     }
 

@@ -32,7 +32,7 @@ pub(super) fn json(value: &impl Serialize) -> serde_json::Result<String> {
 
 /// Warns if a YAML text contains passwords.
 pub(super) fn warn_if_has_secrets(yaml: &str) {
-    if secrets::are_in(yaml) {
+    if secrets::appear_in(yaml) {
         errln!("warning: this YAML contains passwords. Store it in a file that only you can read");
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{anyhow, bail};
 
 use super::finder::{Finder, Response, query_any};
-use crate::http::{AskError, Identity, directory_id};
+use crate::http::{Identity, QueryError, directory_id};
 use crate::local::ThisHost;
 use crate::notation::address::is_loopback;
 use crate::notation::printable::shell_quoted;
@@ -23,13 +23,13 @@ pub(super) struct RunningMaestro {
 
 impl RunningMaestro {
     /// Queries the addresses that need no etcd for a maestro. The error is `None` if there is no such address.
-    pub(super) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<AskError>> {
+    pub(super) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<QueryError>> {
         let addresses = finder.direct_addresses();
         match query_any(&addresses, "/identity", None).await.map_err(|mut errors| errors.pop()) {
             Ok(Response { body, address, .. }) => {
                 Ok(RunningMaestro { address, identity: body, is_earlier_release: false })
             }
-            Err(Some(AskError::Refused(_))) => {
+            Err(Some(QueryError::Refused(_))) => {
                 let response =
                     query_any::<Status>(&addresses, "/status", None).await.map_err(|mut errors| errors.pop())?;
                 let Status { cluster, maestros, configuration, .. } = response.body;
@@ -103,7 +103,7 @@ impl RunningMaestro {
             bail!("the maestro at {address} has neither etcd nor a state directory. Start it with --state-dir");
         };
         let is_local = if self.is_earlier_release {
-            identity.instance == ThisHost::ask()?.name
+            identity.instance == ThisHost::query()?.name
         } else {
             identity.machine_id == machine_id()
         };

@@ -15,14 +15,14 @@ use super::printing::{json, print};
 use super::{Selection, events};
 use crate::cli::output::errln;
 use crate::facts::LoggedEvent;
-use crate::http::AskError;
+use crate::http::QueryError;
 use crate::notation::printable::printable_lines;
-use crate::notation::words::lasting;
+use crate::notation::words::format_elapsed;
 use crate::notation::{hostlist, printable};
-use crate::status::nodes::concerning;
+use crate::status::nodes::findings_for;
 use crate::status::one_daemon::{about, condition_lines, conditions_of, steps};
 use crate::status::text::overview;
-use crate::status::{DaemonState, Status, Story, Verdict, Way};
+use crate::status::{DaemonDetail, DaemonState, DataPath, Status, Verdict};
 
 /// The Nagios exit status UNKNOWN.
 pub const EXIT_UNKNOWN: u8 = 3;
@@ -77,7 +77,7 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
             Ok((text, verdict)) => (escape_for_nagios(colorize(&text, verdict)), verdict as u8),
             Err(error) => {
                 let is_usage_error = error.is::<BadEtcdFile>()
-                    || (!arguments.names.is_empty() && matches!(error.downcast_ref(), Some(AskError::Refused(_))));
+                    || (!arguments.names.is_empty() && matches!(error.downcast_ref(), Some(QueryError::Refused(_))));
                 let exit_status = if is_usage_error { EXIT_UNKNOWN } else { Verdict::Critical as u8 };
                 if arguments.json {
                     errln!("{error:#}");
@@ -150,7 +150,7 @@ async fn query_and_format(
     }
     // Send the remaining queries directly to the instance that has responded.
     let maestro = &maestro.at(address);
-    let mut stories: Vec<Story> = query_by_names(maestro, "/story?", &arguments.names).await?;
+    let mut stories: Vec<DaemonDetail> = query_by_names(maestro, "/story?", &arguments.names).await?;
     stories.sort_by(|one, other| one.daemon.cmp(&other.daemon));
     stories.dedup_by(|one, other| one.daemon == other.daemon);
     // Earlier releases report conditions and pauses only in the status.
@@ -164,11 +164,11 @@ async fn query_and_format(
     }
     // The events are optional, so a timeout here must not fail the command.
     let events = timeout_at(deadline, last_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
-    Ok((stories_told(&stories, &status) + &events + &etcd_error, verdict))
+    Ok((format_daemon_details(&stories, &status) + &events + &etcd_error, verdict))
 }
 
 /// Formats the status of individual daemons, without their events. The first line gives the overall verdict.
-pub fn stories_told(stories: &[Story], status: &Status) -> String {
+pub fn format_daemon_details(stories: &[DaemonDetail], status: &Status) -> String {
     let details: String = stories.iter().map(|story| format!("\n{}", format_daemon(story, status))).collect();
     format!("{}\n{details}", headline(stories, status))
 }
@@ -177,7 +177,7 @@ pub fn stories_told(stories: &[Story], status: &Status) -> String {
 async fn last_events(maestro: &Finder, names: &[String], now_ms: u64) -> String {
     let events = events::query(maestro, EVENTS_SINCE, names).await.unwrap_or_default();
     let last = events.iter().skip(events.len().saturating_sub(EVENTS_SHOWN));
-    let ago = |event: &LoggedEvent| format!("  {} ago", lasting(now_ms.saturating_sub(event.at_ms)));
+    let ago = |event: &LoggedEvent| format!("  {} ago", format_elapsed(now_ms.saturating_sub(event.at_ms)));
     let line = |event: &LoggedEvent| events::format_event(event, &ago(event));
     let lines: String = last.map(line).collect();
     if lines.is_empty() { lines } else { format!("\nRECENT EVENTS\n{lines}") }
@@ -185,21 +185,21 @@ async fn last_events(maestro: &Finder, names: &[String], now_ms: u64) -> String 
 
 /// Returns whether a daemon is drained, or its samples are collected at every level. A top-level aggregator only has to
 /// be up, because nothing collects from it.
-pub(super) fn is_healthy(story: &Story, status: &Status) -> bool {
-    fn is_collected(way: &Way) -> bool {
+pub(super) fn is_healthy(story: &DaemonDetail, status: &Status) -> bool {
+    fn is_collected(way: &DataPath) -> bool {
         way.why.is_none() && way.aggregator.is_some() && way.on.iter().all(is_collected)
     }
     match &story.state {
         _ if story.out_of_service.is_some() => true,
         DaemonState::Down { .. } => false,
-        _ if concerning(&story.daemon, status).iter().any(|fact| fact.lost.is_some()) => false,
+        _ if findings_for(&story.daemon, status).iter().any(|fact| fact.lost.is_some()) => false,
         state if story.ways.is_empty() => *state == DaemonState::Up && status.aggregator(&story.daemon).is_some(),
         _ => story.ways.iter().all(is_collected),
     }
 }
 
-fn verdict(stories: &[Story], status: &Status) -> Verdict {
-    let is_misdated = |story: &Story| concerning(&story.daemon, status).iter().any(|fact| fact.is_misdated);
+fn verdict(stories: &[DaemonDetail], status: &Status) -> Verdict {
+    let is_misdated = |story: &DaemonDetail| findings_for(&story.daemon, status).iter().any(|fact| fact.is_misdated);
     if !stories.iter().all(|story| is_healthy(story, status)) {
         Verdict::Critical
     } else if stories.iter().any(is_misdated) {
@@ -210,13 +210,13 @@ fn verdict(stories: &[Story], status: &Status) -> Verdict {
 }
 
 /// Returns the first line of the output, with the verdict on all of these daemons.
-pub(super) fn headline(stories: &[Story], status: &Status) -> String {
-    let bad: Vec<&Story> = stories.iter().filter(|story| !is_healthy(story, status)).collect();
-    let is_down = |story: &Story| matches!(story.state, DaemonState::Down { .. });
+pub(super) fn headline(stories: &[DaemonDetail], status: &Status) -> String {
+    let bad: Vec<&DaemonDetail> = stories.iter().filter(|story| !is_healthy(story, status)).collect();
+    let is_down = |story: &DaemonDetail| matches!(story.state, DaemonState::Down { .. });
     match bad.as_slice() {
         [] => {}
         [one] if is_down(one) => return format!("CRITICAL: {} is down", one.daemon),
-        [one] if !concerning(&one.daemon, status).is_empty() => {
+        [one] if !findings_for(&one.daemon, status).is_empty() => {
             return format!("CRITICAL: not all metric sets of {} are collected and stored", one.daemon);
         }
         [one] => return format!("CRITICAL: {} is not collected", one.daemon),
@@ -233,7 +233,7 @@ pub(super) fn headline(stories: &[Story], status: &Status) -> String {
         };
     }
     let verdict = verdict(stories, status);
-    let stories: Vec<&Story> = stories.iter().filter(|story| story.out_of_service.is_none()).collect();
+    let stories: Vec<&DaemonDetail> = stories.iter().filter(|story| story.out_of_service.is_none()).collect();
     let are_up = stories.iter().all(|story| story.state == DaemonState::Up);
     let are_collected = stories.iter().all(|story| !story.ways.is_empty());
     let how = match (are_up, are_collected) {
@@ -249,7 +249,7 @@ pub(super) fn headline(stories: &[Story], status: &Status) -> String {
     }
 }
 
-pub(super) fn format_daemon(story: &Story, status: &Status) -> String {
+pub(super) fn format_daemon(story: &DaemonDetail, status: &Status) -> String {
     let mut ways = Vec::new();
     for way in &story.ways {
         routes(way, &way.producer, &mut ways);
@@ -258,7 +258,7 @@ pub(super) fn format_daemon(story: &Story, status: &Status) -> String {
 }
 
 /// Appends a line for each path from `way` to a store or to the last aggregator. `before` is the path so far.
-fn routes(way: &Way, before: &str, lines: &mut Vec<String>) {
+fn routes(way: &DataPath, before: &str, lines: &mut Vec<String>) {
     let steps = if way.steps.is_empty() { steps(way) } else { way.steps.clone() };
     let stores = steps.get(1).map(|stores| format!(" [{stores}]")).unwrap_or_default();
     let route = format!("{before} -> {}{stores}", steps[0]);
@@ -272,11 +272,11 @@ fn routes(way: &Way, before: &str, lines: &mut Vec<String>) {
 mod tests {
     use super::*;
     use crate::notation::Name;
-    use crate::status::Why;
+    use crate::status::UncollectedReason;
 
-    fn way(producer: &str, aggregator: &str, stores: &[&str], on: Vec<Way>) -> Way {
+    fn way(producer: &str, aggregator: &str, stores: &[&str], on: Vec<DataPath>) -> DataPath {
         let stores = stores.iter().map(|name| Name::from(*name)).collect();
-        Way {
+        DataPath {
             producer: producer.into(),
             group: "g".into(),
             aggregator: Some(aggregator.into()),
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn daemon_status_shows_the_path_from_sampler_to_store() {
-        let mut story = Story {
+        let mut story = DaemonDetail {
             daemon: "orion-3".into(),
             host: "node-3".into(),
             state: DaemonState::Up,
@@ -315,18 +315,18 @@ mod tests {
         };
         let text = "orion-3 on node-3: up\n  newest sample: 1 s ago\n  plugins: meminfo every 1s\n  not stored: vmstat\n  node-3-ep -> l1-agg-1 -> l2-agg [stores csv]\n";
         assert_eq!(format_daemon(&story, &Status::default()), text);
-        let line = |story: &Story| headline(std::slice::from_ref(story), &Status::default());
+        let line = |story: &DaemonDetail| headline(std::slice::from_ref(story), &Status::default());
         assert_eq!(line(&story), "OK: orion-3 is up and collected");
         story.state = DaemonState::Unknown;
         assert_eq!(line(&story), "OK: orion-3 is collected", "maestro does not talk to each sampler");
-        story.ways[0].on[0].why = Some(Why::NotConnected);
+        story.ways[0].on[0].why = Some(UncollectedReason::NotConnected);
         assert!(
             format_daemon(&story, &Status::default())
-                .contains(&format!("l2-agg (not collected: {})", Why::NotConnected))
+                .contains(&format!("l2-agg (not collected: {})", UncollectedReason::NotConnected))
         );
         let bad = "CRITICAL: orion-3 is not collected";
         assert_eq!(line(&story), bad);
-        story.ways[0].on[0] = Way { aggregator: None, why: None, ..story.ways[0].on[0].clone() };
+        story.ways[0].on[0] = DataPath { aggregator: None, why: None, ..story.ways[0].on[0].clone() };
         assert_eq!(line(&story), bad, "no aggregator has it");
         story.ways.clear();
         assert_eq!(line(&story), bad, "no group collects from it");

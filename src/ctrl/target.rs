@@ -13,7 +13,7 @@ use super::running::RunningMaestro;
 use super::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
 use crate::cluster::Cluster;
-use crate::http::AskError;
+use crate::http::QueryError;
 use crate::notation::printable::shell_quoted;
 use crate::runtime::{ExemptionStore, cluster_name, name_of_copy, read_from_etcd};
 use crate::store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
@@ -193,7 +193,7 @@ async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
         match RunningMaestro::find(&finder).await {
             Ok(running) => Some(running),
             Err(_) if selection.specifies_etcd() || matches!(finder.route, Route::LocalEtcd(_)) => None,
-            Err(Some(AskError::Unreachable { .. })) if is_search => None,
+            Err(Some(QueryError::Unreachable { .. })) if is_search => None,
             // Only this maestro knows which cluster the address stands for.
             Err(error) => return Err(error.map_or_else(|| anyhow!(NOT_LISTENING), anyhow::Error::from)),
         }

@@ -2,7 +2,7 @@
 
 use regex::RegexSet;
 
-use crate::cluster::{MatchField, Updater, whole_of};
+use crate::cluster::{MatchField, Updater, parse_share_name};
 use crate::ldmsd::observation::{ObservedProducerSet, ObservedUpdater};
 use crate::notation::Name;
 
@@ -47,7 +47,7 @@ impl ProducerCoverage {
 
     /// Returns whether a producer is covered. An expression that matches a whole producer also covers its shares.
     pub(super) fn has(&self, producer: &Name) -> bool {
-        self.0.is_match(producer) || whole_of(producer).is_some_and(|(whole, _)| self.0.is_match(&whole))
+        self.0.is_match(producer) || parse_share_name(producer).is_some_and(|(whole, _)| self.0.is_match(&whole))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Computes the desired state of each ldmsd, and the commands that bring the daemon to that state.
 //!
-//! [`Site::daemon_config`] derives the desired state from the cluster configuration. [`changes`] turns the difference
+//! [`IndexedCluster::daemon_config`] derives the desired state from the cluster configuration. [`changes`] turns the difference
 //! between that state and an [`Observation`] into commands. Both functions are pure. A daemon in its desired state
 //! yields no change, so reconciliation is idempotent.
 //!
@@ -42,16 +42,16 @@ pub use config::{
 };
 pub use coverage::Coverage;
 pub use inventory::{Inventory, ManagedPlugin};
-pub use plugins::{SamplerPlugin, revival, samplers};
-pub use producers::{doubt_messages, undeletable};
-pub use pruning::note_what_left;
+pub use plugins::{SamplerPlugin, restart_plugin, samplers};
+pub use producers::{invalidate_message_subscriptions, undeletable};
+pub use pruning::record_removed_objects;
 pub use renamed::Renamed;
 pub use review::{needing_restart, review};
 pub use second_cluster::is_shared;
-pub use services::{failed_to_listen, has_levels_of_logs, is_enabled, no_log_file};
-pub use site::Site;
+pub use services::{failed_to_listen, has_per_log_levels, is_enabled, no_log_file};
+pub use site::IndexedCluster;
 pub use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
-pub use strangers::Strangers;
+pub use strangers::UnmanagedObjects;
 pub use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 pub(crate) use updaters::{belongs_to, is_made_by_maestro};
 

@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::inventory::{Inventory, ManagedPlugin};
-use super::site::Site;
+use super::site::IndexedCluster;
 use crate::notation::Name;
 
 impl Inventory {
     /// Returns the objects that a configuration specifies for a daemon, apart from producers.
-    pub fn wanted(site: &Site, daemon: &Name) -> Inventory {
+    pub fn wanted(site: &IndexedCluster, daemon: &Name) -> Inventory {
         let cluster = &site.cluster;
         let relations = &site.relations;
         let group = site.group_of(daemon);
@@ -34,7 +34,11 @@ impl Inventory {
 }
 
 /// Updates each daemon's inventory of objects to prune when the configuration changes from `before` to `after`.
-pub fn note_what_left<'a>(before: &Site, after: &Site, daemons: impl Iterator<Item = (&'a Name, &'a mut Inventory)>) {
+pub fn record_removed_objects<'a>(
+    before: &IndexedCluster,
+    after: &IndexedCluster,
+    daemons: impl Iterator<Item = (&'a Name, &'a mut Inventory)>,
+) {
     // All daemons of a group have the same producers, possibly thousands, so these are compared once per group.
     let mut left: BTreeMap<(Option<&Name>, Option<&Name>), Vec<Name>> = BTreeMap::new();
     for (daemon, to_prune) in daemons {

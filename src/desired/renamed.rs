@@ -6,7 +6,7 @@
 use super::config::{DaemonConfig, PluginWanted};
 use super::inventory::{instance_name, observed_name};
 use super::plugins::is_event_driven;
-use super::site::Site;
+use super::site::IndexedCluster;
 use crate::ldmsd::{Numbering, Observation};
 use crate::notation::Name;
 
@@ -20,7 +20,7 @@ pub struct Renamed {
     pub then: String,
 }
 
-impl Site {
+impl IndexedCluster {
     /// Returns the first plugin of a daemon whose metric sets `config` would rename.
     pub fn renamed(&self, config: &DaemonConfig, observed: &Observation, numbering: Numbering) -> Option<Renamed> {
         // An event-driven plugin names its sets after the events. A restart gives those sets a hint too.

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::config::DaemonConfig;
-use super::site::Site;
+use super::site::IndexedCluster;
 use super::updaters::is_permanent;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::notation::Name;
-use crate::notation::alternation::telling_apart;
+use crate::notation::alternation::distinguishing_patterns;
 
 /// On a shared daemon, the names of the second cluster's permanent updaters contain this text.
 const SECOND_CLUSTER_MARKER: &str = "_updtr_";
@@ -20,10 +20,10 @@ pub fn is_shared(observed: &Observation) -> bool {
     observed.updaters.keys().any(|name| name.contains(SECOND_CLUSTER_MARKER))
 }
 
-impl Site {
+impl IndexedCluster {
     /// Returns whether another cluster configured an aggregator first: updaters with maestro's names are running there,
     /// but none of the aggregator's producers belongs to this cluster.
-    pub fn comes_second(
+    pub fn is_second_cluster(
         &self,
         aggregator: &Name,
         producers: &BTreeMap<Name, ObservedProducer>,
@@ -67,11 +67,11 @@ impl Site {
 
     /// Restricts the updaters and policies that cover all producers to this cluster's producers, because another
     /// cluster also has producers on the aggregator.
-    pub fn keep_to_own(&self, aggregator: &Name, config: &mut DaemonConfig, observed: &Observation) {
+    pub fn restrict_to_own_producers(&self, aggregator: &Name, config: &mut DaemonConfig, observed: &Observation) {
         let others: Vec<String> =
             self.others(aggregator, &observed.producers).into_iter().map(Name::to_string).collect();
         let own = self.producers_of(aggregator).into_iter().flat_map(|group| group.definitions.keys());
-        let own = telling_apart(&own.map(Name::to_string).collect::<Vec<_>>(), &others);
+        let own = distinguishing_patterns(&own.map(Name::to_string).collect::<Vec<_>>(), &others);
         for wanted in config.updaters.iter_mut().filter(|wanted| wanted.updater.producers == [ALL]) {
             wanted.updater.producers.clone_from(&own);
         }

@@ -159,7 +159,7 @@ impl LastApplied {
 
     /// Marks all entries as stale, because another client has changed the daemon. Commands that are safe to repeat are
     /// then resent. Plugins are not reloaded, since their digests are kept.
-    pub fn doubt(&mut self) {
+    pub fn invalidate(&mut self) {
         self.sent.iter_mut().for_each(|(_, sent)| sent.invalidate());
     }
 
@@ -184,8 +184,8 @@ impl LastApplied {
 
     /// Records that the connection was lost while these changes were in flight. Some of their commands may have been
     /// executed.
-    pub fn break_off(&mut self, changes: &[Change]) {
-        self.doubt();
+    pub fn record_interrupted(&mut self, changes: &[Change]) {
+        self.invalidate();
         for change in changes {
             let Some(entry) = change.remember.clone() else { continue };
             let any = |verbs: &[Verb]| change.steps.iter().any(|step| verbs.contains(&step.command.verb));
@@ -317,7 +317,7 @@ mod tests {
     #[test]
     fn stale_entry_is_resent_but_still_known() {
         let mut last_applied = knowing(&[("plugin mem", "a")]);
-        last_applied.doubt();
+        last_applied.invalidate();
         assert_eq!(["a", "b"].map(|text| known(&last_applied, &entry("plugin mem", text))), ["in doubt", "another"]);
         last_applied.enter(entry("plugin mem", "a"));
         assert_eq!(known(&last_applied, &entry("plugin mem", "a")), "in force");
@@ -326,7 +326,7 @@ mod tests {
     #[test]
     fn serialization_round_trips_without_command_text() {
         let mut last_applied = knowing(&[("environment", "PASSWORD=opensesame")]);
-        last_applied.doubt();
+        last_applied.invalidate();
         last_applied.enter(entry("stream service", "stream_enable"));
         let text = serde_json::to_string(&last_applied).unwrap();
         assert!(!text.contains("opensesame"), "{text}");
@@ -337,8 +337,8 @@ mod tests {
     fn interrupted_load_makes_the_plugin_unknown() {
         let mut last_applied = knowing(&[("loaded", "old"), ("started", "old"), ("other", "old")]);
         let begun = [("loaded", Verb::Load), ("started", Verb::Start)];
-        last_applied.break_off(&begun.map(|(name, verb)| of_plugin(name, &[Verb::Stop, verb])));
-        last_applied.break_off(&[of_plugin("configured", &[Verb::Stop, Verb::Config])]);
+        last_applied.record_interrupted(&begun.map(|(name, verb)| of_plugin(name, &[Verb::Stop, verb])));
+        last_applied.record_interrupted(&[of_plugin("configured", &[Verb::Stop, Verb::Config])]);
         for (name, text, expected) in [
             ("configured", "new", "in doubt"),
             ("configured", "another", "another"),
@@ -366,7 +366,7 @@ mod tests {
         let change = of_plugin("m", &[Verb::Load, Verb::Config, Verb::Start]);
         let mut last_applied = LastApplied::default();
         last_applied.refuse(&change, 1);
-        last_applied.doubt();
+        last_applied.invalidate();
         let text = serde_json::to_string(&last_applied).unwrap();
         let mut last_applied: LastApplied = serde_json::from_str(&text).unwrap();
         assert!(last_applied.was_refused(&entry("m", "new")) && !last_applied.holds(&entry("m", "new")));
@@ -387,7 +387,7 @@ mod tests {
         let producer = Change { remember: Some(given), ..producer };
         let mut last_applied = knowing(&[("added", "old"), ("replaced", "old")]);
         let replaced = policy("replaced", &[Verb::StrgpStop, Verb::StrgpDel, Verb::StrgpAdd]);
-        last_applied.break_off(&[policy("added", &[Verb::StrgpAdd]), replaced, producer]);
+        last_applied.record_interrupted(&[policy("added", &[Verb::StrgpAdd]), replaced, producer]);
         assert_eq!(known(&last_applied, &entry("added", "new")), "in force");
         assert_eq!(["old", "new"].map(|text| known(&last_applied, &entry("replaced", text))), ["another"; 2]);
         assert!(last_applied.contradicts(&AppliedEntry::of_producer(&"node-1".into(), WriteOnlyAttributes::default())));

@@ -176,7 +176,7 @@ pub fn no_log_file() -> AppliedEntry {
 }
 
 /// Returns whether the configuration sets the level of any single log.
-pub fn has_levels_of_logs(config: &DaemonConfig) -> bool {
+pub fn has_per_log_levels(config: &DaemonConfig) -> bool {
     config.settings.iter().any(|setting| log_of(setting).is_some())
 }
 

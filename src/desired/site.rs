@@ -12,7 +12,7 @@ use crate::notation::shared::Dense;
 
 /// A cluster, its cross references, and what all aggregators of a group have in common.
 #[derive(Debug, Clone, Default)]
-pub struct Site {
+pub struct IndexedCluster {
     pub cluster: Arc<Cluster>,
     pub relations: Relations,
     /// The connections by which each daemon advertises itself, by name.
@@ -30,8 +30,8 @@ pub(super) struct GroupProducers {
     pub(super) auth_domains: BTreeMap<Name, AuthDomain>,
 }
 
-impl Site {
-    pub fn of(cluster: Arc<Cluster>) -> Site {
+impl IndexedCluster {
+    pub fn of(cluster: Arc<Cluster>) -> IndexedCluster {
         let relations = Relations::of(&cluster);
         let advertisers = advertisers_to_all(&cluster, &relations);
         let groups =
@@ -43,7 +43,7 @@ impl Site {
         for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
             aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
         }
-        Site { cluster, relations, advertisers, groups, aggregators_below, per_node }
+        IndexedCluster { cluster, relations, advertisers, groups, aggregators_below, per_node }
     }
 
     /// Replaces the cluster with one that differs only in the schedules and options of its plugins.
@@ -64,7 +64,7 @@ impl Site {
     /// Returns whether a daemon is expected to have metric sets of its own: it has sampler plugins in the
     /// configuration, or it is a sampler that maestro does not manage.
     pub fn should_sample(&self, daemon: &Name) -> bool {
-        let Site { cluster, relations, .. } = self;
+        let IndexedCluster { cluster, relations, .. } = self;
         let has_plugins = relations.plugins_of(cluster, daemon).any(|plugin| !plugin.stores());
         has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
     }

@@ -10,7 +10,7 @@ use std::collections::HashSet;
 
 use super::config::DaemonConfig;
 use super::coverage::{Coverage, SetCoverage};
-use super::site::Site;
+use super::site::IndexedCluster;
 use super::updaters::is_made_by_maestro;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
@@ -20,22 +20,29 @@ use crate::notation::{Name, NameSet};
 const MAX_COMPARED_PRODUCERS: usize = 1_000;
 
 #[derive(Debug, Default)]
-pub struct Strangers {
+pub struct UnmanagedObjects {
     /// Unmanaged updaters that fetch sets that maestro's updaters also fetch.
     pub updaters: NameSet,
     /// Unmanaged producers that connect to the same address as a producer of the group.
     pub producers: NameSet,
 }
 
-impl Site {
+impl IndexedCluster {
     /// Returns the unmanaged objects on an aggregator whose desired state is `config`.
-    pub fn strangers(&self, aggregator: &Name, config: &DaemonConfig, observed: &Observation) -> Strangers {
+    pub fn unmanaged_objects(
+        &self,
+        aggregator: &Name,
+        config: &DaemonConfig,
+        observed: &Observation,
+    ) -> UnmanagedObjects {
         let running = || observed.updaters.iter().filter(|(_, updater)| updater.running);
         let updaters = running()
             .filter(|(name, updater)| !is_made_by_maestro(name) && overlaps_managed_updater(updater, config, observed));
         let updaters = updaters.map(|(name, _)| name.clone()).collect();
 
-        let Some(group) = self.producers_of(aggregator) else { return Strangers { updaters, ..Strangers::default() } };
+        let Some(group) = self.producers_of(aggregator) else {
+            return UnmanagedObjects { updaters, ..UnmanagedObjects::default() };
+        };
         let is_unknown = |name: &Name, found: &ObservedProducer| {
             // Advertised producers and the daemon's own advertisers were not added manually, so only `active` ones
             // count.
@@ -54,7 +61,7 @@ impl Site {
             definitions.map(|definition| (definition.host.as_str(), definition.port)).collect::<HashSet<_>>()
         });
         let twins = unknown.filter(|(_, found)| addresses.contains(&(found.host.as_str(), found.port)));
-        Strangers { updaters, producers: twins.map(|(name, _)| name.clone()).collect() }
+        UnmanagedObjects { updaters, producers: twins.map(|(name, _)| name.clone()).collect() }
     }
 }
 

@@ -96,7 +96,7 @@ fn reconcile_updater(
         let whole = matching.iter().find(|piece| missing_producers(&[**piece]).is_empty());
         let pieces = match whole {
             Some(whole) => vec![*whole],
-            None if matching.is_empty() || config.is_calm => {
+            None if matching.is_empty() || config.is_settled => {
                 missing.push(Cow::Borrowed(*wanted));
                 continue;
             }
@@ -392,7 +392,7 @@ mod tests {
 
     /// Returns the commands for a daemon that has these producers and updaters, one line per change.
     fn sent(wanted: &[UpdaterWanted], producers: &[&str], updaters: &[(&str, ObservedUpdater)]) -> Vec<String> {
-        let config = DaemonConfig { updaters: wanted.to_vec(), is_calm: true, ..DaemonConfig::default() };
+        let config = DaemonConfig { updaters: wanted.to_vec(), is_settled: true, ..DaemonConfig::default() };
         let producer: ObservedProducer = serde_json::from_str(r#"{"name":"n","state":"CONNECTED"}"#).unwrap();
         let observed = Observation {
             producers: names(producers).into_iter().map(|name| (name, producer.clone())).collect(),
@@ -478,11 +478,11 @@ aggregators:
     peers: [ {{ endpoints: 's-[1-2]-ep', reconnect: 1s, type: active, updaters: [ {{ mode: pull, interval: 1s, sets: [ {sets} ] }} ] }} ]
 "
         );
-        let mut cluster = spec::sound(&yaml);
+        let mut cluster = spec::parse_valid(&yaml);
         let group = cluster.groups.get_mut(&Name::from("a")).unwrap();
         let whole = group.producers[&Name::from("s-1-ep")].clone();
         let sets = [("n-1/mem", "mem"), ("n-1/net", "net")].map(|(set, schema)| (set.to_owned(), schema.to_owned()));
-        let share = whole.cut(2, Share { of: whole.name.clone(), sets: Arc::new(sets.into()) });
+        let share = whole.to_share(2, Share { of: whole.name.clone(), sets: Arc::new(sets.into()) });
         group.producers.insert(share.name.clone(), share);
         let started = ["s-1-ep~2", "s-2-ep"].map(Name::from).into();
         let assignment = Assignment { started, names_producers: true, ..Assignment::default() };

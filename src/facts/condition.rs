@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::code::Code;
 use super::details::Details;
 use super::event::{ClusterEvent, join_sentences};
-use super::phrase::{Phrase, TOGETHER_MS, clock};
+use super::phrase::{MessageTemplate, TOGETHER_MS, clock};
 use crate::notation::{Name, NameSet, counted};
 
 /// The affected daemons, grouped by the time at which the condition began for them. The time is in milliseconds since
@@ -59,7 +59,7 @@ pub struct Condition {
     pub cases: Cases,
     /// Describes the condition for any subset of its daemons; `None` if the text is fixed.
     #[serde(skip)]
-    pub phrase: Option<Box<Phrase>>,
+    pub phrase: Option<Box<MessageTemplate>>,
     #[serde(skip)]
     pub details: Details,
 }
@@ -165,7 +165,7 @@ impl Condition {
     }
 
     /// Creates a condition that began at different times for different daemons.
-    pub(super) fn per_daemon(tone: Tone, phrase: Phrase, cases: &Cases, now_ms: u64) -> Condition {
+    pub(super) fn per_daemon(tone: Tone, phrase: MessageTemplate, cases: &Cases, now_ms: u64) -> Condition {
         let mut names: NameSet = cases.iter().flat_map(|(_, names)| names).cloned().collect();
         let first_ms = cases.iter().map(|(since_ms, _)| *since_ms).min().unwrap_or_default();
         let last_ms = cases.iter().map(|(since_ms, _)| *since_ms).max().unwrap_or_default();

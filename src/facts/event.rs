@@ -7,7 +7,7 @@ use tracing::{info, warn};
 
 use super::code::Code;
 use super::details::Details;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{Name, NameSet, counted, printable};
 
 /// The target of log messages that must not be copied to the event log. They may contain secrets, or are recorded
@@ -37,7 +37,7 @@ pub struct ClusterEvent {
     pub gap: Option<Box<Gap>>,
     /// Lines from a file or another program. Only the log gets them, because they may contain secrets.
     pub quoted: Vec<String>,
-    pub measured: Option<Measured>,
+    pub measured: Option<MetricUpdate>,
     pub details: Details,
 }
 
@@ -63,7 +63,7 @@ pub struct Gap {
 
 /// The contribution of an event to the Prometheus metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Measured {
+pub enum MetricUpdate {
     /// Producers have moved. The value is the `reason` label.
     Moves(&'static str),
     /// A failover has completed after this time.
@@ -102,7 +102,7 @@ impl ClusterEvent {
         self.line() + &quoted
     }
 
-    /// Logs the event. For code without access to [`Facts`](super::Facts): the [`Logged`](super::Logged) layer copies
+    /// Logs the event. For code without access to [`Facts`](super::Facts): the [`EventLogLayer`](super::EventLogLayer) layer copies
     /// the event to the event log.
     pub fn log(&self) {
         log_event!(module_path!(), self);
@@ -120,8 +120,8 @@ impl ClusterEvent {
             self.doing.push(' ');
         }
         let verb = if gap.samples == 1 { "was" } else { "were" };
-        let samplers = many(gap.samplers.len(), "sampler");
-        self.doing += &format!("About {} from {samplers} {verb} lost.", many(gap.samples, "sample"));
+        let samplers = pluralize(gap.samplers.len(), "sampler");
+        self.doing += &format!("About {} from {samplers} {verb} lost.", pluralize(gap.samples, "sample"));
         ClusterEvent { gap: Some(Box::new(gap)), ..self }
     }
 
@@ -154,7 +154,7 @@ impl ClusterEvent {
         ClusterEvent { doing: doing.into(), ..self }
     }
 
-    pub fn measured(self, measured: Measured) -> ClusterEvent {
+    pub fn measured(self, measured: MetricUpdate) -> ClusterEvent {
         ClusterEvent { measured: Some(measured), ..self }
     }
 

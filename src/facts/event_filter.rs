@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::catalog::{condition_codes, event_codes};
 use super::code::Code;
 use super::logged_event::{LoggedEvent, in_ms, now_ms};
-use crate::cluster::whole_of;
-use crate::cluster::{Cluster, UnknownNames, daemons_named};
+use crate::cluster::parse_share_name;
+use crate::cluster::{Cluster, UnknownNames, find_daemons};
 use crate::notation::{Name, excerpt};
 
 impl Code {
@@ -40,16 +40,16 @@ impl LoggedEvent {
 
 /// Selects the events about certain daemons. Holds the names of those daemons and of their producers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Asked(BTreeSet<Name>);
+pub struct EventFilter(BTreeSet<Name>);
 
-impl Asked {
+impl EventFilter {
     /// Creates a filter for the daemons that the hostlists match. A hostlist may name daemons, producers or hosts.
     ///
     /// # Errors
     /// [`UnknownNames`]
-    pub fn of<S: AsRef<str>>(cluster: &Cluster, hostlists: &[S]) -> Result<Asked, UnknownNames> {
+    pub fn of<S: AsRef<str>>(cluster: &Cluster, hostlists: &[S]) -> Result<EventFilter, UnknownNames> {
         let mut names = BTreeSet::new();
-        for daemon in daemons_named(cluster, hostlists)? {
+        for daemon in find_daemons(cluster, hostlists)? {
             names.insert(daemon.name.clone());
             for endpoint in &daemon.endpoints {
                 names.insert(endpoint.name.clone());
@@ -57,7 +57,7 @@ impl Asked {
                 names.insert(Name::from(format!("{}:{}", daemon.host_of(endpoint), endpoint.port)));
             }
         }
-        Ok(Asked(names))
+        Ok(EventFilter(names))
     }
 
     /// Returns whether an event is about any of the selected daemons.
@@ -76,17 +76,17 @@ impl Asked {
     }
 
     fn contains(&self, name: &Name) -> bool {
-        self.0.contains(name) || whole_of(name).is_some_and(|(whole, _)| self.0.contains(&whole))
+        self.0.contains(name) || parse_share_name(name).is_some_and(|(whole, _)| self.0.contains(&whole))
     }
 }
 
 /// Returns the events that are at most `ago` old and match the filter, if there is one.
-pub fn select(mut events: Vec<LoggedEvent>, ago: Duration, filter: Option<&Asked>) -> Vec<LoggedEvent> {
+pub fn select(mut events: Vec<LoggedEvent>, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
     events.retain(predicate(ago, filter));
     events
 }
 
-pub(super) fn predicate(ago: Duration, filter: Option<&Asked>) -> impl Fn(&LoggedEvent) -> bool {
+pub(super) fn predicate(ago: Duration, filter: Option<&EventFilter>) -> impl Fn(&LoggedEvent) -> bool {
     let from_ms = now_ms().saturating_sub(in_ms(ago));
     move |event| event.at_ms >= from_ms && filter.is_none_or(|filter| filter.concerns(event))
 }
@@ -100,7 +100,7 @@ mod tests {
 
     fn cluster() -> Cluster {
         let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");
-        spec::sound(&yaml)
+        spec::parse_valid(&yaml)
     }
 
     fn one(name: &str) -> NameSet {
@@ -126,16 +126,16 @@ mod tests {
 
     #[test]
     fn daemon_is_found_by_each_of_its_names() {
-        let down = LoggedEvent { daemons: one("sampler-4"), ..LoggedEvent::told(true, "it is down".into()) };
+        let down = LoggedEvent { daemons: one("sampler-4"), ..LoggedEvent::from_text(true, "it is down".into()) };
         let moving = Moving { from: "agg-2".into(), to: "agg-1".into(), producers: one("sampler-4-ep~2") };
-        let moved = LoggedEvent { moves: vec![moving], ..LoggedEvent::told(false, "it moves".into()) };
-        let logged = LoggedEvent::told(false, "sampler-4: started again".into());
+        let moved = LoggedEvent { moves: vec![moving], ..LoggedEvent::from_text(false, "it moves".into()) };
+        let logged = LoggedEvent::from_text(false, "sampler-4: started again".into());
         for name in ["sampler-4", "sampler-4-ep", "10.0.0.4", "sampler-[3-5]"] {
-            let filter = Asked::of(&cluster(), &[name]).unwrap();
+            let filter = EventFilter::of(&cluster(), &[name]).unwrap();
             assert!([&down, &moved, &logged].into_iter().all(|event| filter.concerns(event)), "{name}");
         }
-        let filter = Asked::of(&cluster(), &["sampler-5,top"]).unwrap();
+        let filter = EventFilter::of(&cluster(), &["sampler-5,top"]).unwrap();
         assert!(![&down, &moved, &logged].into_iter().any(|event| filter.concerns(event)));
-        assert!(Asked::of(&cluster(), &["agg-1"]).unwrap().concerns(&moved));
+        assert!(EventFilter::of(&cluster(), &["agg-1"]).unwrap().concerns(&moved));
     }
 }

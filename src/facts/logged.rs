@@ -17,14 +17,14 @@ use crate::notation::{Name, hostlist};
 /// Copies the first line of each log message to the event log, with its code, daemons and group. The filter of this
 /// layer decides which messages it sees.
 #[derive(Debug)]
-pub struct Logged(pub Facts);
+pub struct EventLogLayer(pub Facts);
 
-impl<S: Subscriber> Layer<S> for Logged {
+impl<S: Subscriber> Layer<S> for EventLogLayer {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         if event.metadata().target() == LOG_ONLY {
             return;
         }
-        let mut fields = Fields(LoggedEvent::told(*event.metadata().level() <= Level::WARN, String::new()));
+        let mut fields = Fields(LoggedEvent::from_text(*event.metadata().level() <= Level::WARN, String::new()));
         event.record(&mut fields);
         self.0.record(fields.0);
     }
@@ -83,7 +83,7 @@ mod tests {
             ..ClusterEvent::default()
         };
         let event = event.of(&daemons).in_group(&"level-1".into());
-        subscriber::with_default(tracing_subscriber::registry().with(Logged(facts.clone())), || event.log());
+        subscriber::with_default(tracing_subscriber::registry().with(EventLogLayer(facts.clone())), || event.log());
         let recorded = facts.own_since(Duration::MAX);
         assert_eq!(recorded.len(), 1);
         assert_eq!(*recorded[0], LoggedEvent { at_ms: recorded[0].at_ms, ..LoggedEvent::from(&event) });
@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn quoted_lines_are_not_copied_to_the_event_log() {
         let facts = Facts::default();
-        subscriber::with_default(tracing_subscriber::registry().with(Logged(facts.clone())), || {
+        subscriber::with_default(tracing_subscriber::registry().with(EventLogLayer(facts.clone())), || {
             warn!("agg-1 has ended; its log ends:\n    password hunter2");
             warn!(target: LOG_ONLY, "`hunter2` is no variable with a value");
             info!("taken: password=hunter2");

@@ -38,7 +38,7 @@ pub struct LoggedEvent {
 
 impl LoggedEvent {
     /// Creates an entry for the current time, with only a text.
-    pub fn told(is_warning: bool, text: String) -> LoggedEvent {
+    pub fn from_text(is_warning: bool, text: String) -> LoggedEvent {
         LoggedEvent { at_ms: now_ms(), is_warning, text, ..LoggedEvent::default() }
     }
 }
@@ -53,7 +53,7 @@ impl From<&ClusterEvent> for LoggedEvent {
             moves: event.moves.clone(),
             uncollected: event.uncollected.clone(),
             gap: event.gap.clone(),
-            ..LoggedEvent::told(event.is_warning, public(&event.line(), !event.quoted.is_empty()))
+            ..LoggedEvent::from_text(event.is_warning, public(&event.line(), !event.quoted.is_empty()))
         }
     }
 }

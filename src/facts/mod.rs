@@ -18,11 +18,11 @@ mod table;
 
 pub use code::Code;
 pub use condition::{Cases, Condition, ConditionId, Tone};
-pub use event::{ClusterEvent, Gap, LOG_ONLY, Measured, Moving};
-pub use event_filter::{Asked, select};
-pub use logged::Logged;
+pub use event::{ClusterEvent, Gap, LOG_ONLY, MetricUpdate, Moving};
+pub use event_filter::{EventFilter, select};
+pub use logged::EventLogLayer;
 pub use logged_event::LoggedEvent;
 pub(crate) use logged_event::{in_ms, now_ms};
-pub use phrase::{Phrase, TOGETHER_MS};
+pub use phrase::{MessageTemplate, TOGETHER_MS};
 pub(crate) use phrase::{clock, utc};
 pub use table::Facts;

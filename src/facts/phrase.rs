@@ -6,14 +6,14 @@ use humantime::format_rfc3339_seconds;
 use serde::{Deserialize, Serialize};
 
 use crate::notation::NameSet;
-use crate::notation::words::{LATEST_MS, are, many};
+use crate::notation::words::{LATEST_MS, are, pluralize};
 
 /// Start times that are closer together than this are reported as one.
 pub const TOGETHER_MS: u64 = 5_000;
 
 /// The texts for the start and the end of a condition, for any set of daemons.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Phrase {
+pub struct MessageTemplate {
     /// The noun for one daemon, such as `aggregator`.
     pub thing: String,
     /// The qualifier after the noun, such as ` of agg-[1-3]`.
@@ -26,11 +26,11 @@ pub struct Phrase {
     pub by_name: bool,
 }
 
-impl Phrase {
+impl MessageTemplate {
     /// Creates a template that has no qualifier and always counts its daemons.
-    pub fn new(thing: &str, begun: &str, over: &str) -> Phrase {
+    pub fn new(thing: &str, begun: &str, over: &str) -> MessageTemplate {
         let [thing, begun, over] = [thing, begun, over].map(str::to_owned);
-        Phrase { thing, begun, over, ..Phrase::default() }
+        MessageTemplate { thing, begun, over, ..MessageTemplate::default() }
     }
 
     pub fn begun(&self, names: &NameSet) -> String {
@@ -39,7 +39,7 @@ impl Phrase {
 
     /// Describes the condition for a number of daemons in any group.
     pub fn begun_anywhere(&self, count: usize) -> String {
-        Phrase { of: String::new(), ..self.clone() }.render_count(count, &self.begun)
+        MessageTemplate { of: String::new(), ..self.clone() }.render_count(count, &self.begun)
     }
 
     pub fn over(&self, names: &NameSet) -> String {
@@ -64,7 +64,7 @@ impl Phrase {
     }
 
     fn render_count(&self, count: usize, predicate: &str) -> String {
-        format!("{}{} {}", many(count, &self.thing), self.of, predicate.replace("{are}", are(count)))
+        format!("{}{} {}", pluralize(count, &self.thing), self.of, predicate.replace("{are}", are(count)))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::{Code, LoggedEvent};
-use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::notation::words::{NAMES_WIDTH, truncated_hostlist};
 use crate::notation::{Name, NameSet};
 
 /// The maximum number of events.
@@ -187,7 +187,7 @@ impl MergedEvent {
                 event.daemons.iter().filter(|name| self.first.as_ref() != Some(name)).cloned().collect();
             // The other daemons belong to the first sentence, which states the problem.
             let end = event.text.find(". ").unwrap_or(event.text.len());
-            event.text.insert_str(end, &format!(" (also {})", fitted(&others, Some(NAMES_WIDTH))));
+            event.text.insert_str(end, &format!(" (also {})", truncated_hostlist(&others, Some(NAMES_WIDTH))));
         }
         event
     }
@@ -209,11 +209,11 @@ mod tests {
     fn down(sampler: usize, at_ms: u64) -> LoggedEvent {
         let text = format!("node-{sampler} cannot be reached: cannot connect to [fd00::a{sampler}]:411: refused");
         let daemons = NameSet::from_iter([Name::from(format!("node-{sampler}"))]);
-        LoggedEvent { at_ms, daemons, ..LoggedEvent::told(true, text) }
+        LoggedEvent { at_ms, daemons, ..LoggedEvent::from_text(true, text) }
     }
 
     fn info(text: &str, at_ms: u64) -> LoggedEvent {
-        LoggedEvent { at_ms, ..LoggedEvent::told(false, text.into()) }
+        LoggedEvent { at_ms, ..LoggedEvent::from_text(false, text.into()) }
     }
 
     fn all(recent: &RecentEvents) -> Vec<LoggedEvent> {

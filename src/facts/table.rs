@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use super::event_filter::predicate;
 use super::logged_event::now_ms;
 use super::recent::{EntryRef, MergedEvent, RecentEvents};
-use super::{Asked, ClusterEvent, Condition, ConditionId, LoggedEvent};
+use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
 
 /// The number of daemons that are logged individually for one merged event. One summary line covers the rest.
 const MAX_LOGGED_INDIVIDUALLY: usize = 5;
@@ -73,7 +73,7 @@ impl Facts {
     }
 
     /// Replaces the conditions of the cluster, and logs those that are new.
-    pub fn hold(&self, all: BTreeMap<ConditionId, Condition>) {
+    pub fn set_cluster_conditions(&self, all: BTreeMap<ConditionId, Condition>) {
         let before = std::mem::replace(&mut *lock(&self.0.in_cluster), all.clone());
         for (id, condition) in all {
             if !before.contains_key(&id) {
@@ -119,7 +119,7 @@ impl Facts {
     }
 
     /// Returns all current conditions, the oldest first.
-    pub fn lasting(&self) -> Vec<Condition> {
+    pub fn conditions(&self) -> Vec<Condition> {
         let mut all: Vec<Condition> = lock(&self.0.in_process).values().cloned().collect();
         all.extend(lock(&self.0.in_cluster).values().cloned());
         all.sort_by_key(|condition| condition.since_ms);
@@ -127,7 +127,7 @@ impl Facts {
     }
 
     /// Returns the events that are at most `ago` old and match the filter, if there is one. The oldest comes first.
-    pub fn since(&self, ago: Duration, filter: Option<&Asked>) -> Vec<LoggedEvent> {
+    pub fn since(&self, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
         // Matching thousands of names is slow, so release the lock first.
         let all = lock(&self.0.recent).all();
         let is_selected = predicate(ago, filter);
@@ -146,7 +146,7 @@ impl Facts {
     }
 
     /// Requests a new read of the events of other instances, and waits for it for at most [`REFRESH_TIMEOUT`].
-    pub async fn renew(&self) {
+    pub async fn refresh_peer_events(&self) {
         let refreshed = self.0.refreshed.notified();
         self.0.refresh_requested.notify_one();
         // After a timeout, the cached events are used.
@@ -179,7 +179,7 @@ impl Facts {
     }
 
     /// Returns the serialized notification state.
-    pub fn told(&self) -> Option<String> {
+    pub fn notification_state(&self) -> Option<String> {
         lock(&self.0.notification_state).0.clone()
     }
 
@@ -194,7 +194,7 @@ impl Facts {
     }
 
     /// Sets the notification state, and schedules a write if it has changed.
-    pub fn note_told(&self, notification_state: String) {
+    pub fn set_notification_state(&self, notification_state: String) {
         let mut known = lock(&self.0.notification_state);
         if known.0.as_ref() != Some(&notification_state) {
             *known = (Some(notification_state), true);
@@ -239,13 +239,15 @@ mod tests {
     #[test]
     fn cluster_condition_is_logged_once_each_time_it_starts() {
         let facts = Facts::default();
-        let hold = |daemons: &[&str]| facts.hold(BTreeMap::from([(conflict(daemons).id(), conflict(daemons))]));
-        hold(&["a"]);
-        hold(&["a", "b"]);
+        let set_cluster_conditions = |daemons: &[&str]| {
+            facts.set_cluster_conditions(BTreeMap::from([(conflict(daemons).id(), conflict(daemons))]))
+        };
+        set_cluster_conditions(&["a"]);
+        set_cluster_conditions(&["a", "b"]);
         assert_eq!(events(&facts), [(1, false)]);
-        assert_eq!(facts.lasting()[0].names.len(), 2);
-        facts.hold(BTreeMap::new());
-        hold(&["a", "b", "c"]);
+        assert_eq!(facts.conditions()[0].names.len(), 2);
+        facts.set_cluster_conditions(BTreeMap::new());
+        set_cluster_conditions(&["a", "b", "c"]);
         assert_eq!(events(&facts), [(1, false), (3, false)]);
     }
 
@@ -257,6 +259,6 @@ mod tests {
         facts.clear(ConflictingWriter::CODE);
         facts.clear(ConflictingWriter::CODE);
         assert_eq!(events(&facts), [(1, false), (2, true)]);
-        assert_eq!(facts.lasting(), []);
+        assert_eq!(facts.conditions(), []);
     }
 }

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Assumed;
-use crate::cluster::whole_of;
+use super::Scenario;
+use crate::cluster::parse_share_name;
 use crate::cluster::{AggregatorGroup, Cluster};
 use crate::controller::match_renamed_groups;
 use crate::notation::Name;
-use crate::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
+use crate::placement::{Advertised, Candidate, PlacementInput, Tolerance, Unit, Weight};
 
 /// Returns the groups of `cluster`, with the remaining producers at their current placement (`now`). Groups that the
 /// cluster no longer has are included, without producers.
-pub fn configured(now: &BTreeMap<Name, Situation>, cluster: &Cluster) -> BTreeMap<Name, Assumed> {
-    let aggregators = |situation: &Situation| situation.candidates.iter().map(|each| each.name.clone()).collect();
+pub fn configured(now: &BTreeMap<Name, PlacementInput>, cluster: &Cluster) -> BTreeMap<Name, Scenario> {
+    let aggregators = |situation: &PlacementInput| situation.candidates.iter().map(|each| each.name.clone()).collect();
     let before: BTreeMap<&Name, Vec<Name>> =
         now.iter().map(|(name, situation)| (name, aggregators(situation))).collect();
     let predecessors =
@@ -20,7 +20,7 @@ pub fn configured(now: &BTreeMap<Name, Situation>, cluster: &Cluster) -> BTreeMa
     let known: BTreeMap<&Name, &Candidate> =
         now.values().flat_map(|situation| &situation.candidates).map(|each| (&each.name, each)).collect();
     let is_elsewhere = |name: &Name| cluster.groups.values().any(|group| group.aggregators.contains(name));
-    let nothing = Situation::default();
+    let nothing = PlacementInput::default();
     let carried_over = |(name, group): (&Name, &AggregatorGroup)| {
         let previous = predecessors.get(name).and_then(|previous| now.get(*previous)).unwrap_or(&nothing);
         (name.clone(), carry_over(previous, group, cluster, &known, &is_elsewhere))
@@ -35,12 +35,12 @@ pub fn configured(now: &BTreeMap<Name, Situation>, cluster: &Cluster) -> BTreeMa
 
 /// Returns the scenario for a group that succeeds the group `previous`.
 fn carry_over(
-    previous: &Situation,
+    previous: &PlacementInput,
     group: &AggregatorGroup,
     cluster: &Cluster,
     known: &BTreeMap<&Name, &Candidate>,
     is_elsewhere: &dyn Fn(&Name) -> bool,
-) -> Assumed {
+) -> Scenario {
     let before: BTreeSet<&Name> = previous.candidates.iter().map(|each| &each.name).collect();
     let after: BTreeSet<&Name> = group.aggregators.iter().collect();
     // A removed aggregator hands over its producers, unless it is down or has moved to another group.
@@ -58,7 +58,7 @@ fn carry_over(
     // A producer that was split into shares stays split.
     let mut placed: BTreeMap<Name, Vec<(&Name, &Unit)>> = BTreeMap::new();
     for (name, unit) in previous.producers.iter().zip(&previous.units) {
-        placed.entry(whole_of(name).map_or_else(|| name.clone(), |(of, _)| of)).or_default().push((name, unit));
+        placed.entry(parse_share_name(name).map_or_else(|| name.clone(), |(of, _)| of)).or_default().push((name, unit));
     }
     let weights: Vec<Weight> = previous.units.iter().map(|unit| unit.weight).collect();
     let weight = if weights.is_empty() { Weight::unit() } else { Weight::average(&weights) };
@@ -79,17 +79,17 @@ fn carry_over(
     });
     let advertised = advertised.collect();
     let (producers, units) = units.into_iter().unzip();
-    Assumed {
+    Scenario {
         lost: gone.iter().filter(|name| is_lost(name)).cloned().collect(),
         gone,
         new: after.difference(&before).map(|name| (*name).clone()).collect(),
         dropped: placed.into_keys().collect(),
-        situation: Situation {
+        situation: PlacementInput {
             candidates,
             producers,
             units,
             is_weighed: previous.is_weighed,
-            band: if previous.is_placed { previous.band } else { Band::default() },
+            band: if previous.is_placed { previous.band } else { Tolerance::default() },
             advertised,
             is_placed: true,
         },
@@ -110,7 +110,7 @@ daemons:
 aggregators:
   - { daemons: 'a-[1-3]', peers: [ { endpoints: s-1-ep, reconnect: 1s, updaters: [ { interval: 1s } ] } ] }
 ";
-        let cluster = spec::sound(yaml);
+        let cluster = spec::parse_valid(yaml);
         let candidate = |name: &str, is_drained, is_drained_by_command| Candidate {
             is_up: true,
             is_schedulable: true,
@@ -120,7 +120,7 @@ aggregators:
         };
         let candidates =
             vec![candidate("a-1", false, false), candidate("a-2", true, false), candidate("a-3", true, true)];
-        let now = Situation { candidates, is_placed: true, ..Situation::default() };
+        let now = PlacementInput { candidates, is_placed: true, ..PlacementInput::default() };
         let groups = configured(&BTreeMap::from([(Name::from("a-[1-3]"), now)]), &cluster);
         let candidates = groups.values().flat_map(|group| &group.situation.candidates);
         let drained: Vec<&str> = candidates.filter(|each| each.is_drained).map(|each| each.name.as_str()).collect();

@@ -14,7 +14,7 @@ pub use configured::configured;
 
 use crate::notation::counted;
 use crate::notation::{Name, NameSet};
-use crate::placement::{Candidate, Situation, Weight};
+use crate::placement::{Candidate, PlacementInput, Weight};
 
 /// The predicted placement of one aggregator group.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -75,7 +75,7 @@ pub struct Move {
     /// The current aggregator of the producers, if any.
     pub from: Option<Name>,
     pub to: Name,
-    pub why: Why,
+    pub why: MoveReason,
     #[serde(with = "counted")]
     pub producers: NameSet,
 }
@@ -83,7 +83,7 @@ pub struct Move {
 /// The reason why producers move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Why {
+pub enum MoveReason {
     /// The current aggregator is down. The producers miss samples for about a second.
     Down,
     /// The current aggregator is drained. No samples are lost.
@@ -100,8 +100,8 @@ pub enum Why {
 
 /// A what-if scenario for one group: its placement input, and the assumed changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Assumed {
-    pub situation: Situation,
+pub struct Scenario {
+    pub situation: PlacementInput,
     /// Aggregators that are assumed to fail.
     pub lost: BTreeSet<Name>,
     /// Aggregators that the configuration no longer has in the group.
@@ -112,14 +112,14 @@ pub struct Assumed {
     pub dropped: NameSet,
 }
 
-impl From<Situation> for Assumed {
-    fn from(situation: Situation) -> Assumed {
+impl From<PlacementInput> for Scenario {
+    fn from(situation: PlacementInput) -> Scenario {
         let none = BTreeSet::new;
-        Assumed { situation, lost: none(), gone: none(), new: none(), dropped: NameSet::default() }
+        Scenario { situation, lost: none(), gone: none(), new: none(), dropped: NameSet::default() }
     }
 }
 
-impl Assumed {
+impl Scenario {
     /// Assumes that an aggregator is drained, if it belongs to this group.
     pub fn drain(&mut self, aggregator: &Name) {
         for candidate in self.situation.candidates.iter_mut().filter(|candidate| candidate.name == *aggregator) {
@@ -140,7 +140,7 @@ impl Assumed {
         };
         let states: Vec<State> = self.situation.candidates.iter().map(state).collect();
         let state_of = |number: Option<u16>| number.and_then(|number| states.get(usize::from(number))).copied();
-        let mut moves: BTreeMap<(Option<u16>, u16, Why), NameSet> = BTreeMap::new();
+        let mut moves: BTreeMap<(Option<u16>, u16, MoveReason), NameSet> = BTreeMap::new();
         let mut uncollected = NameSet::default();
         let homes = self.situation.units.iter().map(|unit| unit.home).chain(std::iter::repeat(None));
         for (((name, from), (_, after)), home) in owners(&self.situation).zip(owners(&then)).zip(homes) {
@@ -153,12 +153,12 @@ impl Assumed {
                 continue;
             }
             let why = match state_of(from) {
-                None => Why::New,
-                Some(State::Gone) => Why::Gone,
-                Some(State::Down) => Why::Down,
-                Some(State::Drained) => Why::Drained,
-                Some(_) if home == Some(to) => Why::Home,
-                Some(_) => Why::Balance,
+                None => MoveReason::New,
+                Some(State::Gone) => MoveReason::Gone,
+                Some(State::Down) => MoveReason::Down,
+                Some(State::Drained) => MoveReason::Drained,
+                Some(_) if home == Some(to) => MoveReason::Home,
+                Some(_) => MoveReason::Balance,
             };
             moves.entry((from, to, why)).or_default().insert(name.clone());
         }
@@ -188,7 +188,7 @@ impl Assumed {
 
     /// Returns the group after all moves. Like the controller, it plans twice: immediately, and again once recovered
     /// aggregators may get producers and removed aggregators have handed over theirs.
-    fn settled(&self) -> Situation {
+    fn settled(&self) -> PlacementInput {
         let mut then = self.situation.clone();
         for candidate in then.candidates.iter_mut().filter(|candidate| self.lost.contains(&candidate.name)) {
             candidate.is_up = false;
@@ -209,14 +209,14 @@ impl Assumed {
 }
 
 /// Returns all producers of a group with their aggregators. Advertised producers come last.
-fn owners(situation: &Situation) -> impl Iterator<Item = (&Name, Option<u16>)> {
+fn owners(situation: &PlacementInput) -> impl Iterator<Item = (&Name, Option<u16>)> {
     let configured = situation.producers.iter().zip(situation.units.iter().map(|unit| unit.owner));
     configured.chain(situation.advertised.iter().map(|(name, advertised)| (name, advertised.owner)))
 }
 
 /// Returns the load of each aggregator, which is zero if it is down. Advertised producers add no weight, since theirs
 /// is unknown.
-fn loads(situation: &Situation) -> Vec<Collected> {
+fn loads(situation: &PlacementInput) -> Vec<Collected> {
     let mut loads = vec![Collected::default(); situation.candidates.len()];
     let weights = situation.units.iter().map(|unit| unit.weight).chain(std::iter::repeat(Weight::default()));
     for ((_, owner), weight) in owners(situation).zip(weights) {

@@ -27,7 +27,7 @@ const RETRY_DELAYS: [Duration; 3] = [Duration::from_millis(50), Duration::from_m
 
 /// The reason why a query to a maestro instance failed.
 #[derive(Debug, thiserror::Error)]
-pub enum AskError {
+pub enum QueryError {
     /// Nothing is listening at the address, or the connection broke.
     #[error("no maestro answers at {address}: {reason}")]
     Unreachable { address: String, reason: String },
@@ -68,32 +68,34 @@ pub enum AskError {
 ///
 /// # Errors
 /// Fails if the instance is unreachable, times out, rejects the request, or sends an unexpected response.
-pub async fn ask<T: DeserializeOwned>(
+pub async fn get_json<T: DeserializeOwned>(
     address: &str,
     path: &str,
     cluster: Option<&str>,
     time_limit: Duration,
-) -> Result<T, AskError> {
+) -> Result<T, QueryError> {
     let response = timeout(time_limit, get_with_retries(address, path)).await;
-    let response = response.map_err(|_| AskError::TimedOut { address: address.to_owned(), timeout: time_limit })?;
+    let response = response.map_err(|_| QueryError::TimedOut { address: address.to_owned(), timeout: time_limit })?;
     let unreachable =
-        |error: BoxError| AskError::Unreachable { address: address.to_owned(), reason: error.to_string() };
+        |error: BoxError| QueryError::Unreachable { address: address.to_owned(), reason: error.to_string() };
     let (head, body) = response.map_err(unreachable)?;
     let found = head.headers.get(CLUSTER_HEADER).map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
     if let (Some(expected), Some(found)) = (cluster, found.filter(|found| cluster != Some(found))) {
-        return Err(AskError::OtherCluster { address: address.to_owned(), expected: expected.to_owned(), found });
+        return Err(QueryError::OtherCluster { address: address.to_owned(), expected: expected.to_owned(), found });
     }
     if head.headers.contains_key(WAITING_HEADER) {
-        return Err(AskError::Waiting { address: address.to_owned() });
+        return Err(QueryError::Waiting { address: address.to_owned() });
     }
     let reason = || excerpt(String::from_utf8_lossy(&body).trim());
     match head.status {
         StatusCode::OK => {}
-        StatusCode::SERVICE_UNAVAILABLE => return Err(AskError::Unavailable(reason())),
-        _ => return Err(AskError::Refused(reason())),
+        StatusCode::SERVICE_UNAVAILABLE => return Err(QueryError::Unavailable(reason())),
+        _ => return Err(QueryError::Refused(reason())),
     }
-    let invalid =
-        |error: serde_json::Error| AskError::InvalidResponse { address: address.to_owned(), reason: error.to_string() };
+    let invalid = |error: serde_json::Error| QueryError::InvalidResponse {
+        address: address.to_owned(),
+        reason: error.to_string(),
+    };
     serde_json::from_slice(&body).map_err(invalid)
 }
 
@@ -144,8 +146,8 @@ mod tests {
             waiting.push(client.unwrap());
         }
         let started = Instant::now();
-        let error = ask::<()>(&address, "/status", None, Duration::from_secs(20)).await.unwrap_err();
+        let error = get_json::<()>(&address, "/status", None, Duration::from_secs(20)).await.unwrap_err();
         assert!(started.elapsed() < Duration::from_secs(5), "{error}");
-        assert!(matches!(&error, AskError::Unreachable { reason, .. } if reason.contains("2 s")), "{error}");
+        assert!(matches!(&error, QueryError::Unreachable { reason, .. } if reason.contains("2 s")), "{error}");
     }
 }

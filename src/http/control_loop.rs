@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::cache::TtlCache;
 use crate::cluster::Cluster;
 use crate::notation::Name;
-use crate::placement::Situation;
+use crate::placement::PlacementInput;
 use crate::status::Status;
 
 /// How long the control loop may take to respond.
@@ -18,23 +18,27 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A query to the control loop, with the channel for the response.
 #[derive(Debug)]
-pub enum Question {
+pub enum ControlQuery {
     /// Checks that the control loop is responsive.
     Alive(oneshot::Sender<()>),
     /// Requests a snapshot of this instance's state.
     Overview(oneshot::Sender<Overview>),
     /// Requests the placement input of each group that this instance plans.
-    Placement(oneshot::Sender<BTreeMap<Name, Situation>>),
+    Placement(oneshot::Sender<BTreeMap<Name, PlacementInput>>),
 }
 
-impl Question {
+impl ControlQuery {
     /// Sends the response. Calls only the closure that the query needs.
-    pub fn answer(self, overview: impl FnOnce() -> Overview, placement: impl FnOnce() -> BTreeMap<Name, Situation>) {
+    pub fn respond(
+        self,
+        overview: impl FnOnce() -> Overview,
+        placement: impl FnOnce() -> BTreeMap<Name, PlacementInput>,
+    ) {
         // The client may have disconnected in the meantime.
         let _ = match self {
-            Question::Alive(sender) => sender.send(()).is_ok(),
-            Question::Overview(sender) => sender.send(overview()).is_ok(),
-            Question::Placement(sender) => sender.send(placement()).is_ok(),
+            ControlQuery::Alive(sender) => sender.send(()).is_ok(),
+            ControlQuery::Overview(sender) => sender.send(overview()).is_ok(),
+            ControlQuery::Placement(sender) => sender.send(placement()).is_ok(),
         };
     }
 }
@@ -64,34 +68,34 @@ pub(super) struct ControlLoopUnavailable;
 /// A handle for querying the control loop.
 #[derive(Debug)]
 pub(super) struct ControlLoop {
-    queries: mpsc::Sender<Question>,
+    queries: mpsc::Sender<ControlQuery>,
     overview: TtlCache<Arc<Overview>>,
-    placement: TtlCache<BTreeMap<Name, Situation>>,
+    placement: TtlCache<BTreeMap<Name, PlacementInput>>,
 }
 
 impl ControlLoop {
-    pub(super) fn new(queries: mpsc::Sender<Question>) -> ControlLoop {
+    pub(super) fn new(queries: mpsc::Sender<ControlQuery>) -> ControlLoop {
         ControlLoop { queries, overview: TtlCache::default(), placement: TtlCache::default() }
     }
 
     /// Checks that the control loop responds. The result is not cached.
     pub(super) async fn ping(&self) -> Result<(), ControlLoopUnavailable> {
-        self.query(Question::Alive).await
+        self.query(ControlQuery::Alive).await
     }
 
     /// Returns the overview of this instance, cached for one second.
     pub(super) async fn overview(&self) -> Result<Arc<Overview>, ControlLoopUnavailable> {
-        self.overview.get(async { self.query(Question::Overview).await.map(Arc::new) }).await
+        self.overview.get(async { self.query(ControlQuery::Overview).await.map(Arc::new) }).await
     }
 
     /// Returns the placement input of each group that this instance plans, cached for one second.
-    pub(super) async fn placement(&self) -> Result<BTreeMap<Name, Situation>, ControlLoopUnavailable> {
-        self.placement.get(self.query(Question::Placement)).await
+    pub(super) async fn placement(&self) -> Result<BTreeMap<Name, PlacementInput>, ControlLoopUnavailable> {
+        self.placement.get(self.query(ControlQuery::Placement)).await
     }
 
     async fn query<T>(
         &self,
-        make_query: impl FnOnce(oneshot::Sender<T>) -> Question,
+        make_query: impl FnOnce(oneshot::Sender<T>) -> ControlQuery,
     ) -> Result<T, ControlLoopUnavailable> {
         let (sender, response) = oneshot::channel();
         let exchange = async {

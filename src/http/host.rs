@@ -34,7 +34,7 @@ pub(super) struct AllowedHosts(BTreeSet<String>);
 impl AllowedHosts {
     /// Collects the names of this machine, and the hosts of `addresses`, which have the form `HOST:PORT`.
     pub(super) fn of(addresses: &[&str]) -> AllowedHosts {
-        let machine = ThisHost::ask().map(|machine| machine.name).unwrap_or_default();
+        let machine = ThisHost::query().map(|machine| machine.name).unwrap_or_default();
         let resolver = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
         AllowedHosts::from(addresses, &machine, &resolver)
     }

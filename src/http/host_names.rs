@@ -19,7 +19,7 @@ const MAX_LOOKUPS: usize = 8;
 /// Returns the hostlist with IP addresses replaced by host names.
 ///
 /// An address is kept if the cluster configuration uses it as a host, or if its reverse lookup fails.
-pub async fn with_names(hostlist: String, cluster: &Cluster) -> String {
+pub async fn resolve_addresses(hostlist: String, cluster: &Cluster) -> String {
     let hosts = LazyLock::new(|| cluster.daemons.values().flat_map(hosts_of).collect::<HashSet<&str>>());
     let mut names = Vec::new();
     let mut looked_up = 0;
@@ -53,7 +53,7 @@ mod tests {
     #[tokio::test]
     async fn unconfigured_address_is_replaced_by_its_host_name() {
         let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml");
-        let named = async |yaml: &str| with_names("127.0.0.1,n[1,2]".to_owned(), &spec::sound(yaml)).await;
+        let named = async |yaml: &str| resolve_addresses("127.0.0.1,n[1,2]".to_owned(), &spec::parse_valid(yaml)).await;
         assert_eq!(named(&yaml.replace("NETWORK", "10.0.0")).await, "localhost,n[1,2]");
         assert_eq!(named(&yaml.replace("NETWORK", "127.0.0")).await, "127.0.0.1,n[1,2]");
     }

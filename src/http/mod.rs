@@ -19,12 +19,12 @@ mod paths;
 mod server;
 mod systemd;
 
-pub use client::{AskError, ask};
-pub use control_loop::{Overview, Question};
-pub use host_names::with_names;
+pub use client::{QueryError, get_json};
+pub use control_loop::{ControlQuery, Overview};
+pub use host_names::resolve_addresses;
 pub use identity::{ConfigSource, Identity, directory_id};
 pub use metrics::Metrics;
-pub use server::Port;
+pub use server::HttpServer;
 
 pub use notify_command::Notify;
 

@@ -149,15 +149,15 @@ impl Notifier {
     }
 
     async fn load_state(&self, snapshot: &Snapshot<'_>) -> NotificationState {
-        self.facts.renew().await;
-        let stored = self.facts.told().and_then(|json| serde_json::from_str(&json).ok());
+        self.facts.refresh_peer_events().await;
+        let stored = self.facts.notification_state().and_then(|json| serde_json::from_str(&json).ok());
         self.facts.emit(NotificationsEnabled { program: self.options.command.clone() });
         stored.unwrap_or_else(|| NotificationState::assuming_notified(snapshot))
     }
 
     fn save(&self, state: &NotificationState) {
         if let Ok(json) = serde_json::to_string(state) {
-            self.facts.note_told(json);
+            self.facts.set_notification_state(json);
         }
     }
 

@@ -10,8 +10,8 @@ use tokio::task::{JoinSet, spawn_blocking};
 use super::client;
 use super::control_loop::{ControlLoopUnavailable, Overview};
 use crate::notation::Name;
-use crate::placement::Situation;
-use crate::status::{Answer, Status};
+use crate::placement::PlacementInput;
+use crate::status::{PeerStatus, Status};
 
 /// The query string that requests only an instance's own data. It keeps instances from querying each other in a loop.
 pub(super) const OWN_QUERY: &str = "own";
@@ -22,7 +22,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Returns the status of the cluster, merged from this instance and the others.
 pub(super) async fn merged_status(overview: Arc<Overview>) -> Result<Arc<Status>, ControlLoopUnavailable> {
     let responses = query_all(&overview, "/status").await;
-    let responses = responses.into_iter().map(|(maestro, status)| Answer { maestro, status }).collect();
+    let responses = responses.into_iter().map(|(maestro, status)| PeerStatus { maestro, status }).collect();
     // With 30,000 daemons, merging is slow.
     let merging = spawn_blocking(move || Arc::new(overview.status.clone().join(responses, &overview.cluster)));
     merging.await.map_err(|_| ControlLoopUnavailable)
@@ -34,11 +34,11 @@ pub(super) async fn merged_status(overview: Arc<Overview>) -> Result<Arc<Status>
 /// Fails if no responding instance plans some of the groups. The message names these groups and the causes.
 pub(super) async fn all_groups(
     overview: &Overview,
-    own: BTreeMap<Name, Situation>,
-) -> Result<BTreeMap<Name, Situation>, String> {
+    own: BTreeMap<Name, PlacementInput>,
+) -> Result<BTreeMap<Name, PlacementInput>, String> {
     let mut groups = own;
     let mut reasons = Vec::new();
-    for (maestro, response) in query_all::<BTreeMap<Name, Situation>>(overview, "/placement").await {
+    for (maestro, response) in query_all::<BTreeMap<Name, PlacementInput>>(overview, "/placement").await {
         match response {
             Ok(others) => groups.extend(others),
             Err(reason) => reasons.push(format!("; {maestro}: {reason}")),
@@ -63,7 +63,7 @@ async fn query_all<T: DeserializeOwned + Send + 'static>(
         let path = format!("{path}?{OWN_QUERY}");
         queries.spawn(async move {
             let response = match address {
-                Some(address) => client::ask(&address, &path, Some(&cluster), QUERY_TIMEOUT).await,
+                Some(address) => client::get_json(&address, &path, Some(&cluster), QUERY_TIMEOUT).await,
                 None => {
                     return (
                         maestro,

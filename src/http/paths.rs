@@ -18,14 +18,14 @@ use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
 
 use super::cache::TtlCache;
-use super::control_loop::{ControlLoop, ControlLoopUnavailable, Overview, Question};
+use super::control_loop::{ControlLoop, ControlLoopUnavailable, ControlQuery, Overview};
 use super::host::AllowedHosts;
 use super::other_instances::{OWN_QUERY, all_groups, merged_status};
-use super::{CLUSTER_HEADER, ConfigSource, Identity, Metrics, WAITING_HEADER, host, page, with_names};
+use super::{CLUSTER_HEADER, ConfigSource, Identity, Metrics, WAITING_HEADER, host, page, resolve_addresses};
 use crate::cluster::{Cluster, Relations, UnknownNames};
-use crate::facts::{Asked, Code, Facts};
+use crate::facts::{Code, EventFilter, Facts};
 use crate::status::text::overview;
-use crate::status::{Only, Status, alike, stories};
+use crate::status::{NodeFilter, Status, alike, daemon_details};
 
 /// The response to an unknown path or an unsupported method.
 const USAGE: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
@@ -66,7 +66,7 @@ type Shared = State<Arc<Sources>>;
 pub(super) fn router(
     addresses: &[&str],
     config: ConfigSource,
-    queries: mpsc::Sender<Question>,
+    queries: mpsc::Sender<ControlQuery>,
     metrics: Metrics,
     facts: Facts,
 ) -> Router {
@@ -171,7 +171,7 @@ async fn nodes(State(sources): Shared, Query(query): Query<NodesQuery>) -> Resul
     let name = resolve_names(name, &cluster).await;
     let listing = move |relations: &mut RelationsCache| {
         let mut nodes = crate::status::nodes(&cluster, relations.of(&cluster), &status, name.as_deref())?;
-        nodes.retain(|node| Only { down, late, drained }.has(node));
+        nodes.retain(|node| NodeFilter { down, late, drained }.has(node));
         Ok::<_, UnknownNames>(if is_summary { (Vec::new(), alike(&nodes)) } else { (nodes, Vec::new()) })
     };
     match sources.search(listing).await? {
@@ -183,7 +183,7 @@ async fn nodes(State(sources): Shared, Query(query): Query<NodesQuery>) -> Resul
 /// Replaces IP addresses in the requested names, if any, with host names.
 async fn resolve_names(names: Option<String>, cluster: &Cluster) -> Option<String> {
     match names {
-        Some(names) => Some(with_names(names, cluster).await),
+        Some(names) => Some(resolve_addresses(names, cluster).await),
         None => None,
     }
 }
@@ -196,8 +196,8 @@ struct StoryQuery {
 async fn story(State(sources): Shared, Query(query): Query<StoryQuery>) -> Result<Response, ControlLoopUnavailable> {
     let (overview, status) = sources.cluster_status().await?;
     let cluster = Arc::clone(&overview.cluster);
-    let name = with_names(query.name, &cluster).await;
-    let search = move |relations: &mut RelationsCache| stories(&cluster, relations.of(&cluster), &status, &name);
+    let name = resolve_addresses(query.name, &cluster).await;
+    let search = move |relations: &mut RelationsCache| daemon_details(&cluster, relations.of(&cluster), &status, &name);
     json_or_error(&overview, sources.search(search).await?, StatusCode::NOT_FOUND).await
 }
 
@@ -218,7 +218,7 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
     let overview = sources.control_loop.overview().await?;
     if !overview.others.is_empty() {
         let refresh = async {
-            sources.facts.renew().await;
+            sources.facts.refresh_peer_events().await;
             Ok::<_, Infallible>(())
         };
         let Ok(()) = sources.events_refresh.get(refresh).await;
@@ -228,7 +228,7 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
     let cluster = Arc::clone(&overview.cluster);
     let name = resolve_names(name, &cluster).await;
     let search = move |_: &mut RelationsCache| {
-        let filter = name.map(|name| Asked::of(&cluster, &[name])).transpose()?;
+        let filter = name.map(|name| EventFilter::of(&cluster, &[name])).transpose()?;
         let mut events = facts.since(since, filter.as_ref());
         events.retain(|event| event.matches_codes(&codes));
         Ok::<_, UnknownNames>(events)

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::connections::serve;
-use super::control_loop::{ControlLoop, Overview, Question};
+use super::control_loop::{ControlLoop, ControlQuery, Overview};
 use super::{ConfigSource, Metrics, Notify, notify_command, paths, systemd};
 use crate::facts::Facts;
 use crate::facts::catalog::events::service::HttpListening;
@@ -25,14 +25,14 @@ const BIND_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The HTTP server of a maestro instance. It listens until it is dropped.
 #[derive(Debug)]
-pub struct Port {
-    queries: mpsc::Receiver<Question>,
+pub struct HttpServer {
+    queries: mpsc::Receiver<ControlQuery>,
     metrics: Metrics,
     /// Dropping the set aborts the tasks.
     _tasks: JoinSet<()>,
 }
 
-impl Port {
+impl HttpServer {
     /// Starts the server on `address` (`HOST:PORT`), retrying until the address is free. Requires a tokio runtime.
     ///
     /// Without an address, nothing listens, but systemd and the notification program are still notified. `me` is the
@@ -44,7 +44,7 @@ impl Port {
         source: ConfigSource,
         facts: Facts,
         notify: Option<Notify>,
-    ) -> Port {
+    ) -> HttpServer {
         let (sender, queries) = mpsc::channel(QUERY_QUEUE_CAPACITY);
         let metrics = Metrics::default();
         let me = me.map(Name::to_string).unwrap_or_default();
@@ -65,7 +65,7 @@ impl Port {
                 serve(listener, router).await;
             });
         }
-        Port { queries, metrics, _tasks: tasks }
+        HttpServer { queries, metrics, _tasks: tasks }
     }
 
     /// Returns a handle to the Prometheus metrics.
@@ -74,7 +74,7 @@ impl Port {
     }
 
     /// Waits for the next query to the control loop.
-    pub async fn next(&mut self) -> Question {
+    pub async fn next(&mut self) -> ControlQuery {
         match self.queries.recv().await {
             Some(query) => query,
             None => std::future::pending().await,
@@ -82,12 +82,12 @@ impl Port {
     }
 
     /// Responds to queries with `overview` until `work` completes. For use while no control loop is running.
-    pub async fn answering<T>(&mut self, overview: impl Fn() -> Overview, work: impl Future<Output = T>) -> T {
+    pub async fn serve_while<T>(&mut self, overview: impl Fn() -> Overview, work: impl Future<Output = T>) -> T {
         tokio::pin!(work);
         loop {
             tokio::select! {
                 done = &mut work => return done,
-                query = self.next() => query.answer(&overview, BTreeMap::new),
+                query = self.next() => query.respond(&overview, BTreeMap::new),
             }
         }
     }
@@ -139,7 +139,7 @@ mod tests {
         let times = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&times);
         tokio::spawn(async move {
-            let mut port = Port { queries, metrics: Metrics::default(), _tasks: JoinSet::new() };
+            let mut port = HttpServer { queries, metrics: Metrics::default(), _tasks: JoinSet::new() };
             loop {
                 let overview = || {
                     counter.fetch_add(1, Ordering::Relaxed);
@@ -148,7 +148,7 @@ mod tests {
                     let cluster = Arc::default();
                     Overview { me: "vm".into(), status, cluster, unready, is_waiting: false, others: Vec::new() }
                 };
-                port.next().await.answer(overview, BTreeMap::new);
+                port.next().await.respond(overview, BTreeMap::new);
             }
         });
         (number, times)

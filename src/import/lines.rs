@@ -27,7 +27,7 @@ pub(super) fn is_ldmsd_command(line: &Line) -> bool {
 /// Returns whether all commands in a text are queries.
 pub(super) fn has_only_queries(text: &str) -> bool {
     let verbs = text.lines().filter_map(|line| line.split_whitespace().next());
-    verbs.map(Verb::from_word).all(|verb| verb.is_some_and(Verb::only_asks))
+    verbs.map(Verb::from_word).all(|verb| verb.is_some_and(Verb::is_query))
 }
 
 /// Collects the commands of one daemon from its files.
@@ -148,8 +148,8 @@ mod tests {
         assert_eq!(lines, ["load|name=0", "load|name=a", "load|name=b", "load|name=1"]);
         let [missing, recursive] = remarks.as_slice() else { panic!("{remarks:?}") };
         let location = |file: &str, line| [Location { file: file.into(), line }].into();
-        assert_eq!((missing.kind, &missing.places), (RemarkKind::Omitted, &location("f", 5)));
+        assert_eq!((missing.kind, &missing.locations), (RemarkKind::Omitted, &location("f", 5)));
         assert!(missing.text.contains("no none beside f"), "{missing}");
-        assert_eq!((recursive.kind, &recursive.places), (RemarkKind::Note, &location("self", 1)));
+        assert_eq!((recursive.kind, &recursive.locations), (RemarkKind::Note, &location("self", 1)));
     }
 }

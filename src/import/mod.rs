@@ -29,7 +29,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use limits::{Limit, LimitExceeded, MAX_DAEMONS};
-pub use observed::shown_daemon;
+pub use observed::render_running_daemon;
 pub use remark::{Location, Remark, RemarkKind};
 
 use crate::cluster::Cluster;

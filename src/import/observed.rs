@@ -19,7 +19,11 @@ const DEFAULT_DOMAIN: &str = "DEFAULT";
 const ADVERTISER: &str = "advertiser";
 
 /// Returns the configuration file for the daemon that was queried at this address with this authentication.
-pub fn shown_daemon((host, port): (&str, u16), auth: &AuthDomain, observed: &Observation) -> ConfigurationFile {
+pub fn render_running_daemon(
+    (host, port): (&str, u16),
+    auth: &AuthDomain,
+    observed: &Observation,
+) -> ConfigurationFile {
     let AuthDomain { plugin, options, .. } = auth;
     let options: String = options.iter().map(|(option, value)| format!(" {option}={value}")).collect();
     // A daemon does not report the plugin of a domain. Most sites use the same plugin for all domains.
@@ -177,7 +181,7 @@ mod tests {
         };
         let options = BTreeMap::from([("conf".to_owned(), "/s".to_owned())]);
         let auth = AuthDomain { name: "ovis".into(), plugin: "ovis".to_owned(), options };
-        let shown = shown_daemon(("n0", 412), &auth, &observed);
+        let shown = render_running_daemon(("n0", 412), &auth, &observed);
         assert_eq!(shown.path, "n0:412");
         let expected = "daemon_name name=n0
 default_auth plugin=ovis conf=/s

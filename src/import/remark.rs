@@ -48,7 +48,7 @@ impl RemarkKind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remark {
     /// The locations that the remark applies to. Never empty.
-    pub places: BTreeSet<Location>,
+    pub locations: BTreeSet<Location>,
     /// The problem and its reason.
     pub text: String,
     pub kind: RemarkKind,
@@ -65,7 +65,7 @@ impl Remark {
 /// missing shows all locations.
 impl fmt::Display for Remark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let locations = &self.places;
+        let locations = &self.locations;
         let text = excerpt(&self.text);
         if self.is_missing() {
             let locations = hostlist::fold(locations.iter().map(Location::to_string));
@@ -106,14 +106,14 @@ impl Remarks {
     }
 
     pub(super) fn extend(&mut self, others: Remarks) {
-        others.0.into_iter().for_each(|(remark, places)| self.0.entry(remark).or_default().extend(places));
+        others.0.into_iter().for_each(|(remark, locations)| self.0.entry(remark).or_default().extend(locations));
     }
 
     /// Returns the remarks, sorted by file and line.
     pub(super) fn into_list(self) -> Vec<Remark> {
-        let remark = |((text, kind), places)| Remark { places, text, kind };
+        let remark = |((text, kind), locations)| Remark { locations, text, kind };
         let mut list: Vec<Remark> = self.0.into_iter().map(remark).collect();
-        list.sort_by(|a, b| a.places.cmp(&b.places));
+        list.sort_by(|a, b| a.locations.cmp(&b.locations));
         list
     }
 }

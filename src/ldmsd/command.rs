@@ -41,7 +41,7 @@ impl Command {
     /// Returns the line that [`Command`]'s `Display` prints, with passwords and other secrets redacted for logging.
     pub fn without_secrets(&self) -> String {
         let is_secret = match self.verb {
-            Verb::AuthAdd | Verb::DefaultAuth => secrets::is_secret_of_auth,
+            Verb::AuthAdd | Verb::DefaultAuth => secrets::is_secret_auth_option,
             _ => secrets::is_secret,
         };
         secrets::hide(&self.to_string(), is_secret)

@@ -3,7 +3,7 @@
 //! Every hazard was measured on real daemons: see [`crate::ldmsd::operations::deadly`],
 //! [`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::stores`] and [`crate::ldmsd::protocol::traps`].
 //!
-//! A rule depends on the command and on the state of the daemon. [`Known`] holds that state, and updates it from the
+//! A rule depends on the command and on the state of the daemon. [`HazardContext`] holds that state, and updates it from the
 //! daemon's responses. If a rule depends on state that has not been queried yet, the command is refused, and the error
 //! says what is unknown.
 //!
@@ -129,7 +129,7 @@ pub struct HazardAt {
 
 /// The state of a daemon that the hazard rules depend on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Known {
+pub struct HazardContext {
     numbering: Numbering,
     /// Whether the daemon is of the development branch; `None` until the response to `strgp_pi_stats` has shown it.
     is_development_branch: Option<bool>,
@@ -144,15 +144,15 @@ struct Policies {
     is_complete: bool,
 }
 
-impl Known {
+impl HazardContext {
     /// Returns the state that is known immediately after connecting to a daemon.
-    pub fn new(numbering: Numbering) -> Known {
+    pub fn new(numbering: Numbering) -> HazardContext {
         // The development branch uses the numbering of 4.5, so only 4.4 can be ruled out.
         let is_development_branch = (numbering == Numbering::V44).then_some(false);
-        Known { numbering, is_development_branch, policies: Policies::default() }
+        HazardContext { numbering, is_development_branch, policies: Policies::default() }
     }
 
-    /// Returns the queries whose responses [`Known::learn`] needs to complete the state.
+    /// Returns the queries whose responses [`HazardContext::learn`] needs to complete the state.
     pub fn questions(&self) -> Vec<Command> {
         let probe = Command::new(Verb::StrgpPiStats).with(Attribute::Name, "-");
         let probe = self.is_development_branch.is_none().then_some(probe);
@@ -287,7 +287,7 @@ mod tests {
         lines.iter().map(|line| command(line)).collect()
     }
 
-    fn hazard(context: &Known, line: &str) -> Option<Hazard> {
+    fn hazard(context: &HazardContext, line: &str) -> Option<Hazard> {
         context.check([&command(line)]).err().map(|at| at.hazard)
     }
 
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn commands_are_withheld_only_from_affected_versions() {
-        let (v44, v45) = (Known::new(Numbering::V44), Known::new(Numbering::V45));
+        let (v44, v45) = (HazardContext::new(Numbering::V44), HazardContext::new(Numbering::V45));
         assert_eq!(hazard(&v44, "set_stats"), Some(Hazard::SetStats));
         assert_eq!(hazard(&v44, "set_stats summary=true"), None);
         assert_eq!(hazard(&v45, "set_stats"), None);
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn sampler_is_never_started_without_an_interval() {
-        let context = Known::new(Numbering::V45);
+        let context = HazardContext::new(Numbering::V45);
         for interval in ["0", "0s", "0.0ms", "-1"] {
             let expected = Hazard::NoInterval { interval: interval.to_owned() };
             assert_eq!(hazard(&context, &format!("start name=m interval={interval}")), Some(expected));
@@ -339,16 +339,16 @@ mod tests {
     fn sampler_of_4_4_is_never_started_with_a_negative_offset() {
         let start = "start name=m interval=1s offset=-200ms";
         let expected = Hazard::NegativeOffset { offset: "-200ms".into() };
-        assert_eq!(hazard(&Known::new(Numbering::V44), start), Some(expected));
-        assert_eq!(hazard(&Known::new(Numbering::V45), start), None);
-        assert_eq!(hazard(&Known::new(Numbering::V44), "start name=m interval=1s offset=200ms"), None);
+        assert_eq!(hazard(&HazardContext::new(Numbering::V44), start), Some(expected));
+        assert_eq!(hazard(&HazardContext::new(Numbering::V45), start), None);
+        assert_eq!(hazard(&HazardContext::new(Numbering::V44), "start name=m interval=1s offset=200ms"), None);
     }
 
     #[test]
     fn push_updaters_are_sent_only_to_versions_known_to_be_safe() {
         let push = "updtr_add name=u interval=1s push=true";
-        assert_eq!(hazard(&Known::new(Numbering::V44), push), None);
-        let mut context = Known::new(Numbering::V45);
+        assert_eq!(hazard(&HazardContext::new(Numbering::V44), push), None);
+        let mut context = HazardContext::new(Numbering::V45);
         assert_eq!(hazard(&context, push), Some(Hazard::PushToUnknownVersion));
         assert_eq!(hazard(&context, "updtr_add name=u interval=1s"), None);
         let query = command("strgp_pi_stats name=-");
@@ -365,7 +365,7 @@ mod tests {
         let add = "strgp_add name=p plugin=store_csv schema=s";
         let exists = Some(Hazard::PolicyExists { policy: "p".into() });
         let unknown = Some(Hazard::PolicyUnknown { policy: "p".into() });
-        let mut context = Known::new(Numbering::V44);
+        let mut context = HazardContext::new(Numbering::V44);
         assert_eq!(hazard(&context, add), unknown);
         context.learn(&command("strgp_status"), &response(0, r#"[{"name":"p","state":"STOPPED"}]"#));
         assert_eq!(hazard(&context, add), exists);
@@ -384,7 +384,7 @@ mod tests {
 
     #[test]
     fn earlier_commands_of_a_batch_are_taken_into_account() {
-        let mut context = Known::new(Numbering::V44);
+        let mut context = HazardContext::new(Numbering::V44);
         context.learn(&command("strgp_status"), &response(0, r#"[{"name":"p"}]"#));
         let add = "strgp_add name=p plugin=store_csv schema=s";
         let renewed = commands(&["strgp_stop name=p", "strgp_del name=p", add, "strgp_start name=p"]);
@@ -396,7 +396,7 @@ mod tests {
 
     #[test]
     fn expressions_and_match_lists_stay_short() {
-        let context = Known::new(Numbering::V45);
+        let context = HazardContext::new(Numbering::V45);
         let names = |count: usize| (0..count).map(|number| format!("n{number}")).collect::<Vec<_>>().join("|");
         assert_eq!(hazard(&context, &format!("prdcr_start_regex regex=^({})$", names(2_000))), None);
         let expected = Hazard::LongExpression { verb: Verb::PrdcrStartRegex, alternatives: 2_001 };

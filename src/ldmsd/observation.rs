@@ -18,7 +18,7 @@ use crate::notation::{Name, UpdaterMode};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observation {
     /// Whether the daemon is of the development branch after 4.5, which crashes on the first set that is pushed to it.
-    pub development_line: bool,
+    pub is_development_branch: bool,
     /// The version that the daemon reports; empty for LDMS 4.4.
     pub version: String,
     /// All producers, including those that advertised themselves.
@@ -31,12 +31,12 @@ pub struct Observation {
     /// The metric sets that the daemon itself publishes, by name. Known only for daemons that sample.
     pub published: LiteMap<String, PublishedSet>,
     /// The startup settings. Known only for daemons whose configuration specifies any of them.
-    pub at_start: AtStart,
+    pub at_start: StartupSettings,
 }
 
 /// The settings that were fixed when a daemon started, as far as the daemon reports them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct AtStart {
+pub struct StartupSettings {
     /// The memory for metric sets.
     pub memory_kb: Option<i64>,
     pub worker_threads: Option<usize>,
@@ -339,7 +339,7 @@ impl Observation {
     pub fn start_is_safe(&self) -> bool {
         // 4.4 reports no version. Builds from a source archive report UNKNOWN, so the version alone is not enough. The
         // development branch, which calls itself 4.5.1.N, changed `start` some weeks before it got `strgp_pi_stats`.
-        !self.version.is_empty() && !self.development_line && !self.version.starts_with("4.5.1.")
+        !self.version.is_empty() && !self.is_development_branch && !self.version.starts_with("4.5.1.")
     }
 
     /// Returns the sets in a directory that the daemon publishes itself.
@@ -442,7 +442,7 @@ mod tests {
 
     #[test]
     fn start_is_safe_on_4_5_releases_even_without_a_version_number() {
-        for (version, development_line, is_safe) in [
+        for (version, is_development_branch, is_safe) in [
             ("4.5.1", false, true),
             ("4.5.3.2-348a8", false, true),
             ("UNKNOWN", false, true),
@@ -450,8 +450,8 @@ mod tests {
             ("4.5.1.150-1a2b3", false, false),
             ("", false, false),
         ] {
-            let observed = Observation { version: version.to_owned(), development_line, ..Observation::default() };
-            assert_eq!(observed.start_is_safe(), is_safe, "{version} {development_line}");
+            let observed = Observation { version: version.to_owned(), is_development_branch, ..Observation::default() };
+            assert_eq!(observed.start_is_safe(), is_safe, "{version} {is_development_branch}");
         }
     }
 }

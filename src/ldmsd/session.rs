@@ -158,7 +158,7 @@ impl ClientSession {
         };
         let mut handshake = method.handshake(Role::Client, options.challenge);
         if let Some(credential) = credential {
-            handshake.introduce_with(credential);
+            handshake.set_credential(credential);
         }
         let mut session = ClientSession {
             state: State::Connecting,
@@ -354,7 +354,7 @@ impl ClientSession {
 
     fn finish_handshake_if_complete(&mut self) {
         if let State::Authenticating(peer) = self.state
-            && self.handshake.is_content()
+            && self.handshake.is_complete()
         {
             self.state = State::Connected;
             self.frames.trust();

@@ -188,7 +188,7 @@ verbs! {
 
 impl Verb {
     /// Returns whether the verb is a query, which never changes the daemon.
-    pub fn only_asks(self) -> bool {
+    pub fn is_query(self) -> bool {
         matches!(
             self,
             Verb::Greeting

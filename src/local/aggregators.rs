@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{LocalDaemon, ThisHost, keep, residents, withheld_variables};
+use super::{LocalDaemon, ThisHost, residents, supervise, withheld_variables};
 use crate::cluster::{Cluster, Daemon};
 use crate::facts::catalog::events::supervision::{LdmsdStartedElsewhere, LdmsdWithoutEndpoint, NothingToSupervise};
 use crate::facts::catalog::host::AggregatorsNotStarted;
@@ -25,13 +25,13 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// An aggregator is skipped if a process that maestro did not start already listens on its address. Dropping the future
 /// leaves all aggregators running.
-pub async fn keep_aggregators(
+pub async fn supervise_aggregators(
     mut clusters: watch::Receiver<Arc<Cluster>>,
     directory: PathBuf,
     program: PathBuf,
     facts: Facts,
 ) {
-    let machine = match ThisHost::ask() {
+    let machine = match ThisHost::query() {
         Ok(machine) => machine,
         Err(error) => return facts.raise(not_started(&error)),
     };
@@ -48,7 +48,7 @@ pub async fn keep_aggregators(
     loop {
         facts.withdraw(AggregatorsNotStarted::CODE);
         // The sender is dropped, so no stop request ever arrives.
-        let supervision = keep(desired.clone(), watch::channel(0).1, &facts, || ());
+        let supervision = supervise(desired.clone(), watch::channel(0).1, &facts, || ());
         tokio::pin!(supervision);
         loop {
             tokio::select! {

@@ -149,7 +149,7 @@ daemons:
 "#;
 
     fn daemon(name: &str) -> Daemon {
-        let cluster = crate::spec::sound(YAML);
+        let cluster = crate::spec::parse_valid(YAML);
         cluster.daemons.get(&Name::from(name)).unwrap().clone()
     }
 

@@ -24,10 +24,10 @@ mod residents;
 mod store_disks;
 mod supervisor;
 
-pub use aggregators::keep_aggregators;
+pub use aggregators::supervise_aggregators;
 pub use launch::{Launch, find_ldmsd, find_program, withheld_variables};
 pub use private_file::replace_private;
-pub use store_disks::{storing_nothing, watch_disks};
-pub use supervisor::{LocalDaemon, keep};
+pub use store_disks::{aggregators_with_unwritable_disks, watch_disks};
+pub use supervisor::{LocalDaemon, supervise};
 
-pub use residents::{ThisHost, hosts_here, residents};
+pub use residents::{ThisHost, local_hosts, residents};

@@ -100,12 +100,12 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// All other hosts are resolved only if nothing has matched: if 30,000 nodes started at the same time and each resolved
 /// all others, the name servers would receive 900 million queries.
 pub async fn residents<'c>(daemons: Vec<&'c Daemon>, machine: &ThisHost) -> Vec<&'c Daemon> {
-    let local = hosts_here(daemons.iter().map(|daemon| daemon.host.as_str()).collect(), machine).await;
+    let local = local_hosts(daemons.iter().map(|daemon| daemon.host.as_str()).collect(), machine).await;
     daemons.into_iter().filter(|daemon| local.contains(&daemon.host)).collect()
 }
 
 /// Returns the `hosts` that are this machine, using the same method as [`residents`].
-pub async fn hosts_here(hosts: BTreeSet<&str>, machine: &ThisHost) -> BTreeSet<String> {
+pub async fn local_hosts(hosts: BTreeSet<&str>, machine: &ThisHost) -> BTreeSet<String> {
     local_hosts_with(hosts, machine, LOOKUP_TIMEOUT, resolve_host).await
 }
 
@@ -186,7 +186,7 @@ impl ThisHost {
     ///
     /// # Errors
     /// Fails if a system call fails, or if the host name is not valid UTF-8.
-    pub fn ask() -> anyhow::Result<ThisHost> {
+    pub fn query() -> anyhow::Result<ThisHost> {
         let name = gethostname().context("cannot get the name of this host")?;
         let name = name.into_string().ok().context("the name of this host is not valid UTF-8")?;
         let addresses = getifaddrs()
@@ -301,7 +301,7 @@ mod tests {
 
     #[test]
     fn interface_addresses_can_be_bound() {
-        let local = ThisHost::ask().unwrap();
+        let local = ThisHost::query().unwrap();
         assert!(!local.name.is_empty());
         for address in &local.addresses {
             // Binding to a link-local address requires its scope.

@@ -16,7 +16,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::full_disk::{Disk, DiskFault, DiskReading};
-use super::{ThisHost, hosts_here};
+use super::{ThisHost, local_hosts};
 use crate::cluster::{Cluster, StoreProperty};
 use crate::facts::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
 use crate::facts::{Code, Condition, Facts};
@@ -51,15 +51,15 @@ struct StoreDirectory {
 ///
 /// Each poll runs on its own thread, so a hung disk does not delay the polls of other disks.
 pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Facts) {
-    let Ok(machine) = ThisHost::ask() else { return };
+    let Ok(machine) = ThisHost::query() else { return };
     let mut watched = None;
     let mut watching = JoinSet::new();
     loop {
         let cluster = Arc::clone(&clusters.borrow_and_update());
-        let directories = directories(&cluster, &hosts_here(storing_hosts(&cluster), &machine).await);
+        let directories = directories(&cluster, &local_hosts(storing_hosts(&cluster), &machine).await);
         if watched.as_ref() != Some(&directories) {
             watching.shutdown().await;
-            for condition in facts.lasting().iter().filter(|condition| DISK_CODES.contains(&condition.code)) {
+            for condition in facts.conditions().iter().filter(|condition| DISK_CODES.contains(&condition.code)) {
                 facts.withdraw(condition.id());
             }
             for (path, store) in &directories {
@@ -74,9 +74,9 @@ pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, facts: Fac
 }
 
 /// Returns the aggregators whose disks are known to be full or read-only.
-pub fn storing_nothing(facts: &Facts) -> NameSet {
+pub fn aggregators_with_unwritable_disks(facts: &Facts) -> NameSet {
     let loses_rows = |condition: &&Condition| [DiskFull::CODE, DiskReadOnly::CODE].contains(&condition.code);
-    facts.lasting().iter().filter(loses_rows).flat_map(|fact| &fact.names).cloned().collect()
+    facts.conditions().iter().filter(loses_rows).flat_map(|fact| &fact.names).cloned().collect()
 }
 
 fn storing_hosts(cluster: &Cluster) -> BTreeSet<&str> {
@@ -217,7 +217,7 @@ mod tests {
         let stored = |path: &str, host: &str| {
             let yaml =
                 yaml.replace("/nowhere", path).replace("container: all, schema: l", "container: \"${C}\", schema: l");
-            let cluster = crate::spec::sound(&yaml);
+            let cluster = crate::spec::parse_valid(&yaml);
             assert_eq!(storing_hosts(&cluster), BTreeSet::from(["10.0.0.31"]));
             directories(&cluster, &BTreeSet::from([host.to_owned()]))
         };
@@ -257,7 +257,7 @@ mod tests {
         let reading = |library: &str| {
             let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");
             let yaml = yaml.replace("/nowhere", &path.to_string_lossy()).replace("store_csv", library);
-            let directories = directories(&crate::spec::sound(&yaml), &BTreeSet::from(["10.0.0.31".to_owned()]));
+            let directories = directories(&crate::spec::parse_valid(&yaml), &BTreeSet::from(["10.0.0.31".to_owned()]));
             directories.get(&path).map(|store| poll_disk(&path, store))
         };
         assert_eq!(

@@ -18,7 +18,7 @@ use super::pid_file::PidFile;
 use super::private_file::{self, replace_private};
 use super::process::{Process, raise_open_file_limit};
 use crate::cluster::Daemon;
-use crate::desired::startup::enough_memory;
+use crate::desired::startup::default_memory_variable;
 use crate::facts::catalog::events::supervision::{
     Exit, LdmsdAdopted, LdmsdRecovered, LdmsdStarted, LogRotationFailed, PidFileNotWritten, SigkillIgnored,
     SigtermIgnored, SupervisionStopping,
@@ -89,7 +89,7 @@ impl LocalDaemon {
             launch = launch.with_default("HOSTNAME", host_name);
         }
         // The size is passed in the environment. Changing the command line or the file would restart a running daemon.
-        if let Some((variable, size)) = enough_memory(daemon)
+        if let Some((variable, size)) = default_memory_variable(daemon)
             && env::var_os(variable).is_none()
         {
             launch = launch.with_default(variable, size);
@@ -108,7 +108,7 @@ impl LocalDaemon {
 /// # Errors
 /// Fails if a pid file cannot be written, or if another maestro instance supervises one of the daemons. Nothing is
 /// started in that case.
-pub async fn keep(
+pub async fn supervise(
     daemons: Vec<LocalDaemon>,
     stops: watch::Receiver<u32>,
     facts: &Facts,

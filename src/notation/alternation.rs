@@ -7,13 +7,13 @@ use super::regex::{MEANINGFUL, escape};
 
 /// The maximum number of names in one alternation. A few hundred keep both compiling and matching cheap in the daemon
 /// ([`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::scale`]).
-pub const NAMES_IN_ONE: usize = 250;
+pub const MAX_NAMES_PER_ALTERNATION: usize = 250;
 
 /// Returns anchored expressions such as `^(a|b|c)$` that together match exactly `names`. Each has at most
-/// [`NAMES_IN_ONE`] names.
+/// [`MAX_NAMES_PER_ALTERNATION`] names.
 pub fn alternations<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let names: Vec<&str> = names.into_iter().collect();
-    names.chunks(NAMES_IN_ONE).map(|chunk| alternation(chunk.iter().copied())).collect()
+    names.chunks(MAX_NAMES_PER_ALTERNATION).map(|chunk| alternation(chunk.iter().copied())).collect()
 }
 
 /// Returns one anchored expression that matches exactly `names`.
@@ -30,9 +30,9 @@ fn anchored(expressions: &[String]) -> String {
 
 /// Returns anchored expressions that match all `names` and none of the `others`. If the names differ only in their
 /// numbers and no other name has the same form, `^node-[0-9]+$` replaces thousands of names.
-pub fn telling_apart(names: &[String], others: &[String]) -> Vec<String> {
+pub fn distinguishing_patterns(names: &[String], others: &[String]) -> Vec<String> {
     let exact = alternations(names.iter().map(String::as_str));
-    let patterns: Vec<String> = patterns(names).chunks(NAMES_IN_ONE).map(anchored).collect();
+    let patterns: Vec<String> = patterns(names).chunks(MAX_NAMES_PER_ALTERNATION).map(anchored).collect();
     let length = |expressions: &[String]| expressions.iter().map(String::len).sum::<usize>();
     let matches_none =
         || ::regex::RegexSet::new(&patterns).is_ok_and(|set| !others.iter().any(|name| set.is_match(name)));
@@ -114,9 +114,9 @@ mod tests {
     fn numbered_names_get_a_short_expression() {
         let nodes: Vec<String> = (1..=5000).map(|number| format!("node-{number}-411")).collect();
         let others = ["gateway-1-411", "node-1-412"].map(str::to_owned);
-        assert_eq!(telling_apart(&nodes, &others), ["^node-[0-9]+-411$"]);
-        assert_eq!(telling_apart(&others[..1], &nodes), ["^gateway-1-411$"]);
-        assert_eq!(telling_apart(&nodes[..2], &nodes[2..]), ["^(node-1-411|node-2-411)$"]);
+        assert_eq!(distinguishing_patterns(&nodes, &others), ["^node-[0-9]+-411$"]);
+        assert_eq!(distinguishing_patterns(&others[..1], &nodes), ["^gateway-1-411$"]);
+        assert_eq!(distinguishing_patterns(&nodes[..2], &nodes[2..]), ["^(node-1-411|node-2-411)$"]);
     }
 
     proptest! {
@@ -126,7 +126,7 @@ mod tests {
         ) {
             let of = |selected| all.iter().filter(move |(_, is)| **is == selected).map(|(name, _)| name.clone());
             let (names, others): (Vec<String>, Vec<String>) = (of(true).collect(), of(false).collect());
-            let expressions = telling_apart(&names, &others);
+            let expressions = distinguishing_patterns(&names, &others);
             let set = regex::RegexSet::new(expressions).unwrap();
             prop_assert!(names.iter().all(|name| set.is_match(name)) && !others.iter().any(|name| set.is_match(name)));
         }

@@ -4,7 +4,7 @@
 //! inside or outside brackets, separate alternatives. Names keep their written order, and duplicates are kept: `a,a` is
 //! two names.
 
-use super::Mistake;
+use super::ParseError;
 
 /// The maximum number of names in one hostlist.
 pub const MAX_NAMES: u64 = 1_000_000;
@@ -23,8 +23,8 @@ const NAME_BYTES: usize = 64;
 ///
 /// # Errors
 ///
-/// Returns the first [`Mistake`]. The number of names is checked before any name is allocated.
-pub fn expand(text: &str) -> Result<Vec<String>, Mistake> {
+/// Returns the first [`ParseError`]. The number of names is checked before any name is allocated.
+pub fn expand(text: &str) -> Result<Vec<String>, ParseError> {
     Hostlist::parse(text).map(|list| list.expand())
 }
 
@@ -39,7 +39,7 @@ pub struct Hostlist<'t> {
 }
 
 impl<'t> Hostlist<'t> {
-    pub fn parse(text: &'t str) -> Result<Hostlist<'t>, Mistake> {
+    pub fn parse(text: &'t str) -> Result<Hostlist<'t>, ParseError> {
         let words = parse_words(text)?;
         check_size(&words)?;
         Ok(Hostlist { words })
@@ -163,12 +163,12 @@ impl Word<'_> {
     }
 }
 
-fn parse_words(text: &str) -> Result<Vec<Word<'_>>, Mistake> {
+fn parse_words(text: &str) -> Result<Vec<Word<'_>>, ParseError> {
     split_words(text)?.into_iter().map(|(offset, word)| parse_word(offset, word)).collect()
 }
 
 /// Splits at the commas outside brackets.
-fn split_words(text: &str) -> Result<Vec<(usize, &str)>, Mistake> {
+fn split_words(text: &str) -> Result<Vec<(usize, &str)>, ParseError> {
     let mut words = Vec::new();
     let mut start = 0;
     let mut opened = None;
@@ -176,12 +176,12 @@ fn split_words(text: &str) -> Result<Vec<(usize, &str)>, Mistake> {
         match (character, opened) {
             ('[', Some(_)) => {
                 let help = "list the numbers in one pair of brackets: `node-[1-4,7]`";
-                return Err(Mistake::at(offset, "nested brackets", help));
+                return Err(ParseError::at(offset, "nested brackets", help));
             }
             ('[', None) => opened = Some(offset),
             (']', None) => {
                 let help = "write `[` before the first number: `node-[1-8]`";
-                return Err(Mistake::at(offset, "unmatched `]`", help));
+                return Err(ParseError::at(offset, "unmatched `]`", help));
             }
             (']', Some(_)) => opened = None,
             (',', None) if words.len() as u64 >= MAX_NAMES => return Err(too_many(start)),
@@ -194,17 +194,17 @@ fn split_words(text: &str) -> Result<Vec<(usize, &str)>, Mistake> {
     }
     if let Some(offset) = opened {
         let help = "write `]` after the last number: `node-[1-8]`";
-        return Err(Mistake::at(offset, "unclosed `[`", help));
+        return Err(ParseError::at(offset, "unclosed `[`", help));
     }
     words.push((start, &text[start..]));
     Ok(words)
 }
 
-fn parse_word(offset: usize, word: &str) -> Result<Word<'_>, Mistake> {
+fn parse_word(offset: usize, word: &str) -> Result<Word<'_>, ParseError> {
     let (offset, word) = trim(offset, word);
     if word.is_empty() {
         let help = "write a name, such as `node-[1-8]`, or remove the comma";
-        return Err(Mistake::at(offset, "missing name", help));
+        return Err(ParseError::at(offset, "missing name", help));
     }
     let mut parts = Vec::new();
     let mut rest = word;
@@ -219,7 +219,7 @@ fn parse_word(offset: usize, word: &str) -> Result<Word<'_>, Mistake> {
             let end = rest.find('[').unwrap_or(rest.len());
             if let Some(space) = rest[..end].find(char::is_whitespace) {
                 let help = "separate names with commas: `a,b`";
-                return Err(Mistake::at(here + space, "unexpected whitespace", help));
+                return Err(ParseError::at(here + space, "unexpected whitespace", help));
             }
             parts.push(Part::Text(&rest[..end]));
             end
@@ -230,7 +230,7 @@ fn parse_word(offset: usize, word: &str) -> Result<Word<'_>, Mistake> {
 }
 
 /// Parses the content of a pair of brackets.
-fn parse_ranges(offset: usize, text: &str) -> Result<Vec<Range>, Mistake> {
+fn parse_ranges(offset: usize, text: &str) -> Result<Vec<Range>, ParseError> {
     let mut ranges = Vec::new();
     let mut start = 0;
     for piece in text.split(',') {
@@ -240,7 +240,7 @@ fn parse_ranges(offset: usize, text: &str) -> Result<Vec<Range>, Mistake> {
         if numbers.0 > numbers.1 {
             let (first, last) = (first.trim(), last.trim());
             let message = format!("descending range {first}-{last}");
-            return Err(Mistake::at(here, message, format!("write `[{last}-{first}]`")));
+            return Err(ParseError::at(here, message, format!("write `[{last}-{first}]`")));
         }
         ranges.push(Range { first: numbers.0, last: numbers.1, width: first.trim().len() });
         start += piece.len() + 1;
@@ -248,20 +248,20 @@ fn parse_ranges(offset: usize, text: &str) -> Result<Vec<Range>, Mistake> {
     Ok(ranges)
 }
 
-fn parse_number(offset: usize, text: &str) -> Result<u64, Mistake> {
+fn parse_number(offset: usize, text: &str) -> Result<u64, ParseError> {
     let (offset, digits) = trim(offset, text);
     if digits.is_empty() {
-        return Err(Mistake::at(offset, "missing number", "write a number or a range: `[1-8]`"));
+        return Err(ParseError::at(offset, "missing number", "write a number or a range: `[1-8]`"));
     }
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         let help =
             "write only numbers and ranges in brackets, such as `[1-4,7]`; list other names with commas, such as `a,b`";
-        return Err(Mistake::at(offset, format!("invalid number `{digits}`"), help));
+        return Err(ParseError::at(offset, format!("invalid number `{digits}`"), help));
     }
     digits.parse().map_err(|_| too_many(offset))
 }
 
-fn check_size(words: &[Word<'_>]) -> Result<(), Mistake> {
+fn check_size(words: &[Word<'_>]) -> Result<(), ParseError> {
     let mut names = 0_u64;
     let mut bytes = 0_usize;
     for word in words {
@@ -280,9 +280,9 @@ fn trim(offset: usize, text: &str) -> (usize, &str) {
     (offset + text.len() - trimmed.len(), trimmed.trim_end())
 }
 
-fn too_many(offset: usize) -> Mistake {
+fn too_many(offset: usize) -> ParseError {
     let message = format!("too many names (the limit is {MAX_NAMES})");
-    Mistake::at(offset, message, "check the ranges, or split the list")
+    ParseError::at(offset, message, "check the ranges, or split the list")
 }
 
 /// Longer numbers are treated as text, so that incrementing a number cannot overflow a `u64`.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Mistake;
+use super::ParseError;
 
 /// An interval or offset as an operator wrote it, with its value where it has one.
 ///
@@ -24,9 +24,9 @@ impl Interval {
     ///
     /// # Errors
     ///
-    /// Returns a [`Mistake`] for any other text. A text that contains `${VAR}` is accepted unchecked, because the
+    /// Returns a [`ParseError`] for any other text. A text that contains `${VAR}` is accepted unchecked, because the
     /// daemon expands it.
-    pub fn parse(text: &str) -> Result<Interval, Mistake> {
+    pub fn parse(text: &str) -> Result<Interval, ParseError> {
         let text = text.trim();
         let us = if text.contains("${") { None } else { Some(parse_us(text)?) };
         Ok(Interval { text: text.into(), us })
@@ -81,11 +81,11 @@ impl PartialEq for Interval {
 
 impl Eq for Interval {}
 
-fn parse_us(text: &str) -> Result<i64, Mistake> {
+fn parse_us(text: &str) -> Result<i64, ParseError> {
     let error = |text: &str, problem: &str| {
         let help = "write a number with a unit (us, ms, s, m, h, d), such as `1.5s` or `100ms`; a number \
                     without a unit is in microseconds";
-        Mistake::at(0, format!("`{text}` {problem}"), help)
+        ParseError::at(0, format!("`{text}` {problem}"), help)
     };
     let (negative, unsigned) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),

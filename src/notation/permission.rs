@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::Mistake;
+use super::ParseError;
 
 /// Permission bits. They are printed in octal with a leading zero, because ldmsd reads `600` as decimal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -20,12 +20,12 @@ impl Permission {
     ///
     /// # Errors
     ///
-    /// Returns a [`Mistake`] for any other text.
-    pub fn parse(text: &str) -> Result<Permission, Mistake> {
+    /// Returns a [`ParseError`] for any other text.
+    pub fn parse(text: &str) -> Result<Permission, ParseError> {
         let trimmed = text.trim();
         parse_octal(trimmed).or_else(|| parse_letters(trimmed)).map(Permission).ok_or_else(|| {
             let help = "write octal digits, such as `0640`, or nine letters, such as `rw-r-----`";
-            Mistake::at(0, format!("`{trimmed}` is not a permission"), help)
+            ParseError::at(0, format!("`{trimmed}` is not a permission"), help)
         })
     }
 }

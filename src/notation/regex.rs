@@ -4,7 +4,7 @@
 //! compiler refuses are found here. So a daemon may still refuse an expression in which no fault was found, but it
 //! never accepts one with a fault.
 
-use super::Mistake;
+use super::ParseError;
 
 /// The characters that mean something in an expression.
 pub const MEANINGFUL: &str = "\\.[]()*+?{}^$|";
@@ -35,8 +35,8 @@ pub(crate) fn matches_any<S: AsRef<str>>(regex: &str, names: impl IntoIterator<I
 ///
 /// # Errors
 ///
-/// The first [`Mistake`].
-pub fn check(text: &str) -> Result<(), Mistake> {
+/// The first [`ParseError`].
+pub fn check(text: &str) -> Result<(), ParseError> {
     if text.contains("${") {
         return Ok(());
     }
@@ -51,21 +51,21 @@ pub fn check(text: &str) -> Result<(), Mistake> {
         match byte {
             b'\\' if at == bytes.len() => {
                 let help = "remove the backslash, or write `\\\\` to match a literal backslash";
-                return Err(Mistake::at(begin, "trailing backslash", help));
+                return Err(ParseError::at(begin, "trailing backslash", help));
             }
             b'\\' => at += 1,
             b'[' => match bracket_end(bytes, at) {
                 Some(end) => at = end,
                 None => {
                     let help = "write `]` after the last character, or `\\[` to match a literal bracket";
-                    return Err(Mistake::at(begin, "unclosed `[`", help));
+                    return Err(ParseError::at(begin, "unclosed `[`", help));
                 }
             },
             b'(' => groups.push(begin),
             b')' => drop(groups.pop()),
             b'*' | b'+' | b'?' if at_start => {
                 let message = format!("nothing to repeat before `{}`", char::from(byte));
-                return Err(Mistake::at(
+                return Err(ParseError::at(
                     begin,
                     message,
                     "write `.*` to match any text; shell wildcards do not work here",
@@ -78,7 +78,7 @@ pub fn check(text: &str) -> Result<(), Mistake> {
     match groups.first() {
         Some(&begin) => {
             let help = "write `)` at the end of the group, or `\\(` to match a literal parenthesis";
-            Err(Mistake::at(begin, "unclosed `(`", help))
+            Err(ParseError::at(begin, "unclosed `(`", help))
         }
         None => Ok(()),
     }

@@ -16,7 +16,7 @@ pub fn is_secret(name: &str) -> bool {
 }
 
 /// Returns whether an option of an authentication domain holds a secret.
-pub fn is_secret_of_auth(option: &str) -> bool {
+pub fn is_secret_auth_option(option: &str) -> bool {
     !PUBLIC_AUTH_OPTIONS.contains(&option)
 }
 
@@ -44,7 +44,7 @@ pub fn hide(line: &str, is_secret: fn(&str) -> bool) -> String {
 }
 
 /// Returns whether a YAML text assigns a value to a secret, as `password: …` or `password=…`.
-pub fn are_in(yaml: &str) -> bool {
+pub fn appear_in(yaml: &str) -> bool {
     let has_secret = |line: &str| {
         line.match_indices([':', '=']).any(|(at, _)| {
             let before = line[..at].trim_end_matches(['"', '\'', ' ']);
@@ -70,7 +70,7 @@ mod tests {
             assert_eq!(hide(line, is_secret), expected);
         }
         assert_eq!(
-            hide("name=d plugin=naive conf=/f uid=0", is_secret_of_auth),
+            hide("name=d plugin=naive conf=/f uid=0", is_secret_auth_option),
             "name=d plugin=naive conf=/f uid=(hidden)"
         );
     }
@@ -78,10 +78,10 @@ mod tests {
     #[test]
     fn secrets_in_yaml_are_detected() {
         for yaml in ["a: 1\n  password: hunter2", "config: [ { \"db_password\" : x } ]", "config: host=h token=x"] {
-            assert!(are_in(yaml), "{yaml}");
+            assert!(appear_in(yaml), "{yaml}");
         }
         for yaml in ["conf: /etc/ldms/secret.conf", "# password: hunter2", "names: secretary-[1-8]", "password:"] {
-            assert!(!are_in(yaml), "{yaml}");
+            assert!(!appear_in(yaml), "{yaml}");
         }
     }
 }

@@ -11,7 +11,7 @@ pub const NAMES_WIDTH: usize = 60;
 pub const LATEST_MS: u64 = 253_402_300_799_999;
 
 /// Formats an elapsed time: `8 s`, `12 min`, `3 h`, `5 days`.
-pub fn lasting(ms: u64) -> String {
+pub fn format_elapsed(ms: u64) -> String {
     let s = ms / 1_000;
     match s {
         0..120 => format!("{s} s"),
@@ -23,7 +23,7 @@ pub fn lasting(ms: u64) -> String {
 
 /// Formats the age of a sample. An age below 10 s has a resolution of a tenth of a second.
 pub fn age(ms: u64) -> String {
-    if ms < 10_000 { format!("{}.{} s", ms / 1_000, ms % 1_000 / 100) } else { lasting(ms) }
+    if ms < 10_000 { format!("{}.{} s", ms / 1_000, ms % 1_000 / 100) } else { format_elapsed(ms) }
 }
 
 /// Formats a data rate, such as `31.2 kB/s`.
@@ -36,7 +36,7 @@ pub fn rate(bytes_per_s: f64) -> String {
 }
 
 /// Formats a count with its noun: `1 producer`, `2 producers`.
-pub fn many<N: Display + PartialEq + From<u8>>(count: N, thing: &str) -> String {
+pub fn pluralize<N: Display + PartialEq + From<u8>>(count: N, thing: &str) -> String {
     let is_one = count == N::from(1);
     format!("{count} {thing}{}", if is_one { "" } else { "s" })
 }
@@ -47,7 +47,7 @@ pub fn are(count: usize) -> &'static str {
 }
 
 /// Capitalizes the first word of a sentence. Names of programs, daemons and files keep their case.
-pub fn capital(text: &str) -> String {
+pub fn capitalize(text: &str) -> String {
     let first = text.split_whitespace().next().unwrap_or_default().trim_end_matches([',', ';', ':']);
     if ["maestro", "etcd", "ldmsd"].contains(&first) || !first.chars().all(char::is_alphabetic) {
         return text.to_owned();
@@ -58,7 +58,7 @@ pub fn capital(text: &str) -> String {
 
 /// Formats names as a hostlist, truncated after a whole name if it exceeds `width` characters. The result has at least
 /// one name, and ends with the number of omitted names.
-pub fn fitted(names: &NameSet, width: Option<usize>) -> String {
+pub fn truncated_hostlist(names: &NameSet, width: Option<usize>) -> String {
     let whole = names.folded();
     let names: Vec<&str> = names.iter().map(Name::as_str).collect();
     let Some(width) = width.filter(|width| whole.chars().count() > *width) else { return whole };
@@ -83,21 +83,21 @@ mod tests {
     #[test]
     fn long_lists_are_truncated_after_a_whole_name() {
         let names: NameSet = (1..=500).map(|number| Name::from(format!("orion-{}", number * 3))).collect();
-        let text = fitted(&names, Some(40));
+        let text = truncated_hostlist(&names, Some(40));
         assert!(text.chars().count() <= 40 && text.starts_with("orion-3,orion-6,"), "{text}");
         let (list, rest) = text.split_once(" and ").unwrap();
         let shown = hostlist::expand(list).unwrap().len();
         assert_eq!(rest, format!("{} more", 500 - shown));
-        assert_eq!(fitted(&names, None).matches(',').count(), 499);
+        assert_eq!(truncated_hostlist(&names, None).matches(',').count(), 499);
         let one: NameSet = [Name::from("a-very-long-name")].into_iter().collect();
-        assert_eq!(fitted(&one, Some(3)), "a-very-long-name");
+        assert_eq!(truncated_hostlist(&one, Some(3)), "a-very-long-name");
         let range: NameSet = (1..=30_000).map(|number| Name::from(format!("orion-{number}"))).collect();
-        assert_eq!(fitted(&range, Some(40)), "orion-[1-30000]");
+        assert_eq!(truncated_hostlist(&range, Some(40)), "orion-[1-30000]");
     }
 
     #[test]
     fn durations_use_a_suitable_unit() {
-        assert_eq!([8_000, 720_000, 10_800_000, 432_000_000].map(lasting), ["8 s", "12 min", "3 h", "5 days"]);
+        assert_eq!([8_000, 720_000, 10_800_000, 432_000_000].map(format_elapsed), ["8 s", "12 min", "3 h", "5 days"]);
         assert_eq!([840, 59_000].map(age), ["0.8 s", "59 s"]);
     }
 }

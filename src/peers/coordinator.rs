@@ -30,7 +30,7 @@ pub struct Liveness {
 
 /// The record that a member publishes about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Statement {
+pub struct MemberRecord {
     /// The member is isolated: it reaches none of its daemons.
     pub blind: bool,
     pub members: Vec<Name>,
@@ -41,11 +41,11 @@ pub struct Statement {
 
 /// The actions that the caller must perform after [`Coordinator::review`].
 #[derive(Debug)]
-pub struct Steps {
+pub struct CoordinatorActions {
     /// Events that the controller must handle before any other.
     pub events: Vec<Event>,
     /// The record to publish under the current registration.
-    pub statement: Option<Statement>,
+    pub statement: Option<MemberRecord>,
     /// Newly assigned daemons, whose checkpoint must be read and passed to [`Coordinator::recall`].
     pub arrivals: Option<BTreeSet<Name>>,
 }
@@ -54,7 +54,7 @@ pub struct Steps {
 const REQUIRED_PROBE_SUCCESSES: u32 = 3;
 
 /// The interval between two probes of an isolated instance.
-pub const TRY_INTERVAL: Duration = Duration::from_secs(2);
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Tracks the role and the daemons of this instance among its peers.
 #[derive(Debug)]
@@ -78,7 +78,7 @@ pub struct Coordinator {
     /// The number of consecutive successful probes.
     successes: u32,
     /// The last published record, with the revision of the registration under which it was published.
-    published: Option<(i64, Statement)>,
+    published: Option<(i64, MemberRecord)>,
     /// The members whose record in etcd says that they are isolated. This instance is included only once its record is
     /// visible there, because only then do the others take over its daemons.
     pub(super) blind: BTreeSet<Name>,
@@ -128,7 +128,7 @@ impl Coordinator {
 
     /// Returns the event that gives the controller this instance's daemons and whether it is suspended. An instance
     /// starts suspended.
-    pub fn standing(&self) -> Event {
+    pub fn shard_event(&self) -> Event {
         Event::Sharded(Shard { daemons: Some(self.daemons.clone()), is_suspended: self.role == Role::Suspended })
     }
 
@@ -141,12 +141,12 @@ impl Coordinator {
     }
 
     /// Records an agent's report about its daemon.
-    pub fn note(&mut self, daemon: &Name, event: &agent::Report) {
+    pub fn on_report(&mut self, daemon: &Name, event: &agent::Report) {
         self.reachability.on_report(daemon, event);
     }
 
-    /// Records the result of probing an address from [`Coordinator::to_try`].
-    pub fn tried(&mut self, is_reached: bool) {
+    /// Records the result of probing an address from [`Coordinator::probe_targets`].
+    pub fn on_probe_result(&mut self, is_reached: bool) {
         self.successes = if is_reached { self.successes + 1 } else { 0 };
         if self.successes == REQUIRED_PROBE_SUCCESSES {
             self.successes = 0;
@@ -155,8 +155,8 @@ impl Coordinator {
     }
 
     /// Returns the addresses of the daemons that this instance could not reach and has handed over. The caller must
-    /// probe one of them every [`TRY_INTERVAL`] until the list is empty.
-    pub fn to_try(&self) -> Vec<(String, u16)> {
+    /// probe one of them every [`PROBE_INTERVAL`] until the list is empty.
+    pub fn probe_targets(&self) -> Vec<(String, u16)> {
         let lost = self.reachability.lost().iter().filter(|daemon| !self.daemons.contains(*daemon));
         let address = |name: &Name| {
             let daemon = self.cluster.daemons.get(name)?;
@@ -167,7 +167,7 @@ impl Coordinator {
     }
 
     /// Handles the record that a member, possibly this one, has published. `None` means that the member has left.
-    pub fn hear(&mut self, member: &Name, statement: Option<Statement>) {
+    pub fn on_member_record(&mut self, member: &Name, statement: Option<MemberRecord>) {
         match &statement {
             Some(statement) if *member != self.me => self.report_member_changes(member, statement),
             Some(_) => {}
@@ -182,7 +182,7 @@ impl Coordinator {
 
     /// Converts another member's report on a sampler into a controller event. If that member has left, the last known
     /// state stays until the sampler's next owner reports.
-    pub fn hear_of_sampler(&self, daemon: Name, source: Option<SourceView>) -> Option<Event> {
+    pub fn on_sampler_report(&self, daemon: Name, source: Option<SourceView>) -> Option<Event> {
         if self.daemons.contains(&daemon) {
             return None;
         }
@@ -191,8 +191,8 @@ impl Coordinator {
     }
 
     /// Returns the record that this instance publishes about itself.
-    pub(super) fn statement(&self) -> Statement {
-        Statement {
+    pub(super) fn statement(&self) -> MemberRecord {
+        MemberRecord {
             blind: self.reachability.is_isolated(),
             members: self.members.clone(),
             options: self.options.clone(),
@@ -202,7 +202,7 @@ impl Coordinator {
     /// Updates the role and the daemons of this instance from the current membership.
     ///
     /// This instance manages a newly assigned daemon only after [`Coordinator::recall`] has received its checkpoint.
-    pub fn review(&mut self, seen: &Liveness) -> Steps {
+    pub fn review(&mut self, seen: &Liveness) -> CoordinatorActions {
         let events = self.decide(seen);
         let arrivals =
             std::mem::take(&mut self.needs_checkpoint).then(|| self.shard.difference(&self.daemons).cloned().collect());
@@ -212,7 +212,7 @@ impl Coordinator {
         if has_changed {
             self.published = Some(now);
         }
-        Steps { events, statement, arrivals }
+        CoordinatorActions { events, statement, arrivals }
     }
 
     fn decide(&mut self, seen: &Liveness) -> Vec<Event> {
@@ -227,7 +227,7 @@ impl Coordinator {
             // The connections stay open, so that this instance keeps observing its daemons and can resume immediately.
             if self.role != role {
                 self.role = role;
-                events.push(self.standing());
+                events.push(self.shard_event());
             }
             return events;
         }
@@ -238,13 +238,13 @@ impl Coordinator {
             if !self.daemons.is_empty() {
                 self.role = Role::Suspended;
                 self.set_daemons(BTreeSet::new());
-                events.push(self.standing());
+                events.push(self.shard_event());
             }
         }
         let has_lost_some = self.distribute_among(able(&self.members, &seen.live, &blind));
         let was_suspended = std::mem::replace(&mut self.role, role) == Role::Suspended;
         if has_lost_some || was_suspended {
-            events.push(self.standing());
+            events.push(self.shard_event());
         }
         events
     }
@@ -268,7 +268,7 @@ impl Coordinator {
     /// Accepts the checkpoint of the newly assigned daemons, and starts managing them.
     pub fn recall(&mut self, entries: CheckpointEntries) -> Vec<Event> {
         self.set_daemons(self.shard.clone());
-        vec![Event::CheckpointRead(entries), self.standing()]
+        vec![Event::CheckpointRead(entries), self.shard_event()]
     }
 
     /// Returns the [`Liveness::since_revision`] under which the controller last received its daemons, or 0 initially.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use super::coordinator::{Coordinator, Liveness, LoggedState, Statement};
+use super::coordinator::{Coordinator, Liveness, LoggedState, MemberRecord};
 use super::role::{Role, configured, majority};
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::instances::{
@@ -100,7 +100,7 @@ impl Coordinator {
     }
 
     /// Reports changes in another member's record, and settings that differ from this instance's.
-    pub(super) fn report_member_changes(&mut self, member: &Name, theirs: &Statement) {
+    pub(super) fn report_member_changes(&mut self, member: &Name, theirs: &MemberRecord) {
         match (self.blind.contains(member), theirs.blind) {
             (false, true) => log(InstanceIsolated { instance: member.clone(), daemons: None }),
             (true, false) => log(InstanceReconnected { instance: member.clone() }),
@@ -128,7 +128,7 @@ mod tests {
     use tracing_subscriber::prelude::*;
 
     use super::*;
-    use crate::facts::{Facts, Logged};
+    use crate::facts::{EventLogLayer, Facts};
 
     fn coordinator(me: &str, options: &str) -> Coordinator {
         Coordinator::new(vec!["a".into(), "b".into()], me.into(), options.into(), Facts::default())
@@ -144,12 +144,13 @@ mod tests {
             Absence::Unknown("broken pipe".into()),
             Absence::Refused("permission denied".into()),
         ];
-        let counts = subscriber::with_default(tracing_subscriber::registry().with(Logged(facts.clone())), || {
-            doubts.map(|doubt| {
-                coordinator.review(&Liveness { doubt: Some(doubt), ..Liveness::default() });
-                facts.since(Duration::MAX, None).iter().filter(|event| event.code == Suspended::CODE).count()
-            })
-        });
+        let counts =
+            subscriber::with_default(tracing_subscriber::registry().with(EventLogLayer(facts.clone())), || {
+                doubts.map(|doubt| {
+                    coordinator.review(&Liveness { doubt: Some(doubt), ..Liveness::default() });
+                    facts.since(Duration::MAX, None).iter().filter(|event| event.code == Suspended::CODE).count()
+                })
+            });
         assert_eq!(counts, [0, 1, 1, 2]);
     }
 
@@ -157,14 +158,14 @@ mod tests {
     fn instances_with_different_options_report_the_same_condition_until_they_agree() {
         let mut a = coordinator("a", "--x");
         let mut b = coordinator("b", "--y");
-        a.hear(&"b".into(), Some(b.statement()));
-        b.hear(&"a".into(), Some(a.statement()));
+        a.on_member_record(&"b".into(), Some(b.statement()));
+        b.on_member_record(&"a".into(), Some(a.statement()));
         for instance in [&a, &b] {
             let condition = instance.facts.condition(mismatch_id(&"a".into(), &"b".into())).unwrap();
             assert_eq!(condition.key, "found instances of maestro have different options: a has `--x`, b has `--y`");
         }
-        a.hear(&"b".into(), Some(a.statement()));
-        b.hear(&"a".into(), None);
-        assert_eq!((a.facts.lasting(), b.facts.lasting()), (Vec::new(), Vec::new()));
+        a.on_member_record(&"b".into(), Some(a.statement()));
+        b.on_member_record(&"a".into(), None);
+        assert_eq!((a.facts.conditions(), b.facts.conditions()), (Vec::new(), Vec::new()));
     }
 }

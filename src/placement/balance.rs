@@ -11,7 +11,7 @@
 mod memory;
 
 use super::settling::{self, Bin, Item, Purpose, settle};
-use super::{Band, Weight};
+use super::{Tolerance, Weight};
 
 /// A producer, or a share of one: collected by exactly one aggregator.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub struct Placement {
 }
 
 /// Decides the home and the owner of every unit. The owners are unchanged if no aggregator can collect.
-pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Band) -> Placement {
+pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Placement {
     let group = Group::of(units, aggregators, band);
     let usable: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
     let mut owners = group.owners(usable, Purpose::Guests);
@@ -86,7 +86,7 @@ pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Band) -> Placemen
 /// [`place`] decides differently only if guests from earlier failures must move too, because the heaviest aggregator
 /// would exceed the tolerance. A unit without a usable owner has no standby, and no unit has one while fewer than two
 /// aggregators can collect.
-pub fn standbys(units: &[Unit], aggregators: &[Aggregator], band: Band) -> Vec<Option<u16>> {
+pub fn standbys(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Vec<Option<u16>> {
     let group = Group::of(units, aggregators, band);
     let mut standbys = vec![None; units.len()];
     for (lost, _) in (0..).zip(aggregators).filter(|(_, each)| each.may_collect()) {
@@ -121,12 +121,12 @@ struct Group<'a> {
     units: &'a [Unit],
     aggregators: &'a [Aggregator],
     /// `None` if all units have the same weight, in which case each counts as 1.
-    band: Option<Band>,
+    band: Option<Tolerance>,
     homes: Vec<Option<u16>>,
 }
 
 impl<'a> Group<'a> {
-    fn of(units: &'a [Unit], aggregators: &'a [Aggregator], band: Band) -> Group<'a> {
+    fn of(units: &'a [Unit], aggregators: &'a [Aggregator], band: Tolerance) -> Group<'a> {
         let band = units.iter().any(|unit| unit.weight != units[0].weight).then_some(band);
         let mut group = Group { units, aggregators, band, homes: Vec::new() };
         let belongs = |unit: &Unit| Item { weight: group.weight(unit), at: unit.home, preferred: unit.owner };

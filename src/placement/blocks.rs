@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Aggregator, Band, Unit, Weight, place};
+use super::{Aggregator, Tolerance, Unit, Weight, place};
 use crate::notation::Name;
 
 /// Returns the holder of each item. Holders get contiguous blocks in the order given, and earlier holders get the
@@ -19,7 +19,7 @@ pub fn blocks_among(items: &[Name], holders: &[Name], usable: &BTreeSet<Name>) -
 /// Like [`blocks`], but `aggregator` returns the capacity of each holder and whether it is usable.
 pub fn blocks_by(items: &[Name], holders: &[Name], aggregator: impl Fn(&Name) -> Aggregator) -> BTreeMap<Name, Name> {
     let units = vec![Unit { weight: Weight::unit(), ..Unit::default() }; items.len()];
-    let placement = place(&units, &holders.iter().map(aggregator).collect::<Vec<_>>(), Band::default());
+    let placement = place(&units, &holders.iter().map(aggregator).collect::<Vec<_>>(), Tolerance::default());
     let placed = items.iter().zip(placement.owners);
     placed.filter_map(|(item, owner)| Some((item.clone(), holders.get(usize::from(owner?))?.clone()))).collect()
 }

@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::Band;
+use super::Tolerance;
 
 /// Something to be placed: a unit that needs a home, or a guest that needs a host.
 #[derive(Debug, Clone, Copy)]
@@ -72,7 +72,7 @@ const CANDIDATES: usize = 128;
 
 /// Returns the aggregator of each item. The initial loads of `bins` are fixed. If `band` is `None`, all items have
 /// the same weight, and no imbalance is tolerated.
-pub(super) fn settle(items: &[Item], bins: &[Bin], band: Option<Band>, purpose: Purpose) -> Vec<Option<u16>> {
+pub(super) fn settle(items: &[Item], bins: &[Bin], band: Option<Tolerance>, purpose: Purpose) -> Vec<Option<u16>> {
     if !bins.iter().any(Bin::has_capacity) {
         return items.iter().map(|item| item.at).collect();
     }
@@ -189,7 +189,7 @@ impl<'a> Settling<'a> {
     }
 
     /// Unloads the heaviest aggregators if they exceed the tolerance. `before` holds the loads without the items.
-    fn even_out(&mut self, before: &[Bin], band: Option<Band>, purpose: Purpose) {
+    fn even_out(&mut self, before: &[Bin], band: Option<Tolerance>, purpose: Purpose) {
         let band = band.map(|band| 1.0 + band.percent as f64 / 100.0);
         let best = match band {
             None => self.lightest(|_| true, 1.0).map_or(0.0, |lightest| self.bins[lightest].relative_load(1.0)),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::notation::words::{many, rate};
+use crate::notation::words::{pluralize, rate};
 
 /// The cost of collecting a set, in millionths of a byte per second. In this unit, even a set that is small and
 /// rarely collected counts, and the weights of sets with different intervals can be added.
@@ -58,18 +58,18 @@ impl std::iter::Sum for Weight {
 
 /// The tolerated imbalance: how far the heaviest load may exceed the optimum before units move just for balance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Band {
+pub struct Tolerance {
     /// The tolerance in percent of the optimum.
     pub percent: u64,
 }
 
-impl Default for Band {
-    fn default() -> Band {
-        Band { percent: 10 }
+impl Default for Tolerance {
+    fn default() -> Tolerance {
+        Tolerance { percent: 10 }
     }
 }
 
-impl Band {
+impl Tolerance {
     /// Returns the heaviest tolerated load, given the optimum `best`.
     pub(super) fn limit(self, best: u64) -> u64 {
         let percent = u128::from(self.percent);
@@ -97,6 +97,6 @@ impl Load {
 /// `31.2 kB/s (14 sets)`
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.weight, many(self.sets, "set"))
+        write!(f, "{} ({})", self.weight, pluralize(self.sets, "set"))
     }
 }

@@ -101,7 +101,7 @@ impl AddressChanges {
                 return if self.previous.is_empty() {
                     Arc::clone(&self.configured)
                 } else {
-                    Arc::new(self.configured.with_some_as_before(&self.previous))
+                    Arc::new(self.configured.with_previous_endpoints(&self.previous))
                 };
             }
         }

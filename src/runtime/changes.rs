@@ -8,7 +8,7 @@ use crate::facts::Facts;
 use crate::facts::catalog::events::configuration::{ConfigChangeEffect, ConfigChangesOmitted};
 use crate::forecast::consequences::{Loss, consequences};
 use crate::notation::Name;
-use crate::placement::Situation;
+use crate::placement::PlacementInput;
 
 /// Operators would not read a longer list. The most severe effects come first.
 const MAX_REPORTED_EFFECTS: usize = 20;
@@ -18,7 +18,7 @@ const MAX_REPORTED_EFFECTS: usize = 20;
 pub(super) fn report_effects(
     before: Arc<Cluster>,
     after: Arc<Cluster>,
-    placement: BTreeMap<Name, Situation>,
+    placement: BTreeMap<Name, PlacementInput>,
     facts: Facts,
 ) {
     tokio::task::spawn_blocking(move || {

@@ -13,7 +13,7 @@ use super::exemption_watcher::ExemptionWatcher;
 use super::large_removals::RemovalGuard;
 use super::source::{NoCluster, SourceConditions, load};
 use super::space::report_full_etcd;
-use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, in_force};
+use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, active_config};
 use crate::cluster::{Cluster, Exemptions};
 use crate::controller::CheckpointEntries;
 use crate::facts::ClusterEvent;
@@ -46,7 +46,7 @@ pub struct EtcdSource {
     /// Keeps the event log next to the configuration.
     pub event_log: EventLogWriter,
     /// The local copy of the configuration, if maestro has started from it.
-    pub at_work: Option<Arc<Cluster>>,
+    pub running_copy: Option<Arc<Cluster>>,
 }
 
 impl EtcdSource {
@@ -78,19 +78,26 @@ impl EtcdSource {
             }
         };
         let copies = self.copies.as_ref();
-        let at_work = self.at_work.clone();
-        let last_active = in_force::former(&self.store, &prefix, snapshot.revision, copies, at_work.clone()).await;
+        let running_copy = self.running_copy.clone();
+        let last_active = active_config::previous_configuration(
+            &self.store,
+            &prefix,
+            snapshot.revision,
+            copies,
+            running_copy.clone(),
+        )
+        .await;
         let last_active = last_active.unwrap_or_else(|error| {
             debug!("cannot read which configuration was active last: {error}");
-            at_work.clone()
+            running_copy.clone()
         });
 
-        let previous = at_work.clone().or_else(|| last_active.clone());
+        let previous = running_copy.clone().or_else(|| last_active.clone());
         let guard = RemovalGuard::new(origin, self.max_removed, last_active.unwrap_or_else(|| Arc::clone(&current)));
         let record = checkpoint_writer.active_config_recorder();
         let facts = &self.event_log.facts;
         let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), facts.clone(), true);
-        let recorder = in_force::spawn_recorder(copy, record);
+        let recorder = active_config::spawn_recorder(copy, record);
         let mut follower = ConfigFollower {
             store: self.store.clone(),
             prefix: prefix.clone(),
@@ -113,9 +120,10 @@ impl EtcdSource {
             let active = follower.guard.active();
             // The checkpoint does not cover the objects created for the local copy. Sending the copy first lets the
             // controller see the change from it to the active configuration.
-            let at_work = at_work.filter(|at_work| at_work != active);
+            let running_copy = running_copy.filter(|running_copy| running_copy != active);
             let revision = held_back.is_none().then_some(revision);
-            let configurations = at_work.into_iter().map(|cluster| (cluster, None)).chain([(active.clone(), revision)]);
+            let configurations =
+                running_copy.into_iter().map(|cluster| (cluster, None)).chain([(active.clone(), revision)]);
             let configurations = configurations.map(|(cluster, revision)| ConfigEvent::Changed { cluster, revision });
             let first = [ConfigEvent::CheckpointRead(entries)];
             for event in first.into_iter().chain(configurations).chain(held_back) {
@@ -137,7 +145,7 @@ impl EtcdSource {
     /// Returns a source that serves the local copy, if an `error` of [`EtcdSource::follow`] can clear without a
     /// restart: etcd is unreachable, or the cluster has to be loaded again. The configuration of that source never
     /// changes, but its drains and pauses still expire.
-    pub fn begin_with_copy(&mut self, error: &anyhow::Error) -> Option<Source> {
+    pub fn start_from_copy(&mut self, error: &anyhow::Error) -> Option<Source> {
         if !is_outage(error) && !needs_load(error) {
             return None;
         }
@@ -145,7 +153,7 @@ impl EtcdSource {
         let prefix = self.prefix.clone().or_else(|| copies.only_cluster())?;
         let cluster = Arc::new(layout::read(&copies.read(&prefix)?).ok()?);
         self.prefix = Some(prefix.clone());
-        self.at_work = Some(Arc::clone(&cluster));
+        self.running_copy = Some(Arc::clone(&cluster));
         let reason = format!("{error:#}");
         let trouble = if is_outage(error) {
             ConfigEvent::EtcdUnreachable(EtcdUnreachable {
@@ -168,7 +176,7 @@ impl EtcdSource {
     ///
     /// # Errors
     /// Without a local copy, any error of [`EtcdSource::follow`] other than an outage of etcd.
-    pub async fn follow_in_time(&self) -> anyhow::Result<Source> {
+    pub async fn follow_with_retries(&self) -> anyhow::Result<Source> {
         let source_conditions = SourceConditions(self.event_log.facts.clone());
         let mut delay = RETRY_DELAY;
         loop {
@@ -176,13 +184,13 @@ impl EtcdSource {
             match (self.follow().await, &self.prefix) {
                 (Ok(source), _) => {
                     source_conditions.etcd_reachable();
-                    if self.at_work.is_some() {
+                    if self.running_copy.is_some() {
                         source_conditions.0.emit(ConfigSourceRestored {});
                     }
                     return Ok(source);
                 }
                 (Err(error), _) if is_outage(&error) => delay = RETRY_DELAY,
-                (Err(error), Some(prefix)) if self.at_work.is_some() => {
+                (Err(error), Some(prefix)) if self.running_copy.is_some() => {
                     delay = UNREADABLE_RETRY_DELAY;
                     let unreadable = StoredConfigUnreadable { prefix: prefix.clone(), reason: format!("{error:#}") };
                     source_conditions.unreadable(unreadable.into());
@@ -258,7 +266,7 @@ impl ConfigFollower {
     }
 
     async fn on_configuration(&mut self, snapshot: Snapshot, cluster: Arc<Cluster>) -> Option<ConfigEvent> {
-        if let Some(removal) = self.guard.too_much(&cluster) {
+        if let Some(removal) = self.guard.excessive_removal(&cluster) {
             let allowed = self.confirmed_removal(snapshot.revision).await;
             if allowed.is_none_or(|percent| removal.exceeds(percent)) {
                 return self.guard.hold_back(cluster, removal);

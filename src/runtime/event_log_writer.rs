@@ -59,7 +59,7 @@ impl EventLogWriter {
             let text = serde_json::to_string(&event).ok().filter(|text| text.len() <= MAX_EVENT_BYTES);
             let short = || {
                 let LoggedEvent { at_ms, code, is_warning, is_resolved, text, group, .. } = event;
-                let short = LoggedEvent { at_ms, code, is_resolved, group, ..LoggedEvent::told(is_warning, text) };
+                let short = LoggedEvent { at_ms, code, is_resolved, group, ..LoggedEvent::from_text(is_warning, text) };
                 serde_json::to_string(&short).ok()
             };
             let key = StateKey { kind: StateKind::EventLog, name: self.instance.clone(), part: Some(number) };

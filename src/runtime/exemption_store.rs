@@ -27,7 +27,7 @@ const CONFLICT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A `drain`, `undrain`, `pause` or `resume` command in the history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Typed {
+pub struct HistoryEntry {
     /// In milliseconds since the epoch.
     pub at_ms: u64,
     pub by: String,
@@ -53,7 +53,7 @@ pub enum ExemptionStore {
 pub struct Update {
     pub changes: ExemptionChanges,
     /// The entry for `maestro_ctrl history`, which only etcd has.
-    pub command: Option<Typed>,
+    pub command: Option<HistoryEntry>,
     /// Whether the decision depends on the entries of other daemons than those that it changes.
     pub depends_on_others: bool,
 }
@@ -161,7 +161,7 @@ async fn prune_history(state: &mut StateStore) -> Result<(), StoreError> {
 ///
 /// # Errors
 /// etcd cannot be read.
-pub async fn typed(store: &EtcdStore, prefix: &str) -> Result<Vec<Typed>, StoreError> {
+pub async fn read_command_history(store: &EtcdStore, prefix: &str) -> Result<Vec<HistoryEntry>, StoreError> {
     let known = store.state(prefix)?.read(StateKind::Commands).await?.entries;
     Ok(known.values().filter_map(|text| serde_json::from_str(text).ok()).collect())
 }

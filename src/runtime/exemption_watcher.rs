@@ -264,7 +264,7 @@ fn readings(store: &ExemptionStore) -> mpsc::Receiver<Reading> {
         ExemptionStore::Etcd { store, prefix } => {
             for kind in KINDS {
                 // The only error is an invalid prefix, and the configuration has been read under this prefix.
-                let Ok(mut states) = store.follow_state(prefix, kind) else { continue };
+                let Ok(mut states) = store.watch_state(prefix, kind) else { continue };
                 let sender = sender.clone();
                 tokio::spawn(async move {
                     while let Some(state) = states.recv().await

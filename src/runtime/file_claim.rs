@@ -45,7 +45,7 @@ impl FileClaim {
     }
 
     /// Waits until the file can be claimed.
-    pub async fn in_time(path: &Path) -> FileClaim {
+    pub async fn wait_for(path: &Path) -> FileClaim {
         loop {
             match FileClaim::on(path) {
                 Ok(claim) => return claim,

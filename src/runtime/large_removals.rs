@@ -39,7 +39,7 @@ impl RemovalGuard {
     }
 
     /// Returns what a new configuration removes from the active one, if that exceeds the limit.
-    pub(super) fn too_much(&self, new: &Cluster) -> Option<Removal> {
+    pub(super) fn excessive_removal(&self, new: &Cluster) -> Option<Removal> {
         Some(Removal::between(&self.active, new)).filter(|removal| removal.exceeds(self.max_removed))
     }
 

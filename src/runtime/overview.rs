@@ -4,19 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::source::SourceConditions;
-use super::{Job, Peers, SingleMaestro};
+use super::{Peers, RunOptions, SingleMaestro};
 use crate::controller::{Controller, Now};
 use crate::facts::now_ms;
 use crate::http::Overview;
 use crate::notation::Name;
-use crate::peers::Standing;
+use crate::peers::ClaimState;
 use crate::status::{Configuration, Gaps, Maestro, Status};
 
 const GAP_WINDOW: Duration = Duration::from_secs(86_400);
 
 /// Returns the current overview of this instance, which has `peers` or is the `single` instance of the cluster.
 pub(super) fn build(
-    (job, cluster): (&Job, &str),
+    (job, cluster): (&RunOptions, &str),
     controller: &Controller,
     (source_conditions, revision): (&SourceConditions, Option<i64>),
     peers: Option<&Peers>,
@@ -42,7 +42,7 @@ pub(super) fn build(
 }
 
 /// Returns the overview of an instance `me` that has no configuration yet. `reason` is shown to operators.
-pub fn nothing_yet(cluster: Option<&str>, me: &Name, reason: &str) -> Overview {
+pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> Overview {
     let reason = Some(reason.to_owned());
     let maestro = Maestro { name: me.clone(), is_alive: true, leads: false, suspended: reason.clone(), silent: None };
     let status = Status {
@@ -57,8 +57,8 @@ pub fn nothing_yet(cluster: Option<&str>, me: &Name, reason: &str) -> Overview {
 
 /// Returns the name of an instance without peers, which is its `host`, and the instances to list in its status.
 fn instances_without_peers(host: &Name, single: Option<&SingleMaestro>) -> (Name, Vec<Maestro>) {
-    let standing = single.map_or(Standing::Managing, |single| single.claim.standing());
-    let occupied = if standing == Standing::Waiting { single.and_then(SingleMaestro::occupied) } else { None };
+    let standing = single.map_or(ClaimState::Managing, |single| single.claim.state());
+    let occupied = if standing == ClaimState::Waiting { single.and_then(SingleMaestro::occupied) } else { None };
     let maestro = |name: Name, leads: bool, suspended: Option<String>| Maestro {
         name,
         is_alive: true,
@@ -68,13 +68,13 @@ fn instances_without_peers(host: &Name, single: Option<&SingleMaestro>) -> (Name
     };
     let other = occupied.as_ref().map(|_| maestro("the other maestro".into(), true, None));
     let suspended = match standing {
-        Standing::Managing => None,
-        Standing::Starting => Some("checking in etcd whether another instance is managing the cluster".to_owned()),
-        Standing::Waiting => {
+        ClaimState::Managing => None,
+        ClaimState::Starting => Some("checking in etcd whether another instance is managing the cluster".to_owned()),
+        ClaimState::Waiting => {
             Some(occupied.unwrap_or_else(|| "taking over from another instance that has just stopped".to_owned()))
         }
     };
-    let this = maestro(host.clone(), standing == Standing::Managing, suspended);
+    let this = maestro(host.clone(), standing == ClaimState::Managing, suspended);
     (host.clone(), [this].into_iter().chain(other).collect())
 }
 

@@ -17,7 +17,7 @@ use crate::controller::{CheckpointEntries, Event, SourceView};
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::instances::{ReportNotEncoded, ReportUnreadable, SamplerReportTooLarge};
 use crate::notation::Name;
-use crate::peers::{Coordinator, Liveness, NO_ANSWER, Role, Statement, Steps, TRY_INTERVAL};
+use crate::peers::{Coordinator, CoordinatorActions, Liveness, MemberRecord, NO_RESPONSE, PROBE_INTERVAL, Role};
 use crate::status::Maestro;
 use crate::store::{Absence, EtcdStore, Membership, Presence, Publication, StoreError, Topic};
 
@@ -99,7 +99,7 @@ impl Peers {
         tokio::select! {
             Ok(()) = self.presence.changed() => {}
             () = result_of(valid_until.map(|time| sleep(time.from_now()))) => {}
-            is_reached = self.probe.result() => self.coordinator.tried(is_reached),
+            is_reached = self.probe.result() => self.coordinator.on_probe_result(is_reached),
             entries = self.checkpoint_read.result() => events.extend(self.coordinator.recall(entries)),
             Some(publication) = self.membership.next_publication() => events.extend(self.on_publication(publication)),
         }
@@ -110,7 +110,7 @@ impl Peers {
     /// Returns the events that the controller must handle before any other. Call this before each decision, because the
     /// lease may have expired in the meantime.
     pub(super) fn poll(&mut self) -> Vec<Event> {
-        let Steps { events, statement, arrivals } = self.coordinator.review(&self.liveness());
+        let CoordinatorActions { events, statement, arrivals } = self.coordinator.review(&self.liveness());
         if let Some(statement) = statement {
             self.membership.publish(self.coordinator.since_revision(), Topic::Itself, encode(&statement));
         }
@@ -118,11 +118,11 @@ impl Peers {
             self.checkpoint_read =
                 Task::start(self.checkpoint.clone().read_daemons(move |daemon| daemons.contains(daemon)));
         }
-        let to_try = self.coordinator.to_try();
-        if to_try.is_empty() {
+        let probe_targets = self.coordinator.probe_targets();
+        if probe_targets.is_empty() {
             self.probe = Task::default();
         } else if !self.probe.is_running() {
-            self.probe = Task::start(probe_one(to_try));
+            self.probe = Task::start(probe_one(probe_targets));
         }
         events
     }
@@ -161,13 +161,13 @@ impl Peers {
         let Publication { member, topic, value } = publication;
         match topic {
             Topic::Itself => {
-                let statement = value.and_then(|value| decode::<Statement>(value, &member));
-                self.coordinator.hear(&member, statement);
+                let statement = value.and_then(|value| decode::<MemberRecord>(value, &member));
+                self.coordinator.on_member_record(&member, statement);
                 None
             }
             Topic::Sampler(daemon) => {
                 let source = value.and_then(|value| decode(value, &member));
-                self.coordinator.hear_of_sampler(daemon, source)
+                self.coordinator.on_sampler_report(daemon, source)
             }
         }
     }
@@ -177,7 +177,7 @@ impl Peers {
         match &*presence {
             Presence::Absent(absence) => Liveness { doubt: Some(absence.clone()), ..Liveness::default() },
             Presence::Present { since_revision, live, trouble, .. } => {
-                let late = || Absence::Unknown(trouble.clone().unwrap_or_else(|| NO_ANSWER.into()));
+                let late = || Absence::Unknown(trouble.clone().unwrap_or_else(|| NO_RESPONSE.into()));
                 let doubt = (!presence.is_valid()).then(late);
                 Liveness { since_revision: *since_revision, live: live.clone(), doubt }
             }
@@ -185,9 +185,9 @@ impl Peers {
     }
 }
 
-/// Waits for [`TRY_INTERVAL`], and returns whether a randomly chosen target accepts a TCP connection.
+/// Waits for [`PROBE_INTERVAL`], and returns whether a randomly chosen target accepts a TCP connection.
 async fn probe_one(targets: Vec<(String, u16)>) -> bool {
-    sleep(TRY_INTERVAL).await;
+    sleep(PROBE_INTERVAL).await;
     let Some((host, port)) = targets.choose(&mut rand::rng()).cloned() else { return false };
     matches!(timeout(PROBE_TIMEOUT, TcpStream::connect((host, port))).await, Ok(Ok(_)))
 }

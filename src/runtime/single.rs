@@ -10,7 +10,7 @@ use super::checkpoint_writer::{CheckpointReader, WriteFence};
 use super::task::Task;
 use crate::controller::{CheckpointEntries, Event, Shard};
 use crate::facts::Facts;
-use crate::peers::{Claim, Standing};
+use crate::peers::{Claim, ClaimState};
 use crate::store::{Absence, EtcdStore, LiveKey, Presence, StoreError};
 
 /// How long the start waits for etcd to report whether another instance manages the cluster.
@@ -50,16 +50,16 @@ impl SingleMaestro {
     /// connects to the daemons and observes them, so that it can act without delay afterwards.
     pub(super) fn initial_event(&mut self) -> Event {
         self.claim.review(&self.presence.borrow_and_update(), false);
-        match self.claim.standing() {
-            Standing::Starting => Event::Sharded(Shard { daemons: None, is_suspended: true }),
-            Standing::Managing => managing(),
-            Standing::Waiting => waiting(),
+        match self.claim.state() {
+            ClaimState::Starting => Event::Sharded(Shard { daemons: None, is_suspended: true }),
+            ClaimState::Managing => managing(),
+            ClaimState::Waiting => waiting(),
         }
     }
 
     /// Returns whether this instance is waiting because another one manages the cluster.
     pub(super) fn is_waiting(&self) -> bool {
-        self.claim.standing() == Standing::Waiting
+        self.claim.state() == ClaimState::Waiting
     }
 
     /// Returns the permission to write the checkpoint, which is granted unless another instance manages the cluster.
@@ -77,20 +77,20 @@ impl SingleMaestro {
 
     /// Waits for events for the controller.
     pub(super) async fn next(&mut self) -> Vec<Event> {
-        let before = self.claim.standing();
+        let before = self.claim.state();
         tokio::select! {
             Ok(()) = self.presence.changed() => {}
-            () = sleep_until(self.start_deadline), if before == Standing::Starting => {}
+            () = sleep_until(self.start_deadline), if before == ClaimState::Starting => {}
             entries = self.checkpoint_read.result() => return vec![Event::CheckpointRead(entries), managing()],
         }
         self.claim.review(&self.presence.borrow_and_update(), Instant::now() >= self.start_deadline);
-        match (before, self.claim.standing()) {
+        match (before, self.claim.state()) {
             (before, now) if before == now => Vec::new(),
-            (Standing::Waiting, _) => {
+            (ClaimState::Waiting, _) => {
                 self.checkpoint_read = Task::start(self.checkpoint.clone().read_daemons(|_| true));
                 Vec::new()
             }
-            (_, Standing::Waiting) => {
+            (_, ClaimState::Waiting) => {
                 self.checkpoint_read = Task::default();
                 vec![waiting()]
             }

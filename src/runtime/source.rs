@@ -181,7 +181,7 @@ impl SourceConditions {
 
     /// Returns the current conditions that are not about the source.
     pub(super) fn other_conditions(&self) -> Vec<Condition> {
-        self.0.lasting().into_iter().filter(|condition| !SOURCE_CODES.contains(&condition.code)).collect()
+        self.0.conditions().into_iter().filter(|condition| !SOURCE_CODES.contains(&condition.code)).collect()
     }
 }
 

@@ -29,7 +29,7 @@ pub async fn measure_etcd(store: EtcdStore, metrics: Metrics, facts: Facts) {
         // Some etcd versions report their size only to administrators. A rejected write also reveals a full database.
         let is_full =
             space.map(|space| space.is_full).or_else(|| is_up.then(|| facts.condition(EtcdFull::CODE).is_some()));
-        metrics.see_etcd(is_up, space.map(|space| space.size_bytes), is_full);
+        metrics.set_etcd_state(is_up, space.map(|space| space.size_bytes), is_full);
         sleep(MEASURE_INTERVAL).await;
     }
 }

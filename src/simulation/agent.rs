@@ -69,7 +69,7 @@ impl VirtualAgent {
         self.wakes_us = None;
     }
 
-    pub fn tell(&mut self, message: Message, lease: LeaseCheck, now_us: u64) {
+    pub fn on_message(&mut self, message: Message, lease: LeaseCheck, now_us: u64) {
         if let Message::SetSections(sections) = &message {
             self.target.sections = *sections;
         }
@@ -112,7 +112,7 @@ impl VirtualAgent {
     }
 
     /// Handles the daemon's replies to a batch.
-    pub fn hear(&mut self, replies: &[Reply], directory: Option<&str>, now_us: u64) -> Reports {
+    pub fn on_replies(&mut self, replies: &[Reply], directory: Option<&str>, now_us: u64) -> Reports {
         let now = MonoTime::from_micros(now_us);
         let mut report = None;
         if let Some(session) = &mut self.session {

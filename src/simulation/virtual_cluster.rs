@@ -11,7 +11,9 @@ mod silence;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::daemon::{Action, Conditions, Daemon, Imitation, Listing, MetricSet, Reply, directory_text, read_directory};
+use super::daemon::{
+    Action, Conditions, Daemon, LdmsVersion, Listing, MetricSet, Reply, directory_text, read_directory,
+};
 use crate::ldmsd::{Attribute, Command, Verb};
 use links::Link;
 use mail::Mail;
@@ -42,7 +44,7 @@ pub struct Sample {
 pub struct VirtualCluster {
     /// The virtual time, in microseconds since 1970.
     pub now_us: u64,
-    imitation: Imitation,
+    imitation: LdmsVersion,
     daemons: BTreeMap<String, Daemon>,
     /// The daemons with a pending timer, ordered by its time. Samplers need none, because their samples are computed on
     /// demand.
@@ -89,7 +91,7 @@ pub struct VirtualCluster {
 
 impl VirtualCluster {
     /// Creates a cluster of the named daemons, all running and unconfigured.
-    pub fn new(imitation: Imitation, names: &[&str], now_us: u64) -> VirtualCluster {
+    pub fn new(imitation: LdmsVersion, names: &[&str], now_us: u64) -> VirtualCluster {
         VirtualCluster {
             now_us,
             imitation,
@@ -179,7 +181,7 @@ impl VirtualCluster {
     }
 
     /// Returns whether a producer cannot connect: its address is outdated or has no listener, or munged is missing.
-    pub fn calls_in_vain(&self, name: &str, producer: &str, host: &str) -> bool {
+    pub fn is_connect_blocked(&self, name: &str, producer: &str, host: &str) -> bool {
         let resolved_hosts = self.resolved_hosts.get(&(name.to_owned(), producer.to_owned()));
         self.deaf.contains(host)
             || self.conditions.get(name).is_some_and(|conditions| conditions.lacks_munged)
@@ -229,9 +231,9 @@ impl VirtualCluster {
     }
 
     /// Leaks the name of a metric set in a daemon, so that new lookups of the set fail until the daemon restarts.
-    pub fn keep_name(&mut self, name: &str, instance: &str) {
+    pub fn leak_set_name(&mut self, name: &str, instance: &str) {
         if let Some(daemon) = self.daemons.get_mut(name) {
-            daemon.keep_name(instance);
+            daemon.leak_set_name(instance);
         }
     }
 
@@ -323,7 +325,7 @@ impl VirtualCluster {
     fn is_storing_what_it_fetches(&self, collector: &str, producer: &str, instance: &str) -> bool {
         let key = (collector.to_owned(), producer.to_owned(), instance.to_owned());
         let is_fetched = self.fetched_us.get(&key).is_some_and(|fetched_us| self.now_us < fetched_us + FETCH_US);
-        self.imitation == Imitation::Main
+        self.imitation == LdmsVersion::Main
             && self.daemons.get(collector).is_some_and(Daemon::stores)
             && (is_fetched || self.has_just_woken(collector))
     }
@@ -341,7 +343,7 @@ impl VirtualCluster {
         let Some(actions) = self.daemons.get_mut(name).map(Daemon::take_actions) else { return };
         for action in actions {
             match action {
-                Action::Connect { producer, host, .. } if self.calls_in_vain(name, &producer, &host) => {
+                Action::Connect { producer, host, .. } if self.is_connect_blocked(name, &producer, &host) => {
                     self.post(Mail::Refused { caller: name.to_owned(), producer });
                 }
                 Action::Connect { producer, host, advertise, .. } => {
@@ -353,7 +355,7 @@ impl VirtualCluster {
                     self.post(Mail::Connect { caller: name.to_owned(), producer, host, advertise, retries: 0 });
                 }
                 Action::Disconnect { producer } => {
-                    if by_command && self.imitation == Imitation::Main && self.has_just_woken(name) {
+                    if by_command && self.imitation == LdmsVersion::Main && self.has_just_woken(name) {
                         let stores = self.daemons.get(name).is_some_and(Daemon::stores);
                         if stores {
                             self.ended.push((name.to_owned(), "a producer was stopped as soon as it went on"));

@@ -6,7 +6,7 @@ use super::diagnostic::{Position, Report};
 use super::fields::{Fields, Names, items_of, text_of};
 use super::yaml::{Node, Value};
 use crate::notation::spread::{Spread, spread};
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 
 #[derive(Default)]
 pub(super) struct Environment {
@@ -68,7 +68,7 @@ impl Environment {
 }
 
 pub(super) fn report_uneven_values(name: &str, values: usize, daemons: usize, position: Position, report: &Report) {
-    let message = format!("`{name}` has {} for {}", many(values, "value"), many(daemons, "daemon"));
+    let message = format!("`{name}` has {} for {}", pluralize(values, "value"), pluralize(daemons, "daemon"));
     report.error(
         position,
         message,

@@ -6,7 +6,7 @@ use super::diagnostic::{Position, Report};
 use super::fields::{Fields, Names, abbreviated, names_of};
 use super::yaml::Value;
 use crate::cluster::{AggregatorGroup, Daemon};
-use crate::notation::{Name, truth};
+use crate::notation::{Name, boolean};
 
 pub(super) struct WorkloadEntry {
     /// The drained daemons of the entry.
@@ -37,7 +37,7 @@ impl WorkloadEntry {
 fn read_drained(fields: &Fields<'_>, names: &Names) -> Option<BTreeSet<Name>> {
     let node = fields.get("drained")?;
     if let Value::Text(text) = node.value()
-        && let Ok(is_drained) = truth::parse(text)
+        && let Ok(is_drained) = boolean::parse(text)
     {
         return is_drained.then(|| names.list.iter().cloned().collect());
     }

@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::conditions::{conditions, is_lost, lost_stores};
-use super::{CodeSummary, Group, Status, Uncollected, Why};
+use super::{CodeSummary, Group, Status, Uncollected, UncollectedReason};
 use crate::facts::{Condition, Tone};
 use crate::notation::NameSet;
-use crate::notation::words::{NAMES_WIDTH, are, fitted, many};
+use crate::notation::words::{NAMES_WIDTH, are, pluralize, truncated_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Assessment {
@@ -25,7 +25,7 @@ pub struct Assessment {
 
 impl Assessment {
     pub(super) fn of(status: &Status) -> Assessment {
-        let status = &*status.in_service();
+        let status = &*status.with_exemptions_applied();
         let matters = conditions(status);
         let tone = match matters.iter().map(|condition| condition.tone).min() {
             _ if status.groups.is_empty() => Tone::Unknown,
@@ -48,7 +48,11 @@ fn sentence(status: &Status) -> String {
     let collected = || describe_collection(&first, status);
     let stores = lost_stores(status);
     if !stores.is_empty() {
-        return format!("nothing is stored: {} {} down", fitted(&stores, Some(NAMES_WIDTH)), are(stores.len()));
+        return format!(
+            "nothing is stored: {} {} down",
+            truncated_hostlist(&stores, Some(NAMES_WIDTH)),
+            are(stores.len())
+        );
     }
     let collection = match (describe_losses(&downstream, &first, status.at_ms), missing) {
         (lost, None) => lost.unwrap_or_else(collected),
@@ -63,13 +67,13 @@ fn sentence(status: &Status) -> String {
             } else {
                 "do not arrive".to_owned()
             };
-            let missing = format!("{} {verb}", many(sets, "metric set"));
+            let missing = format!("{} {verb}", pluralize(sets, "metric set"));
             lost.map(|lost| format!("{lost}, ")).unwrap_or_default() + &missing
         }
     };
     let also = |count, thing, state| match count {
         0 => String::new(),
-        _ => format!(", {} {} {state}", many(count, thing), are(count)),
+        _ => format!(", {} {} {state}", pluralize(count, thing), are(count)),
     };
     let down = status.aggregators().filter(|one| one.drained.is_none() && one.is_down()).count();
     let down = also(down, "aggregator", "down");
@@ -94,7 +98,7 @@ fn describe_losses(downstream: &[&Group], first: &[&Group], now_ms: u64) -> Opti
     let levels = [(downstream, "aggregator"), (first, "producer")].into_iter().map(|(groups, thing)| {
         let all: usize = groups.iter().map(|group| group.producers).sum();
         let lost: usize = groups.iter().map(|group| group.count_uncollected(|entry| is_lost(entry, now_ms))).sum();
-        (lost, format!("{lost} of {}", many(all, thing)))
+        (lost, format!("{lost} of {}", pluralize(all, thing)))
     });
     let (counts, words): (Vec<usize>, Vec<String>) = levels.filter(|(lost, _)| *lost > 0).unzip();
     (!words.is_empty()).then(|| format!("{} {} not collected", words.join(" and "), are(counts.iter().sum())))
@@ -103,7 +107,8 @@ fn describe_losses(downstream: &[&Group], first: &[&Group], now_ms: u64) -> Opti
 /// Describes the state of collection when no producer is known to be lost.
 fn describe_collection(first: &[&Group], status: &Status) -> String {
     let mut missing = status.groups.iter().flat_map(|group| &group.uncollected);
-    let is_unknown = |entry: &Uncollected| matches!(entry.why, Why::Unknown | Why::AggregatorSilent);
+    let is_unknown =
+        |entry: &Uncollected| matches!(entry.why, UncollectedReason::Unknown | UncollectedReason::AggregatorSilent);
     if missing.clone().any(|entry| entry.is_first) {
         return "waiting for the first samples".to_owned();
     }
@@ -153,7 +158,7 @@ mod tests {
         }
     }
 
-    fn missing(why: Why, since_ms: u64, producers: &[&str]) -> Uncollected {
+    fn missing(why: UncollectedReason, since_ms: u64, producers: &[&str]) -> Uncollected {
         Uncollected { why, since_ms, producers: names(producers), ..Uncollected::default() }
     }
 
@@ -197,7 +202,8 @@ mod tests {
         let mut status = healthy();
         status.groups[1].stores = names(&["csv"]);
         status.groups[1].aggregators[0].state = down();
-        status.groups[1].uncollected = vec![missing(Why::NoAggregator, NOW_MS - 1_000, &["agg-1", "agg-2", "agg-3"])];
+        status.groups[1].uncollected =
+            vec![missing(UncollectedReason::NoAggregator, NOW_MS - 1_000, &["agg-1", "agg-2", "agg-3"])];
         let (tone, sentence, _) = assessed(&status);
         assert_eq!((tone, sentence.as_str()), (Tone::Alarm, "nothing is stored: top is down"));
     }
@@ -205,7 +211,7 @@ mod tests {
     #[test]
     fn cluster_is_not_ok_before_its_first_samples() {
         let mut status = healthy();
-        let first = missing(Why::NotReady, LONG_AGO_MS, &["node-1"]);
+        let first = missing(UncollectedReason::NotReady, LONG_AGO_MS, &["node-1"]);
         status.groups[0].uncollected = vec![Uncollected { is_first: true, ..first }];
         status.assessment = Assessment::of(&status);
         assert_eq!(status.assessment.sentence, "waiting for the first samples");
@@ -219,7 +225,8 @@ mod tests {
         for (since_ms, tone, obstacle) in
             [(NOW_MS - 2_000, Tone::Warning, Obstacle::Connecting), (LONG_AGO_MS, Tone::Alarm, Obstacle::NotConnected)]
         {
-            status.groups[0].uncollected = vec![missing(Why::NotConnected, since_ms, &["node-1", "node-2"])];
+            status.groups[0].uncollected =
+                vec![missing(UncollectedReason::NotConnected, since_ms, &["node-1", "node-2"])];
             assert_eq!(assessed(&status), expected(tone, sentence, &[(ProducersNotCollected::CODE, tone)]));
             assert_eq!(worst::<ProducersNotCollected>(&status).obstacle, obstacle);
         }
@@ -229,7 +236,7 @@ mod tests {
     fn specific_cause_is_reported_as_soon_as_it_is_known() {
         let mut status = healthy();
         let cause = "They have not advertised themselves.".to_owned();
-        let missing = missing(Why::NotConnected, NOW_MS - 2_000, &["node-1"]);
+        let missing = missing(UncollectedReason::NotConnected, NOW_MS - 2_000, &["node-1"]);
         status.groups[0].uncollected = vec![Uncollected { cause: cause.clone(), ..missing }];
         let condition = Assessment::of(&status).matters.remove(0);
         assert_eq!((condition.tone, condition.doing), (Tone::Warning, cause));
@@ -239,7 +246,7 @@ mod tests {
     fn sampler_that_is_down_has_one_condition() {
         let mut status = healthy();
         let reason = "connection refused".to_owned();
-        let why = Why::DaemonDown { reason: reason.clone() };
+        let why = UncollectedReason::DaemonDown { reason: reason.clone() };
         status.groups[0].uncollected = vec![missing(why, LONG_AGO_MS, &["node-1-ep"])];
         status.samplers.down =
             vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
@@ -268,7 +275,7 @@ mod tests {
     fn aggregator_and_sampler_with_the_same_reason_have_separate_conditions() {
         let mut status = healthy();
         let reason = "connection refused".to_owned();
-        let why = Why::DaemonDown { reason: reason.clone() };
+        let why = UncollectedReason::DaemonDown { reason: reason.clone() };
         status.groups[0].producers = 10;
         status.groups[0].uncollected = vec![missing(why.clone(), LONG_AGO_MS, &["node-1-ep"])];
         status.groups[1].uncollected = vec![missing(why, LONG_AGO_MS, &["agg-1-ep"])];
@@ -282,8 +289,9 @@ mod tests {
     #[test]
     fn one_dead_node_hides_neither_lost_aggregators_nor_a_missing_leader() {
         let mut status = healthy();
-        status.groups[0].uncollected = vec![missing(Why::NotConnected, LONG_AGO_MS, &["node-1"])];
-        status.groups[1].uncollected = vec![missing(Why::NoAggregator, LONG_AGO_MS, &["agg-1", "agg-2", "agg-3"])];
+        status.groups[0].uncollected = vec![missing(UncollectedReason::NotConnected, LONG_AGO_MS, &["node-1"])];
+        status.groups[1].uncollected =
+            vec![missing(UncollectedReason::NoAggregator, LONG_AGO_MS, &["agg-1", "agg-2", "agg-3"])];
         status.groups[1].aggregators[0].state = down();
         status.maestros[0].suspended = Some("etcd is unreachable".to_owned());
         let sentence =
@@ -305,7 +313,7 @@ mod tests {
     #[test]
     fn maestro_that_has_just_started_raises_no_alarm() {
         let mut status = healthy();
-        status.groups[0].uncollected = vec![missing(Why::NotPlanned, NOW_MS - 2_000, &["node-1"])];
+        status.groups[0].uncollected = vec![missing(UncollectedReason::NotPlanned, NOW_MS - 2_000, &["node-1"])];
         let (tone, sentence, _) = assessed(&status);
         assert_eq!((tone, sentence.as_str()), (Tone::Moving, "maestro is working out who collects what"));
         status.groups[0].uncollected[0].since_ms = LONG_AGO_MS;
@@ -320,8 +328,8 @@ mod tests {
         let sentence = format!("{ALL}, no maestro leads");
         assert_eq!(assessed(&status), expected(Tone::Warning, &sentence, &[(NoLeader::CODE, Tone::Warning)]));
         status.groups[0].uncollected = vec![
-            missing(Why::Stale, LONG_AGO_MS, &["node-1"]),
-            missing(Why::NoSets, LONG_AGO_MS, &["node-2", "node-3"]),
+            missing(UncollectedReason::Stale, LONG_AGO_MS, &["node-1"]),
+            missing(UncollectedReason::NoSets, LONG_AGO_MS, &["node-2", "node-3"]),
         ];
         let counts: Vec<usize> =
             Assessment::of(&status).matters.iter().map(|condition| condition.names.len()).collect();

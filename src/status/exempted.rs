@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Group, Samplers, Status, Why};
+use super::{Group, Samplers, Status, UncollectedReason};
 use crate::cluster::{EVERY_DAEMON, Exemption};
 use crate::facts::catalog::collection::Obstacle;
 use crate::facts::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
@@ -98,7 +98,7 @@ impl Status {
     ///
     /// While all daemons are paused, also gives the pause as the cause for uncollected producers. An instance that
     /// started during the pause does not know the assignment, so collection counts as unknown.
-    pub(crate) fn in_service(&self) -> Cow<'_, Status> {
+    pub(crate) fn with_exemptions_applied(&self) -> Cow<'_, Status> {
         if self.out_of_service.is_empty() && !self.is_paused() {
             return Cow::Borrowed(self);
         }
@@ -119,15 +119,15 @@ impl Status {
             }
             for entry in uncollected.iter_mut() {
                 let obstacle = match entry.why {
-                    Why::NotPlanned if *is_placed => Obstacle::FailoverPaused,
-                    Why::NotPlanned => Obstacle::DiscoveryPaused,
-                    Why::AggregatorSilent => Obstacle::UnresponsiveWhilePaused,
+                    UncollectedReason::NotPlanned if *is_placed => Obstacle::FailoverPaused,
+                    UncollectedReason::NotPlanned => Obstacle::DiscoveryPaused,
+                    UncollectedReason::AggregatorSilent => Obstacle::UnresponsiveWhilePaused,
                     _ => continue,
                 };
                 entry.cause = obstacle.explain();
                 entry.cause_key = obstacle.key();
                 if !*is_placed {
-                    entry.why = Why::Unknown;
+                    entry.why = UncollectedReason::Unknown;
                 }
             }
         }

@@ -42,7 +42,7 @@ pub struct Group {
     /// The age of each producer's newest sample. Only used between instances: [`Status::join`] moves it to
     /// [`Status::ages`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub ages: Vec<Aged>,
+    pub ages: Vec<AgeBucket>,
     #[serde(with = "counted")]
     pub stores: NameSet,
     /// Whether the aggregators do not report which metric sets they store.
@@ -167,7 +167,7 @@ pub struct Newest {
 
 /// Producers whose newest samples are equally old.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Aged {
+pub struct AgeBucket {
     pub age_s: u64,
     #[serde(with = "counted")]
     pub producers: NameSet,
@@ -208,7 +208,7 @@ pub struct Drained {
 /// Producers that are not collected.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Uncollected {
-    pub why: Why,
+    pub why: UncollectedReason,
     /// A more specific cause and its fix, as sentences; empty if only `why` is known.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
@@ -232,7 +232,7 @@ pub struct Uncollected {
 /// Why producers are not collected. In JSON always an object, such as `{"is": "stale"}`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "snake_case")]
-pub enum Why {
+pub enum UncollectedReason {
     #[default]
     NotPlanned,
     /// The instance that manages the group has not reported on it. The producers may still be collected.
@@ -251,26 +251,26 @@ pub enum Why {
     Stale,
 }
 
-impl Why {
+impl UncollectedReason {
     /// Returns whether the daemons are down or unreachable. For a daemon that maestro does not manage, the two cases
     /// look the same: its aggregator has no connection.
     pub(super) fn is_out_of_reach(&self) -> bool {
-        matches!(self, Why::DaemonDown { .. } | Why::NotConnected)
+        matches!(self, UncollectedReason::DaemonDown { .. } | UncollectedReason::NotConnected)
     }
 }
 
-impl fmt::Display for Why {
+impl fmt::Display for UncollectedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Why::NotPlanned => "maestro has not assigned an aggregator yet",
-            Why::Unknown => "the maestro instance for its group is not responding",
-            Why::NoAggregator => "no aggregator of the group is up",
-            Why::AggregatorSilent => "its aggregator is unresponsive, so collection cannot be confirmed",
-            Why::DaemonDown { reason } => return write!(f, "the source is down ({reason})"),
-            Why::NotConnected => "the aggregator is not connected",
-            Why::NoSets => "connected, but the daemon has no metric sets",
-            Why::NotReady => "the aggregator has not looked up the metric sets yet",
-            Why::Stale => "connected, but no new samples arrive",
+            UncollectedReason::NotPlanned => "maestro has not assigned an aggregator yet",
+            UncollectedReason::Unknown => "the maestro instance for its group is not responding",
+            UncollectedReason::NoAggregator => "no aggregator of the group is up",
+            UncollectedReason::AggregatorSilent => "its aggregator is unresponsive, so collection cannot be confirmed",
+            UncollectedReason::DaemonDown { reason } => return write!(f, "the source is down ({reason})"),
+            UncollectedReason::NotConnected => "the aggregator is not connected",
+            UncollectedReason::NoSets => "connected, but the daemon has no metric sets",
+            UncollectedReason::NotReady => "the aggregator has not looked up the metric sets yet",
+            UncollectedReason::Stale => "connected, but no new samples arrive",
         })
     }
 }

@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::conditions::summarize;
 use super::{
-    Aggregator, Assessment, Configuration, DaemonState, Down, Group, Refusal, Samplers, Status, Uncollected, Why,
-    Words, text,
+    Aggregator, Assessment, Configuration, DaemonState, Down, Group, Refusal, Samplers, Status, StatusText,
+    Uncollected, UncollectedReason, text,
 };
-use crate::cluster::{Cluster, Relations, whole_of};
+use crate::cluster::{Cluster, Relations, parse_share_name};
 use crate::facts::Condition;
 use crate::facts::catalog::explain_down_reason;
 use crate::notation::{Name, NameSet};
 
 /// The response of another instance to a status query.
 #[derive(Debug, Clone)]
-pub struct Answer {
+pub struct PeerStatus {
     pub maestro: Name,
     /// The status of that instance, or the reason why the query failed.
     pub status: Result<Status, String>,
@@ -23,8 +23,8 @@ pub struct Answer {
 
 impl Status {
     /// Merges the `answers` of the other instances into this status, and computes the assessment and the texts.
-    pub fn join(mut self, answers: Vec<Answer>, cluster: &Cluster) -> Status {
-        for Answer { maestro, status } in answers {
+    pub fn join(mut self, answers: Vec<PeerStatus>, cluster: &Cluster) -> Status {
+        for PeerStatus { maestro, status } in answers {
             let instance = self.maestros.iter_mut().find(|instance| instance.name == maestro);
             match status {
                 // Each instance is the authority on why it is suspended.
@@ -42,7 +42,7 @@ impl Status {
                 }
             }
         }
-        self.refusals = Refusal::together(&self.refusals);
+        self.refusals = Refusal::merge(&self.refusals);
         self.add_unknown_groups(cluster);
         self.groups.sort_by(|one, other| (one.level, &one.name).cmp(&(other.level, &other.name)));
         self.ages = self.groups.iter_mut().map(|group| (group.name.clone(), std::mem::take(&mut group.ages))).collect();
@@ -54,7 +54,7 @@ impl Status {
         self.name_daemons(cluster);
         self.assessment.by_code = summarize(&self.assessment.matters);
         self.explain_reasons();
-        self.words = Words {
+        self.words = StatusText {
             verdict: self.verdict(0).to_string(),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),
@@ -103,7 +103,7 @@ impl Status {
             };
             let producers: NameSet = group.producers.keys().cloned().collect();
             let uncollected = Uncollected {
-                why: Why::Unknown,
+                why: UncollectedReason::Unknown,
                 since_ms: self.at_ms,
                 producers: producers.clone(),
                 ..Uncollected::default()
@@ -127,7 +127,7 @@ impl Status {
             let moving = group.moving.iter().flat_map(|moving| &moving.producers);
             let concerned = group.uncollected.iter().flat_map(|entry| &entry.producers).chain(moving);
             for name in concerned.filter(|name| !cluster.daemons.contains_key(*name)) {
-                let whole = whole_of(name).map(|(whole, _)| whole);
+                let whole = parse_share_name(name).map(|(whole, _)| whole);
                 if let Some(producer) = configured.producers.get(whole.as_ref().unwrap_or(name)) {
                     daemons.insert(name.clone(), producer.daemon.clone());
                 }
@@ -157,7 +157,7 @@ impl Status {
                 }
             }
             for entry in &mut group.uncollected {
-                if let Why::DaemonDown { reason } = &mut entry.why {
+                if let UncollectedReason::DaemonDown { reason } = &mut entry.why {
                     explain(reason);
                 }
             }
@@ -207,14 +207,14 @@ fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, 
         let configured = producers.and_then(|producers| producers.get(producer)).map(|producer| &producer.daemon);
         // A daemon that has not advertised itself is listed under its own name.
         let daemon = configured.or(advertisers.get(producer).copied()).unwrap_or(producer);
-        down.get(daemon).map(|reason| Why::DaemonDown { reason: reason.clone() })
+        down.get(daemon).map(|reason| UncollectedReason::DaemonDown { reason: reason.clone() })
     };
     for uncollected in std::mem::take(&mut group.uncollected) {
-        if !matches!(uncollected.why, Why::NotConnected | Why::NoSets) {
+        if !matches!(uncollected.why, UncollectedReason::NotConnected | UncollectedReason::NoSets) {
             group.uncollected.push(uncollected);
             continue;
         }
-        let mut by_reason: BTreeMap<Why, NameSet> = BTreeMap::new();
+        let mut by_reason: BTreeMap<UncollectedReason, NameSet> = BTreeMap::new();
         for producer in uncollected.producers.iter() {
             by_reason
                 .entry(why(producer).unwrap_or_else(|| uncollected.why.clone()))
@@ -283,7 +283,7 @@ mod tests {
             maestros: vec![maestro("a:1", None), maestro("b:1", None), maestro("c:1", None)],
             groups: vec![Group {
                 producers: 4,
-                uncollected: vec![uncollected(Why::NotConnected, &["node-3-ep", "node-4-ep"])],
+                uncollected: vec![uncollected(UncollectedReason::NotConnected, &["node-3-ep", "node-4-ep"])],
                 ..Group::new(name.clone(), 1, Vec::new())
             }],
             samplers: Samplers { up: names(&["node-1"]), ..Samplers::default() },
@@ -300,15 +300,16 @@ mod tests {
             ..Status::default()
         };
         let answers = vec![
-            Answer { maestro: "b:1".into(), status: Ok(follower.clone()) },
-            Answer { maestro: "c:1".into(), status: Err("no answer".into()) },
+            PeerStatus { maestro: "b:1".into(), status: Ok(follower.clone()) },
+            PeerStatus { maestro: "c:1".into(), status: Err("no answer".into()) },
         ];
         assert_eq!(leader.assessment, Assessment::default(), "only all together are judged");
         let joined = leader.clone().join(answers, &cluster);
         assert_eq!(joined.samplers.up, names(&["node-1", "node-2"]));
         assert_eq!(joined.samplers.down, [down("refused", &["node-3"])]);
-        let reason = Why::DaemonDown { reason: "refused".into() };
-        let expected = [uncollected(reason, &["node-3-ep"]), uncollected(Why::NotConnected, &["node-4-ep"])];
+        let reason = UncollectedReason::DaemonDown { reason: "refused".into() };
+        let expected =
+            [uncollected(reason, &["node-3-ep"]), uncollected(UncollectedReason::NotConnected, &["node-4-ep"])];
         assert_eq!(joined.groups[0].uncollected, expected);
         let matters = &joined.assessment.matters;
         let condition = matters.iter().find(|condition| condition.code == ProducersNotCollected::CODE).unwrap();
@@ -317,14 +318,15 @@ mod tests {
         assert_eq!(joined.maestros[2].silent.as_deref(), Some("no answer"));
         assert_eq!(joined.configuration.trouble.as_deref(), Some("held back"));
         // The result is the same on every instance.
-        let other = follower.join(vec![Answer { maestro: "a:1".into(), status: Ok(leader) }], &cluster);
+        let other = follower.join(vec![PeerStatus { maestro: "a:1".into(), status: Ok(leader) }], &cluster);
         assert_eq!((other.groups, other.samplers), (joined.groups, joined.samplers));
     }
 
     #[test]
     fn sampler_that_is_treated_as_down_has_no_second_condition_for_its_missing_sets() {
         let cluster = spec::read_cluster("cluster.yaml", CLUSTER).0.unwrap();
-        let missing = Uncollected { why: Why::NoSets, producers: names(&["node-3-ep"]), ..Uncollected::default() };
+        let missing =
+            Uncollected { why: UncollectedReason::NoSets, producers: names(&["node-3-ep"]), ..Uncollected::default() };
         let group = Group { producers: 4, uncollected: vec![missing], ..Group::new("agg-[1-2]".into(), 1, Vec::new()) };
         let status = Status {
             maestros: vec![maestro("a:1", None)],
@@ -342,11 +344,11 @@ mod tests {
         let cluster = spec::read_cluster("cluster.yaml", CLUSTER).0.unwrap();
         let mut status = Status { maestros: vec![maestro("a:1", None), maestro("b:1", None)], ..Status::default() };
         status.configuration.daemons = 6;
-        let answers = vec![Answer { maestro: "b:1".into(), status: Err("no answer".into()) }];
+        let answers = vec![PeerStatus { maestro: "b:1".into(), status: Err("no answer".into()) }];
         let joined = status.join(answers, &cluster);
         let group = &joined.groups[0];
         assert_eq!((group.level, group.producers, group.aggregators.len()), (1, 4, 2));
-        assert_eq!(group.uncollected[0].why, Why::Unknown);
+        assert_eq!(group.uncollected[0].why, UncollectedReason::Unknown);
         assert!(!joined.is_complete());
         assert_eq!(joined.assessment.sentence, "It is unknown whether all producers are collected");
         assert_eq!(joined.assessment.matters[1].id(), ConditionId::new(InstanceUnreachable::CODE, "b:1"));

@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 pub use exempted::Exempted;
-pub use group::{Aged, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, Why};
-pub use join::Answer;
+pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
+pub use join::PeerStatus;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
 
@@ -28,8 +28,8 @@ use crate::notation::{Name, NameSet, counted};
 pub use assessment::Assessment;
 pub use conditions::CodeSummary;
 pub(crate) use conditions::loses_rows;
-pub use nodes::{Alike, Node, Only, alike, nodes};
-pub use one_daemon::{DaemonCondition, Story, Way, stories};
+pub use nodes::{Node, NodeFilter, NodeRun, alike, nodes};
+pub use one_daemon::{DaemonCondition, DaemonDetail, DataPath, daemon_details};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Status {
@@ -51,7 +51,7 @@ pub struct Status {
     pub paused: Vec<Exempted>,
     /// The age of each producer's newest sample, by group. Set by [`Status::join`].
     #[serde(skip)]
-    pub ages: BTreeMap<Name, Vec<Aged>>,
+    pub ages: BTreeMap<Name, Vec<AgeBucket>>,
     pub refusals: Vec<Refusal>,
     /// The conditions that cannot be derived from the other fields, such as the results of periodic checks.
     #[serde(default, with = "findings")]
@@ -63,12 +63,12 @@ pub struct Status {
     pub assessment: Assessment,
     /// The texts for the web UI. Set by [`Status::join`].
     #[serde(default)]
-    pub words: Words,
+    pub words: StatusText,
 }
 
 /// Texts of `maestro_ctrl status`, rendered in advance for the web UI.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Words {
+pub struct StatusText {
     /// The overall result: `OK`, `WARNING` or `CRITICAL`.
     #[serde(default)]
     pub verdict: String,
@@ -207,7 +207,7 @@ impl Status {
 
     /// Returns whether the assignment of producers is known for every group.
     pub fn is_settled(&self) -> bool {
-        let is_unknown = |entry: &Uncollected| entry.why == Why::Unknown;
+        let is_unknown = |entry: &Uncollected| entry.why == UncollectedReason::Unknown;
         !self.groups.iter().any(|group| group.awaits_plan() || group.uncollected.iter().any(is_unknown))
     }
 
@@ -219,7 +219,7 @@ impl Status {
     /// Returns the overall result, which the most severe condition that is not harmless determines. In each group, up
     /// to `tolerated_percent` of the producers may be missing because their daemons are down or unreachable.
     pub fn verdict(&self, tolerated_percent: u8) -> Verdict {
-        self.in_service().verdict_of_conditions(tolerated_percent)
+        self.with_exemptions_applied().verdict_of_conditions(tolerated_percent)
     }
 
     fn verdict_of_conditions(&self, tolerated_percent: u8) -> Verdict {

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
-use crate::cluster::{Cluster, Daemon, Exemption, Relations, UnknownNames, daemons_named, whole_of};
+use crate::cluster::{Cluster, Daemon, Exemption, Relations, UnknownNames, find_daemons, parse_share_name};
 use crate::facts::{Condition, Tone};
-use crate::notation::words::lasting;
+use crate::notation::words::format_elapsed;
 use crate::notation::{Name, NameSet, counted};
 
 /// The status of a daemon and of its samples.
@@ -44,14 +44,14 @@ pub struct Node {
 /// Selects the nodes of any of these kinds, or all nodes if no kind is set. A drained node is neither down nor late.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Only {
+pub struct NodeFilter {
     pub down: bool,
     /// Selects nodes that are up, but whose data is late or missing.
     pub late: bool,
     pub drained: bool,
 }
 
-impl Only {
+impl NodeFilter {
     pub fn has(self, node: &Node) -> bool {
         let is_selected = match node.tone {
             Tone::Alarm => self.down,
@@ -59,13 +59,13 @@ impl Only {
             Tone::Drained => self.drained,
             _ => false,
         };
-        self == Only::default() || is_selected
+        self == NodeFilter::default() || is_selected
     }
 }
 
 /// A run of consecutive nodes with the same severity, such as a rack without power.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Alike {
+pub struct NodeRun {
     pub tone: Tone,
     #[serde(with = "counted")]
     pub nodes: NameSet,
@@ -86,20 +86,20 @@ impl Node {
 }
 
 /// Groups consecutive nodes with the same severity.
-pub fn alike(nodes: &[Node]) -> Vec<Alike> {
+pub fn alike(nodes: &[Node]) -> Vec<NodeRun> {
     let runs = nodes.chunk_by(|one, next| one.tone == next.tone);
     let names = |run: &[Node]| run.iter().map(|node| node.name.clone()).collect();
-    runs.map(|run| Alike { tone: run[0].tone, nodes: names(run) }).collect()
+    runs.map(|run| NodeRun { tone: run[0].tone, nodes: names(run) }).collect()
 }
 
 /// Describes a drain or a pause: `drained 3 h ago by anna, until 15:00 UTC, reason: DIMM`.
 pub(crate) fn describe_exemption(state: &str, exemption: &Exemption, now_ms: u64) -> String {
-    let age = exemption.since_ms.map(|since_ms| format!(" {} ago", lasting(now_ms.saturating_sub(since_ms))));
+    let age = exemption.since_ms.map(|since_ms| format!(" {} ago", format_elapsed(now_ms.saturating_sub(since_ms))));
     format!("{state}{} {}", age.unwrap_or_default(), terms(exemption, now_ms))
 }
 
 /// Returns the findings that affect a daemon.
-pub(crate) fn concerning<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Condition> {
+pub(crate) fn findings_for<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Condition> {
     status.findings.iter().filter(|condition| condition.names.contains(daemon)).collect()
 }
 
@@ -158,7 +158,7 @@ pub fn nodes(
     hostlist: Option<&str>,
 ) -> Result<Vec<Node>, UnknownNames> {
     let daemons = match hostlist {
-        Some(hostlist) => daemons_named(cluster, &[hostlist])?,
+        Some(hostlist) => find_daemons(cluster, &[hostlist])?,
         None => cluster.daemons.values().filter(|daemon| relations.group_of(&daemon.name).is_none()).collect(),
     };
     let states = producer_states(status);
@@ -187,7 +187,7 @@ pub fn nodes(
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
         not_stored
-            .extend(concerning(name, status).iter().flat_map(|condition| &condition.policies).map(Name::to_string));
+            .extend(findings_for(name, status).iter().flat_map(|condition| &condition.policies).map(Name::to_string));
         let refusals = status.refusals.iter();
         let refusals = refusals.filter(|refusal| aggregator.is_some_and(|name| refusal.daemons.contains(name)));
         for policy in refusals.flat_map(|refusal| &refusal.policies).map(Name::to_string) {
@@ -225,7 +225,7 @@ fn producer_states<'s>(status: &'s Status) -> HashMap<(&'s Name, Name), Producer
     let mut states: HashMap<(&Name, Name), ProducerState<'s>> = HashMap::new();
     for group in &status.groups {
         let mut add = |producer: &Name, reported: ProducerState<'s>| {
-            let whole = whole_of(producer).map_or_else(|| producer.clone(), |(whole, _)| whole);
+            let whole = parse_share_name(producer).map_or_else(|| producer.clone(), |(whole, _)| whole);
             let before = states.entry((&group.name, whole)).or_default();
             *before = before.merge(reported);
         };
@@ -259,13 +259,13 @@ mod tests {
     #[test]
     fn filters_combine_as_a_union() {
         let tones = [Tone::Well, Tone::Alarm, Tone::Warning, Tone::Drained];
-        let selected = |only: Only| -> Vec<Tone> {
+        let selected = |only: NodeFilter| -> Vec<Tone> {
             tones.into_iter().filter(|&tone| only.has(&Node { tone, ..Node::default() })).collect()
         };
-        assert_eq!(selected(Only::default()), tones);
-        assert_eq!(selected(Only { drained: true, ..Only::default() }), [Tone::Drained]);
-        assert_eq!(selected(Only { down: true, late: true, drained: false }), [Tone::Alarm, Tone::Warning]);
-        assert_eq!(selected(Only { down: true, late: false, drained: true }), [Tone::Alarm, Tone::Drained]);
+        assert_eq!(selected(NodeFilter::default()), tones);
+        assert_eq!(selected(NodeFilter { drained: true, ..NodeFilter::default() }), [Tone::Drained]);
+        assert_eq!(selected(NodeFilter { down: true, late: true, drained: false }), [Tone::Alarm, Tone::Warning]);
+        assert_eq!(selected(NodeFilter { down: true, late: false, drained: true }), [Tone::Alarm, Tone::Drained]);
     }
 
     #[test]

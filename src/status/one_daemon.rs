@@ -5,19 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::nodes::{concerning, describe_exemption};
+use super::nodes::{describe_exemption, findings_for};
 use super::text::since;
-use super::{DaemonState, Group, Node, Refusal, Status, Why, loses_rows, nodes};
+use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, loses_rows, nodes};
 use crate::cluster::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
 use crate::facts::catalog::daemon_settings::CommandRejected;
 use crate::facts::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
 use crate::facts::{Code, Condition, Tone};
-use crate::notation::words::{NAMES_WIDTH, fitted, lasting, many};
+use crate::notation::words::{NAMES_WIDTH, format_elapsed, pluralize, truncated_hostlist};
 use crate::notation::{Name, printable};
 
 /// The detailed status of one daemon.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Story {
+pub struct DaemonDetail {
     pub daemon: Name,
     pub host: String,
     pub state: DaemonState,
@@ -41,7 +41,7 @@ pub struct Story {
     #[serde(default)]
     pub intervals: BTreeMap<Name, String>,
     /// The paths of the daemon's samples.
-    pub ways: Vec<Way>,
+    pub ways: Vec<DataPath>,
     pub refusals: Vec<Refusal>,
     /// The conditions that affect the daemon, the most severe first. Earlier releases do not send them.
     #[serde(default)]
@@ -80,7 +80,7 @@ impl DaemonCondition {
     fn line(&self, now_ms: u64) -> String {
         let mut line = self.what.clone();
         if let Some(since_ms) = self.since_ms {
-            line += &format!(" (for {})", lasting(now_ms.saturating_sub(since_ms)));
+            line += &format!(" (for {})", format_elapsed(now_ms.saturating_sub(since_ms)));
         }
         if !self.doing.is_empty() {
             line += &format!(". {}", self.doing);
@@ -96,10 +96,10 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
     let mut conditions = Vec::new();
     for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
         let condition = refusal.condition(loses_rows(refusal, status), status.at_ms);
-        let what = format!("{} rejected {}", fitted(&refusal.daemons, Some(NAMES_WIDTH)), refusal.subject);
+        let what = format!("{} rejected {}", truncated_hostlist(&refusal.daemons, Some(NAMES_WIDTH)), refusal.subject);
         conditions.push(DaemonCondition { what, ..DaemonCondition::from(&condition) });
     }
-    let findings = concerning(daemon, status);
+    let findings = findings_for(daemon, status);
     conditions.extend(findings.iter().copied().map(DaemonCondition::from));
     for condition in &status.assessment.matters {
         let is_affected = condition.code == ClusterPaused::CODE
@@ -118,7 +118,7 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
 
 /// The path of a daemon's samples to one aggregator, and from there downstream.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Way {
+pub struct DataPath {
     /// The name of the daemon as a producer of the group.
     pub producer: Name,
     /// The group of aggregators that collects the producer.
@@ -126,10 +126,10 @@ pub struct Way {
     /// The aggregator that collects the producer, or should.
     pub aggregator: Option<Name>,
     /// Why the producer is not being collected; `None` if it is.
-    pub why: Option<Why>,
+    pub why: Option<UncollectedReason>,
     pub stores: Vec<Name>,
     /// The paths from this aggregator to downstream aggregators.
-    pub on: Vec<Way>,
+    pub on: Vec<DataPath>,
     /// The texts for the web UI: this hop, followed by its storage policies if it has any.
     #[serde(default)]
     pub steps: Vec<String>,
@@ -140,12 +140,12 @@ pub struct Way {
 ///
 /// # Errors
 /// [`UnknownNames`]
-pub fn stories(
+pub fn daemon_details(
     cluster: &Cluster,
     relations: &Relations,
     status: &Status,
     hostlist: &str,
-) -> Result<Vec<Story>, UnknownNames> {
+) -> Result<Vec<DaemonDetail>, UnknownNames> {
     let builder = DetailBuilder { cluster, relations, status };
     Ok(nodes(cluster, relations, status, Some(hostlist))?.into_iter().map(|node| builder.build(node)).collect())
 }
@@ -157,9 +157,9 @@ struct DetailBuilder<'a> {
 }
 
 impl DetailBuilder<'_> {
-    fn build(&self, node: Node) -> Story {
+    fn build(&self, node: Node) -> DaemonDetail {
         let name = &node.name;
-        let mut detail = Story {
+        let mut detail = DaemonDetail {
             daemon: name.clone(),
             host: node.host,
             state: node.state,
@@ -173,7 +173,7 @@ impl DetailBuilder<'_> {
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
-            ways: self.paths(name, &concerning(name, self.status), &mut Vec::new()),
+            ways: self.paths(name, &findings_for(name, self.status), &mut Vec::new()),
             refusals: self.refused_by(name).cloned().collect(),
             conditions: conditions_of(name, self.status),
             about: Vec::new(),
@@ -196,7 +196,7 @@ impl DetailBuilder<'_> {
 
     /// Returns the paths of a daemon's samples. `findings` are the findings about the daemon at the start of the path.
     /// `visited` lists the groups on the path so far, because groups may collect from each other in a cycle.
-    fn paths(&self, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<Way> {
+    fn paths(&self, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<DataPath> {
         let configured = self.relations.collected_by(daemon).iter();
         let configured =
             configured.flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)));
@@ -225,13 +225,13 @@ impl DetailBuilder<'_> {
             };
             let policies = self.cluster.groups.get(group).into_iter().flat_map(|group| group.stores.keys());
             let stores: Vec<Name> = policies.filter(|policy| !is_refused(policy)).cloned().collect();
-            let mut path = Way {
+            let mut path = DataPath {
                 producer,
                 group: group.clone(),
                 aggregator,
                 why: missing
                     .map(|missing| missing.why.clone())
-                    .or_else(|| group_status.is_none().then_some(Why::NotPlanned)),
+                    .or_else(|| group_status.is_none().then_some(UncollectedReason::NotPlanned)),
                 stores,
                 on,
                 steps: Vec::new(),
@@ -277,7 +277,7 @@ impl DetailBuilder<'_> {
 }
 
 /// Returns the lines that describe the state of a daemon, its plugins and its producers.
-pub(crate) fn about(detail: &Story, status: &Status) -> Vec<String> {
+pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
     let state = match &detail.state {
         DaemonState::Unknown => "state unknown (not contacted yet, or not managed by maestro)".to_owned(),
         DaemonState::Up => format!("up{}", since(status, detail.since_ms)),
@@ -288,7 +288,7 @@ pub(crate) fn about(detail: &Story, status: &Status) -> Vec<String> {
     for (code, state, exemption) in exemptions(detail, status) {
         lines.push(format!("{} [{code}]", describe_exemption(state, exemption, status.at_ms)));
     }
-    lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", lasting(age_s * 1_000))));
+    lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", format_elapsed(age_s * 1_000))));
     if !detail.plugins.is_empty() {
         let every =
             |plugin| detail.intervals.get(plugin).map(|interval| format!(" every {interval}")).unwrap_or_default();
@@ -300,13 +300,13 @@ pub(crate) fn about(detail: &Story, status: &Status) -> Vec<String> {
     }
     if let Some(own) = status.aggregator(&detail.daemon) {
         let names = if own.producers.is_empty() { String::new() } else { format!(": {}", own.producers.folded()) };
-        lines.push(format!("collects from {}{names}", many(own.producers.len(), "producer")));
+        lines.push(format!("collects from {}{names}", pluralize(own.producers.len(), "producer")));
     }
     lines
 }
 
 /// Returns the drain and the pause of a daemon, each with its code and the word for its state.
-fn exemptions<'s>(detail: &'s Story, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
+fn exemptions<'s>(detail: &'s DaemonDetail, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
     let mut exemptions = Vec::new();
     if let Some(drain) = &detail.out_of_service {
         exemptions.push((SamplerDrained::CODE, "drained", drain));
@@ -319,16 +319,16 @@ fn exemptions<'s>(detail: &'s Story, status: &Status) -> Vec<(Code, &'static str
 }
 
 /// Returns one line for each condition of a daemon, except for the drain and the pause that [`about`] shows.
-pub(crate) fn condition_lines(detail: &Story, status: &Status) -> Vec<String> {
+pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<String> {
     let shown = exemptions(detail, status);
     let others = detail.conditions.iter().filter(|condition| shown.iter().all(|(code, ..)| *code != condition.code));
     others.map(|condition| condition.line(status.at_ms)).collect()
 }
 
 /// Describes the aggregator on a path and, as a second item, its storage policies if it has any.
-pub(crate) fn steps(path: &Way) -> Vec<String> {
+pub(crate) fn steps(path: &DataPath) -> Vec<String> {
     let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
-    let trouble = |why: &Why| format!(" (not collected: {why})");
+    let trouble = |why: &UncollectedReason| format!(" (not collected: {why})");
     let stores = (!path.stores.is_empty()).then(|| format!("stores {}", listed(&path.stores)));
     std::iter::once(step + &path.why.as_ref().map(trouble).unwrap_or_default()).chain(stores).collect()
 }
@@ -358,12 +358,12 @@ mod tests {
 
     /// Returns details from the example cluster, which has eight samplers and two levels of aggregators. The second
     /// sampler is down, and the third one is split.
-    fn example_details(hostlist: &str) -> Vec<Story> {
+    fn example_details(hostlist: &str) -> Vec<DaemonDetail> {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/config/orion.yaml");
         let cluster = spec::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
         let down = Down { reason: "gone".into(), since_ms: 7, is_older: false, daemons: names(&["orion-2"]) };
         let missing = Uncollected {
-            why: Why::DaemonDown { reason: "gone".into() },
+            why: UncollectedReason::DaemonDown { reason: "gone".into() },
             aggregator: Some("orion-agg-1".into()),
             since_ms: 7,
             producers: names(&["orion-2-10001"]),
@@ -386,14 +386,14 @@ mod tests {
         };
         status.samplers.up = names(&["orion-1"]);
         status.samplers.down = vec![down];
-        stories(&cluster, &Relations::of(&cluster), &status, hostlist).unwrap()
+        daemon_details(&cluster, &Relations::of(&cluster), &status, hostlist).unwrap()
     }
 
     #[test]
     fn daemon_is_found_by_any_name_with_its_path_to_the_store() {
         for hostlist in ["orion-1", "127.10.0.1", "orion-1-10001", "127.10.0.1:10001"] {
-            let stories = example_details(hostlist);
-            let [detail] = &stories[..] else { panic!("{hostlist}: {stories:?}") };
+            let daemon_details = example_details(hostlist);
+            let [detail] = &daemon_details[..] else { panic!("{hostlist}: {daemon_details:?}") };
             assert_eq!((detail.daemon.as_str(), &detail.state), ("orion-1", &DaemonState::Up));
             let [path] = &detail.ways[..] else { panic!("{detail:?}") };
             assert_eq!((path.aggregator.as_deref(), &path.why), (Some("orion-agg-1"), &None));
@@ -416,7 +416,7 @@ mod tests {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/config/orion.yaml");
         let cluster = spec::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
         let exempted = Exempted { daemons: names(&["orion-1"]), ..Exempted::default() };
-        let rejected = |daemon: &str| Refusal::by(&daemon.into(), "plugin a".into(), "load".into(), (22, "no"), 1_000);
+        let rejected = |daemon: &str| Refusal::new(&daemon.into(), "plugin a".into(), "load".into(), (22, "no"), 1_000);
         let status = Status {
             at_ms: 43_000,
             out_of_service: vec![exempted.clone()],
@@ -425,20 +425,21 @@ mod tests {
             ..Status::default()
         };
         let status = status.join(Vec::new(), &cluster);
-        let stories = stories(&cluster, &Relations::of(&cluster), &status, "orion-[1-2]").unwrap();
-        let count = |detail: &Story, code: &Code| detail.conditions.iter().filter(|one| one.code == *code).count();
+        let daemon_details = daemon_details(&cluster, &Relations::of(&cluster), &status, "orion-[1-2]").unwrap();
+        let count =
+            |detail: &DaemonDetail, code: &Code| detail.conditions.iter().filter(|one| one.code == *code).count();
         for code in [SamplerDrained::CODE, DaemonPaused::CODE, CommandRejected::CODE] {
-            assert_eq!(count(&stories[0], &code), 1, "{code}");
-            assert_eq!(stories[0].about.iter().filter(|line| line.ends_with(&format!(" [{code}]"))).count(), 1);
-            assert_eq!(count(&stories[1], &code), usize::from(code == CommandRejected::CODE), "{code}");
+            assert_eq!(count(&daemon_details[0], &code), 1, "{code}");
+            assert_eq!(daemon_details[0].about.iter().filter(|line| line.ends_with(&format!(" [{code}]"))).count(), 1);
+            assert_eq!(count(&daemon_details[1], &code), usize::from(code == CommandRejected::CODE), "{code}");
         }
-        assert!(stories[0].about.iter().any(|line| line.contains("42 s")), "{:?}", stories[0].about);
+        assert!(daemon_details[0].about.iter().any(|line| line.contains("42 s")), "{:?}", daemon_details[0].about);
     }
 
     #[test]
     fn uncollected_producer_has_a_reason() {
         let detail = &example_details("127.10.0.2")[0];
         assert_eq!((detail.since_ms, &detail.state), (Some(7), &DaemonState::Down { reason: "gone".into() }));
-        assert_eq!(detail.ways[0].why, Some(Why::DaemonDown { reason: "gone".into() }));
+        assert_eq!(detail.ways[0].why, Some(UncollectedReason::DaemonDown { reason: "gone".into() }));
     }
 }

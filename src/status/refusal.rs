@@ -26,7 +26,7 @@ pub struct Refusal {
 
 impl Refusal {
     /// Creates the refusal of a `command` for `subject`, from the result code and text of the daemon's reply.
-    pub fn by(daemon: &Name, subject: String, command: String, (code, text): (i32, &str), since_ms: u64) -> Refusal {
+    pub fn new(daemon: &Name, subject: String, command: String, (code, text): (i32, &str), since_ms: u64) -> Refusal {
         // The reply may quote secrets from the command.
         let text = secrets::hide(text, secrets::is_secret);
         let answer = format!("{code} ({}) {}", meaning(code), printable(&text)).trim_end().to_owned();
@@ -36,7 +36,7 @@ impl Refusal {
 
     /// Merges the refusals with the same subject, verb and reply. A merged entry keeps the command of only one daemon,
     /// although each command may contain its daemon's own host or name.
-    pub fn together<'r>(refusals: impl IntoIterator<Item = &'r Refusal>) -> Vec<Refusal> {
+    pub fn merge<'r>(refusals: impl IntoIterator<Item = &'r Refusal>) -> Vec<Refusal> {
         let mut together: BTreeMap<(&str, &str, String), Refusal> = BTreeMap::new();
         for refusal in refusals {
             let Refusal { subject, command, answer, since_ms, daemons, policies } = refusal;
@@ -54,7 +54,7 @@ impl Refusal {
     }
 
     /// Returns the event for the first rejection.
-    pub fn begins(&self) -> ClusterEvent {
+    pub fn first_event(&self) -> ClusterEvent {
         let what = format!("{} rejected {}", self.daemons.folded(), self.subject);
         ClusterEvent { what, ..self.condition(false, self.since_ms).started() }
     }
@@ -95,7 +95,7 @@ mod tests {
     fn equal_refusals_of_several_daemons_are_merged() {
         let refusal = |number: u32, name: &str, text: &str| {
             let command = format!("listen xprt=rdma port=10002 host=node-{number}");
-            Refusal::by(&name.into(), "listener rdma:10002".to_owned(), command, (2, text), 5)
+            Refusal::new(&name.into(), "listener rdma:10002".to_owned(), command, (2, text), 5)
         };
         let refusals = [
             refusal(1, "s-1", "no such transport"),
@@ -103,11 +103,11 @@ mod tests {
             refusal(3, "s-3", "s-3 has no memory"),
             refusal(4, "s-4", "s-4 has no memory"),
         ];
-        let together = Refusal::together(&refusals);
+        let together = Refusal::merge(&refusals);
         assert_eq!(together.iter().map(|one| one.daemons.folded()).collect::<Vec<_>>(), ["s-[3-4]", "s-[1-2]"]);
         assert!(together[1].command.ends_with("host=node-1"));
 
-        let absent = Refusal::by(&"s-1".into(), "plugin b".to_owned(), "config name=b".to_owned(), (2, "no b"), 5);
+        let absent = Refusal::new(&"s-1".into(), "plugin b".to_owned(), "config name=b".to_owned(), (2, "no b"), 5);
         assert!(absent.condition(false, 5).details.get::<CommandRejected>().unwrap().is_plugin_missing);
     }
 }

@@ -51,7 +51,7 @@ pub struct Origin {
 
 /// The edition that a load creates, before it has a number.
 #[derive(Debug, Clone)]
-pub struct Draft<'a> {
+pub struct EditionDraft<'a> {
     pub origin: Origin,
     /// The text of the YAML file.
     pub yaml: &'a str,

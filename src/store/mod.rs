@@ -18,12 +18,12 @@ pub mod tree;
 
 use std::sync::Arc;
 
-pub use edition::{Draft, Edition, Origin};
+pub use edition::{Edition, EditionDraft, Origin};
 pub use error::StoreError;
 pub use etcd::{
-    Absence, Cause, EtcdOptions, EtcdStore, FencingToken, Instance, LiveKey, LiveMember, Login, Lost, Membership,
-    Moment, Objection, Presence, Progress, Publication, SaveReport, SaveTerms, Space, State, StateChanges, StateStore,
-    TlsFiles, Topic, WatchEvent, machine_id, process_id,
+    Absence, Cause, EtcdOptions, EtcdStore, FencingToken, Instance, LeaseInstant, LiveKey, LiveMember, Login, Lost,
+    Membership, Presence, Progress, Publication, SaveCheck, SaveOptions, SaveReport, Space, State, StateChanges,
+    StateStore, TlsFiles, Topic, WatchEvent, machine_id, process_id,
 };
 pub use exemption_file::{ExemptionFile, ExemptionLock, UnreadableFile};
 pub use exemptions::{ExemptionChanges, read_exemptions, write_exemptions};

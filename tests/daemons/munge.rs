@@ -25,16 +25,16 @@ fn method(socket: &Path) -> AuthMethod {
 async fn serve_one(listener: TcpListener, method: AuthMethod) -> Result<Credentials, AuthError> {
     let mut peer = Peer::accept(&listener, "munge", Some(Rail::single(77, 1))).await;
     let mut handshake = method.handshake(Role::Server, 0);
-    handshake.introduce_with(method.credential(peer.stream.local_addr().unwrap()).unwrap().unwrap());
+    handshake.set_credential(method.credential(peer.stream.local_addr().unwrap()).unwrap().unwrap());
     peer.say(LdmsMessage::Auth(handshake.start().unwrap())).await;
     let LdmsMessage::Auth(message) = peer.message().await else { panic!("no credential") };
     handshake.receive(&message).unwrap();
-    assert!(!handshake.is_content(), "content with a credential that nobody has checked");
+    assert!(!handshake.is_complete(), "content with a credential that nobody has checked");
     let who = method.check(handshake.unchecked_credential().unwrap());
     // Until the client has gone, so that it is not the end of the connection that it sees.
     let _ = peer.stream.read(&mut [0; 16]).await;
     handshake.checked(who?);
-    assert!(handshake.is_content());
+    assert!(handshake.is_complete());
     Ok(handshake.peer())
 }
 

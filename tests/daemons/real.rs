@@ -283,7 +283,7 @@ async fn stores(aggregator: &RealDaemon, client: &mut Client, is_old: bool) {
     expect(client, 0, "load name=store_csv plugin=store_csv").await;
     expect(client, 0, &format!("config name=store_csv path={} buffer=0", path.display())).await;
     // Its line of development is told by a command that only the development line knows.
-    client.survey().await.unwrap();
+    client.query_hazard_context().await.unwrap();
     for line in [
         "strgp_add name=mem plugin=store_csv container=memory schema=meminfo flush=1000000 perm=0600",
         "strgp_prdcr_add name=mem regex=.*",

@@ -249,7 +249,7 @@ fn both_sides_of_a_recorded_authentication_are_reproduced() {
                 sent.extend(handshake.receive(message).unwrap());
             }
             assert_eq!(sent, own, "{name} as {role:?}");
-            assert!(handshake.is_content(), "{name} as {role:?}");
+            assert!(handshake.is_complete(), "{name} as {role:?}");
         }
     }
 }

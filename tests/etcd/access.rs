@@ -1,6 +1,6 @@
 //! Tests the store against an etcd that requires TLS or authentication.
 
-use maestro::simulation::site::{EtcdFront, tls_file};
+use maestro::simulation::site::{EtcdProxy, tls_file};
 use maestro::store::{Login, Presence, StateKey, StateKind, TlsFiles};
 
 use super::*;
@@ -145,7 +145,7 @@ async fn assert_logs_in_again(etcd: &Etcd, end_logins: impl AsyncFn()) {
     assert!(matches!(events.recv().await, Some(WatchEvent::Changed { .. })));
     let mut state = store.state("orion").unwrap();
     state.read(StateKind::Daemons).await.unwrap();
-    let mut drained = store.follow_state("orion", StateKind::Drained).unwrap();
+    let mut drained = store.watch_state("orion", StateKind::Drained).unwrap();
     drained.recv().await.unwrap();
     for host in ["node-2", "node-3"] {
         end_logins().await;
@@ -228,7 +228,7 @@ async fn instance_stays_alive_while_users_change() {
 #[tokio::test]
 async fn user_without_status_permission_can_work() {
     let etcd = Etcd::start_with_authentication().await;
-    let front = EtcdFront::of(etcd.endpoint()).await;
+    let front = EtcdProxy::of(etcd.endpoint()).await;
     // As etcd 3.5.28 and 3.6.0 do.
     front.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
     let store = as_maestro(front.endpoint());
@@ -241,7 +241,7 @@ async fn user_without_status_permission_can_work() {
 #[tokio::test]
 async fn low_space_is_detected_without_status() {
     let etcd = Etcd::start().await;
-    let front = EtcdFront::of(etcd.endpoint()).await;
+    let front = EtcdProxy::of(etcd.endpoint()).await;
     front.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
     let store = as_maestro(front.endpoint());
     for is_full in [true, false] {
@@ -253,7 +253,7 @@ async fn low_space_is_detected_without_status() {
 #[tokio::test]
 async fn too_many_requests_error_is_retried() {
     let etcd = Etcd::start().await;
-    let front = EtcdFront::of(etcd.endpoint()).await;
+    let front = EtcdProxy::of(etcd.endpoint()).await;
     front.refuse("Lease/LeaseGrant", 8, "etcdserver: too many requests");
     let store = as_maestro(front.endpoint());
     let later = async {

@@ -1,16 +1,16 @@
 //! Tests the configuration history: each save that changes what readers see creates one edition.
 
 use maestro::cluster::Cluster;
-use maestro::store::{Draft, Edition, Origin};
+use maestro::store::{Edition, EditionDraft, Origin};
 
 use super::*;
 
 /// Saves `orion` and says who did so.
 async fn save_as(store: &EtcdStore, by: &str, tree: &Tree, yaml: &str, max_removed: Option<u8>) {
     let (cluster, origin) = (Cluster::default(), Origin { by: Some(by.to_owned()), ..Origin::default() });
-    let draft = Draft { origin, yaml, cluster: &cluster };
-    let terms = SaveTerms { max_removed, draft: Some(&draft), ..SaveTerms::default() };
-    store.save_on_terms("orion", tree, terms, |_| {}, std::future::pending()).await.unwrap();
+    let draft = EditionDraft { origin, yaml, cluster: &cluster };
+    let terms = SaveOptions { max_removed, draft: Some(&draft), ..SaveOptions::default() };
+    store.save_with_options("orion", tree, terms, |_| {}, std::future::pending()).await.unwrap();
 }
 
 async fn editions(store: &EtcdStore) -> Vec<Edition> {

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use etcd_client::{Client, CompactionOptions, DeleteOptions, GetOptions, PutOptions};
 use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
 use maestro::store::{
-    Cause, EtcdOptions, EtcdStore, Lost, Progress, SaveReport, SaveTerms, Snapshot, StoreError, Tree, WatchEvent,
+    Cause, EtcdOptions, EtcdStore, Lost, Progress, SaveOptions, SaveReport, Snapshot, StoreError, Tree, WatchEvent,
 };
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;

@@ -108,7 +108,7 @@ async fn cancelled_save_is_invisible_and_blocks_no_other_save() {
     let stop = async {
         told.recv().await;
     };
-    let error = store.save_on_terms("orion", &new, SaveTerms::default(), on_write(tell), stop).await.unwrap_err();
+    let error = store.save_with_options("orion", &new, SaveOptions::default(), on_write(tell), stop).await.unwrap_err();
     assert!(matches!(error, StoreError::Interrupted { .. }), "{error}");
     let mut client = etcd.client().await;
     let first = client.get("/orion/daemons/0/addr", None).await.unwrap();

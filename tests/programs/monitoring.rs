@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use maestro::http::ask;
+use maestro::http::get_json;
 use maestro::simulation::site::{FreePort, Process, eventually};
 use maestro::status::Status;
 use regex::Regex;
@@ -110,7 +110,7 @@ async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     let _prometheus = Process::start(&mut command, ADVICE);
     let query = async |expression: &str| {
         let mut path = form_urlencoded::Serializer::new("/api/v1/query?".to_owned());
-        ask::<Value>(&prometheus.endpoint(), &path.append_pair("query", expression).finish(), None, PATIENCE).await
+        get_json::<Value>(&prometheus.endpoint(), &path.append_pair("query", expression).finish(), None, PATIENCE).await
     };
     let has_result = |answer: &Value| answer["data"]["result"].as_array().is_some_and(|found| !found.is_empty());
     let until = async |expression: &str| {

@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use maestro::facts::{Condition, LoggedEvent};
-use maestro::http::{self, AskError};
+use maestro::http::{self, QueryError};
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::client::{Client, ClientError, ConnectOptions};
 use maestro::ldmsd::{self, Verb};
@@ -446,8 +446,8 @@ impl Maestro {
         self.log().matches(&format!(" [{code}]\n")).count()
     }
 
-    pub(crate) async fn status(&self) -> Result<Status, AskError> {
-        http::ask(&self.address, "/status", None, PATIENCE).await
+    pub(crate) async fn status(&self) -> Result<Status, QueryError> {
+        http::get_json(&self.address, "/status", None, PATIENCE).await
     }
 
     /// Waits until its status is as wanted.
@@ -503,7 +503,7 @@ impl Maestro {
         let give_up = Instant::now() + PATIENCE;
         loop {
             let events: Vec<LoggedEvent> =
-                http::ask(&self.address, "/events", None, PATIENCE).await.unwrap_or_default();
+                http::get_json(&self.address, "/events", None, PATIENCE).await.unwrap_or_default();
             if let Some(event) = events.into_iter().find(|event| event.code.as_str() == code && wanted(event)) {
                 return event;
             }
@@ -514,7 +514,7 @@ impl Maestro {
 
     /// Waits until it only waits for the end of another maestro.
     pub(crate) async fn until_waiting(&self) {
-        let waits = async || matches!(self.status().await, Err(AskError::Waiting { .. })).then_some(());
+        let waits = async || matches!(self.status().await, Err(QueryError::Waiting { .. })).then_some(());
         eventually("it waits for the end of another maestro", PATIENCE, waits).await;
     }
 

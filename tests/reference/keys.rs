@@ -188,7 +188,8 @@ fn writing_a_default_changes_nothing() {
         if key.default == format!("`{default}`") {
             let cluster = |value| {
                 let file = key.file(&key.contents[0], value);
-                Arc::new(read_cluster("f", &file).0.unwrap_or_else(|| panic!("not valid: {file}"))).in_full()
+                Arc::new(read_cluster("f", &file).0.unwrap_or_else(|| panic!("not valid: {file}")))
+                    .resolved_for_daemons()
             };
             let quoted = format!("'{default}'");
             assert!(cluster(Some(&quoted)) == cluster(None), "`{}` of {}: {default}", key.name, key.mapping);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use maestro::facts::{ClusterEvent, Measured};
+use maestro::facts::{ClusterEvent, MetricUpdate};
 use regex::Regex;
 
 use crate::page::{assert_generated, code_spans, rows};
@@ -21,9 +21,9 @@ struct Metric {
 async fn scrape() -> Vec<Metric> {
     let server = Server::start(false).await;
     let measuring = |measured| ClusterEvent { measured: Some(measured), ..ClusterEvent::default() };
-    server.metrics.measure(&measuring(Measured::Refusal("prdcr_add")));
-    server.metrics.measure(&measuring(Measured::Takeover(Duration::from_secs(1))));
-    server.metrics.see_etcd(true, Some(1), Some(false));
+    server.metrics.record_event(&measuring(MetricUpdate::Refusal("prdcr_add")));
+    server.metrics.record_event(&measuring(MetricUpdate::Takeover(Duration::from_secs(1))));
+    server.metrics.set_etcd_state(true, Some(1), Some(false));
     let label = Regex::new(r#"(\w+)="([^"]*)""#).unwrap();
     let text = server.get("/metrics").await.body;
     let metric = |family: &str| {

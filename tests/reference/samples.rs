@@ -10,10 +10,11 @@ use maestro::facts::catalog::daemons::SamplerDown;
 use maestro::facts::{Condition, Gap, LoggedEvent, Moving, Tone};
 use maestro::forecast::{self, AggregatorForecast, Collected, Forecast, Move, State};
 use maestro::notation::NameSet;
-use maestro::placement::{Advertised, Band, Candidate, Situation, Unit, Weight};
+use maestro::placement::{Advertised, Candidate, PlacementInput, Tolerance, Unit, Weight};
 use maestro::status::{
-    Aged, Aggregator, Alike, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonState, Down, Drained,
-    Exempted, Gaps, Group, Maestro, Newest, Node, Refusal, Samplers, Status, Story, Uncollected, Way, Why, Words,
+    AgeBucket, Aggregator, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail, DaemonState,
+    DataPath, Down, Drained, Exempted, Gaps, Group, Maestro, Newest, Node, NodeRun, Refusal, Samplers, Status,
+    StatusText, Uncollected, UncollectedReason,
 };
 use serde_json::{Value, json};
 
@@ -104,7 +105,7 @@ fn aggregator(state: DaemonState) -> Aggregator {
 
 fn group() -> Group {
     let uncollected = Uncollected {
-        why: Why::Stale,
+        why: UncollectedReason::Stale,
         cause: text(),
         cause_key: text(),
         is_out_of_service: true,
@@ -125,7 +126,7 @@ fn group() -> Group {
         disconnected: names(),
         awaited_pauses: names(),
         collected_twice: names(),
-        ages: vec![Aged { age_s: 1, producers: names() }],
+        ages: vec![AgeBucket { age_s: 1, producers: names() }],
         stores: names(),
         stores_unseen: true,
         sends_rows: true,
@@ -160,7 +161,7 @@ pub(crate) fn status() -> Status {
         findings: vec![condition()],
         gaps: Gaps { incidents: 1, samples: 1, last_ms: 1 },
         assessment: assessment(),
-        words: Words {
+        words: StatusText {
             verdict: text(),
             aggregators: [("agg-1".into(), text())].into(),
             samplers: text(),
@@ -185,17 +186,17 @@ fn node() -> Node {
     }
 }
 
-fn story() -> Story {
-    let way = |on| Way {
+fn story() -> DaemonDetail {
+    let way = |on| DataPath {
         producer: "node-1".into(),
         group: "agg-[1-2]".into(),
         aggregator: Some("agg-1".into()),
-        why: Some(Why::Stale),
+        why: Some(UncollectedReason::Stale),
         stores: vec!["csv".into()],
         on,
         steps: vec![text()],
     };
-    Story {
+    DaemonDetail {
         daemon: "node-1".into(),
         host: text(),
         state: DaemonState::Up,
@@ -234,7 +235,7 @@ fn event() -> LoggedEvent {
     }
 }
 
-pub(crate) fn situation() -> Situation {
+pub(crate) fn situation() -> PlacementInput {
     let candidate = Candidate {
         name: "agg-1".into(),
         capacity_percent: 100,
@@ -247,12 +248,12 @@ pub(crate) fn situation() -> Situation {
         is_disconnected: true,
         most_producers: Some(9),
     };
-    Situation {
+    PlacementInput {
         candidates: vec![candidate],
         producers: vec!["node-1".into()],
         units: vec![Unit { weight: Weight::unit(), home: Some(0), owner: Some(0), standby: None }],
         is_weighed: false,
-        band: Band::default(),
+        band: Tolerance::default(),
         advertised: [("node-2:411".into(), Advertised { owner: Some(0), connected_to: [0].into() })].into(),
         is_placed: true,
     }
@@ -264,7 +265,7 @@ fn forecast() -> Forecast {
         producers: 1,
         is_weighed: false,
         aggregators: vec![AggregatorForecast { name: "agg-1".into(), state: State::Up, before: load, after: load }],
-        moves: vec![Move { from: None, to: "agg-1".into(), why: forecast::Why::New, producers: names() }],
+        moves: vec![Move { from: None, to: "agg-1".into(), why: forecast::MoveReason::New, producers: names() }],
         dropped: names(),
         uncollected: names(),
         above_best_percent: 0,
@@ -274,13 +275,13 @@ fn forecast() -> Forecast {
 /// The samples, each with its type on the page.
 pub(crate) fn all() -> Vec<(&'static str, Value)> {
     let causes = variants!(
-        Why: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text() }, NotConnected, NoSets,
+        UncollectedReason: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text() }, NotConnected, NoSets,
         NotReady, Stale
     );
     vec![
         ("Status", json!(status())),
         ("Node", json!(node())),
-        ("Node range", json!(Alike { tone: Tone::Well, nodes: names() })),
+        ("Node range", json!(NodeRun { tone: Tone::Well, nodes: names() })),
         ("Story", json!(story())),
         ("Event", json!(event())),
         ("Placement", json!(situation())),
@@ -288,7 +289,7 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         ("array of Why", json!(causes)),
         ("array of Severity", json!(variants!(Tone: Alarm, Warning, Moving, Drained, Well, Unknown))),
         ("array of Planned state", json!(variants!(State: Up, Returning, New, Drained, Paused, Down, Gone))),
-        ("array of Move reason", json!(variants!(forecast::Why: Down, Drained, Gone, Home, Balance, New))),
+        ("array of Move reason", json!(variants!(forecast::MoveReason: Down, Drained, Gone, Home, Balance, New))),
         // Empty values show which fields can be null or omitted.
         ("Status", json!(Status::default())),
         ("Group", json!(Group::default())),

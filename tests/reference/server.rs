@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use maestro::facts::Facts;
 use maestro::facts::catalog::events::daemons::SamplerReturned;
-use maestro::http::{ConfigSource, Metrics, Overview, Port};
+use maestro::http::{ConfigSource, HttpServer, Metrics, Overview};
 use maestro::simulation::site::{FreePort, eventually};
 use maestro::spec::read_cluster;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -39,7 +39,7 @@ impl Server {
         };
         let (free, facts) = (FreePort::reserve(), Facts::default());
         facts.emit(SamplerReturned { sampler: "node-1".into() });
-        let mut port = Port::open(
+        let mut port = HttpServer::open(
             Some(free.endpoint()),
             None,
             ConfigSource::File { copy: Some(std::env::temp_dir().join("small.json")) },
@@ -50,7 +50,7 @@ impl Server {
         tokio::spawn(async move {
             loop {
                 let placement = || ["agg-[1-2]", "top"].map(|group| (group.into(), samples::situation()));
-                port.next().await.answer(|| overview.clone(), || BTreeMap::from(placement()));
+                port.next().await.respond(|| overview.clone(), || BTreeMap::from(placement()));
             }
         });
         let connect = async || TcpStream::connect(&server.address).await.ok();

@@ -4,7 +4,7 @@ use maestro::cluster::Cluster;
 use maestro::facts::catalog::collection::Obstacle;
 use maestro::facts::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{TREE, generated, read};
 use super::scenarios::{calm, name, sent};
@@ -56,7 +56,7 @@ fn assert_restart_needs_no_name_server(world: &mut World) {
 
 #[test]
 fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
-    for imitation in [Imitation::Main, Imitation::V45, Imitation::V44] {
+    for imitation in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         for daemon in ["sampler-1", "l1-agg-1"] {
             let mut world = World::new(1, imitation, generated(6, 2, 1));
             world.start_maestro();
@@ -161,7 +161,7 @@ fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
 
 #[test]
 fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
-    let mut world = World::new(1, Imitation::Main, generated(2, 1, 0));
+    let mut world = World::new(1, LdmsVersion::Main, generated(2, 1, 0));
     world.network.deaf.insert("node-1".to_owned());
     world.start_maestro();
     world.run_for(20 * SECOND_US);

@@ -45,7 +45,7 @@ impl Agent {
         }
         let may_send = Arc::clone(&self.may_send);
         let lease = LeaseCheck::new(Arc::new(move || may_send.load(Ordering::Relaxed)));
-        self.inner.tell(message, lease, now_us);
+        self.inner.on_message(message, lease, now_us);
     }
 
     /// The controller knows of the connection.
@@ -101,7 +101,7 @@ impl World {
             self.at(at_us, Happening::AgentTimer { daemon: name.clone(), connection });
         }
         if let Some(batch) = batch {
-            if batch.commands.iter().any(|command| !command.verb.only_asks()) {
+            if batch.commands.iter().any(|command| !command.verb.is_query()) {
                 self.check_sending(name);
             }
             self.send(name, batch);
@@ -119,7 +119,7 @@ impl World {
     pub(crate) fn agent_hears(&mut self, name: &Name, replies: &[Reply], directory: Option<&str>) {
         let now_us = self.now_us();
         let Some(agent) = self.agents.get_mut(name) else { return };
-        let reports = agent.inner.hear(replies, directory, now_us);
+        let reports = agent.inner.on_replies(replies, directory, now_us);
         self.agent_tells(name, reports);
     }
 

@@ -6,8 +6,8 @@ use maestro::facts::catalog::daemons::SamplerDown;
 use maestro::facts::catalog::events::daemons::{Reconfiguration, SamplerRestarted};
 use maestro::notation::Name;
 use maestro::peers::Role;
-use maestro::simulation::daemon::Imitation;
-use maestro::status::{Answer, DaemonState, Maestro, Status, Verdict};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
 
 use super::clusters::{fixture, generated};
 use super::scenarios::{calm, name};
@@ -19,7 +19,7 @@ fn joined_status(world: &mut World) -> Status {
     for instance in world.instances() {
         world.switch_to(instance);
         if world.controller_here().is_some() {
-            answers.push(Answer { maestro: name("other"), status: Ok(world.status()) });
+            answers.push(PeerStatus { maestro: name("other"), status: Ok(world.status()) });
         }
     }
     let first = answers.remove(0).status.unwrap();
@@ -60,7 +60,7 @@ fn stop_leader(world: &mut World) {
 /// Returns a world without a maestro, whose samplers advertise themselves under host names that the configuration does
 /// not have.
 fn advertising_under_other_names() -> World {
-    let mut world = World::new(1, Imitation::Main, fixture("advertise-current"));
+    let mut world = World::new(1, LdmsVersion::Main, fixture("advertise-current"));
     let mut cluster = Cluster::clone(&world.cluster);
     for number in 1..=6 {
         cluster.daemons.get_mut(&name(&format!("sampler-{number}"))).unwrap().host = format!("10.9.9.{number}");
@@ -95,7 +95,7 @@ fn down_since_survives_a_restart_and_is_cleared_when_the_daemon_is_up() {
 
 #[test]
 fn down_since_survives_a_change_of_leader() {
-    let mut world = with_three_instances(World::new(1, Imitation::Main, fixture("basic-current")));
+    let mut world = with_three_instances(World::new(1, LdmsVersion::Main, fixture("basic-current")));
     // Each instance has one of these samplers.
     let daemons = ["sampler-1", "sampler-4", "sampler-8", "l1-agg-2"].map(name);
     for daemon in &daemons {
@@ -113,7 +113,7 @@ fn down_since_survives_a_change_of_leader() {
 
 #[test]
 fn sampler_that_was_never_up_keeps_the_time_of_the_first_attempt_as_a_bound() {
-    let mut world = World::new(1, Imitation::Main, generated(8, 2, 1));
+    let mut world = World::new(1, LdmsVersion::Main, generated(8, 2, 1));
     world.kill(&name("sampler-3"));
     world.start_maestro();
     world.run_for(20 * SECOND_US);

@@ -116,7 +116,7 @@ fn check_producers(config: &DaemonConfig, shown: &Entries, listed: &BTreeSet<Str
             Run::Stopped => !runs,
             // One that is collected by an updater of somebody else cannot stand by.
             Run::Standby => runs || listed.contains(name.as_str()),
-            Run::AsItIs => true,
+            Run::Unchanged => true,
         };
         if !is_right {
             wrong(format!("is {state}, to be {:?}", wanted.run));

@@ -9,7 +9,7 @@ use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Name;
 use maestro::notation::hostlist::expand;
 use maestro::placement::Weight;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{TREE, fixture, read, uneven};
 use super::world::{SECOND_US, World};
@@ -28,12 +28,12 @@ pub(crate) struct FoundSet {
 pub(crate) fn world(seed: u64) -> World {
     let cluster = if (seed / 2).is_multiple_of(3) { fixture("sets-current") } else { uneven() };
     // On 4.4 a plugin has one instance, and these clusters need several.
-    let mut world = by_sets(seed, [Imitation::Main, Imitation::V45][seed as usize % 2], cluster);
+    let mut world = by_sets(seed, [LdmsVersion::Main, LdmsVersion::V45][seed as usize % 2], cluster);
     world.settings.standby = seed % 5 == 3;
     world
 }
 
-pub(crate) fn by_sets(seed: u64, imitation: Imitation, cluster: Cluster) -> World {
+pub(crate) fn by_sets(seed: u64, imitation: LdmsVersion, cluster: Cluster) -> World {
     let mut world = World::new(seed, imitation, cluster);
     world.settings.rebalance = Rebalance::Sets;
     world
@@ -41,7 +41,7 @@ pub(crate) fn by_sets(seed: u64, imitation: Imitation, cluster: Cluster) -> Worl
 
 /// A world in which all is well.
 fn calm(seed: u64, cluster: Cluster) -> World {
-    let mut world = by_sets(seed, Imitation::Main, cluster);
+    let mut world = by_sets(seed, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(30 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
@@ -280,7 +280,7 @@ fn producer_that_becomes_too_heavy_is_split_without_loss() {
 /// The batch system has switched them off.
 #[test]
 fn group_whose_samplers_are_off_is_not_reported_as_balanced() {
-    let mut world = by_sets(1, Imitation::Main, read(TREE));
+    let mut world = by_sets(1, LdmsVersion::Main, read(TREE));
     expand("node-[4-6]").unwrap().iter().for_each(|node| world.kill(&Name::from(node.as_str())));
     world.start_maestro();
     world.run_for(60 * SECOND_US);

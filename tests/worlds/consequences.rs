@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use maestro::cluster::Cluster;
 use maestro::facts::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::forecast::consequences::{Change, Consequence, Loss, predict_changes};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::spec::read_cluster;
 
 use super::clusters::TREE as YAML;
@@ -47,7 +47,7 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Change>,
     let (before, after) = (read(yaml), read(&edited(yaml, edits)));
     let mut all = after.clone();
     all.daemons.extend(before.daemons.clone().into_inner());
-    let mut world = World::new(1, Imitation::Main, all);
+    let mut world = World::new(1, LdmsVersion::Main, all);
     world.configure(before.clone());
     world.start_maestro();
     world.run_for(20 * SECOND_US);

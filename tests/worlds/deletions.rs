@@ -5,7 +5,7 @@
 use maestro::cluster::{Cluster, PluginConfig};
 use maestro::ldmsd::Verb;
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{TREE, read};
 use super::scenarios::{calm, name};
@@ -92,7 +92,7 @@ fn permission_change_deletes_no_set() {
 
 #[test]
 fn other_ldmsd_branches_keep_their_connections() {
-    let mut world = World::new(1, Imitation::V45, with_two_tops());
+    let mut world = World::new(1, LdmsVersion::V45, with_two_tops());
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     let since_us = world.now_us();

@@ -7,7 +7,7 @@
 use maestro::ldmsd::{Numbering, Verb};
 use maestro::notation::Name;
 use maestro::peers::Role;
-use maestro::status::{Answer, Maestro, Status, Verdict};
+use maestro::status::{Maestro, PeerStatus, Status, Verdict};
 
 use super::world::{SECOND_US, World};
 
@@ -149,9 +149,9 @@ impl World {
         let leader = (1..=count).find(|instance| self.role_of(*instance) == Some(Role::Leader));
         let others = (1..=count).filter(|instance| Some(*instance) != leader).map(|instance| {
             self.switch_to(instance);
-            Answer { maestro: format!("maestro-{instance}").into(), status: Ok(self.status()) }
+            PeerStatus { maestro: format!("maestro-{instance}").into(), status: Ok(self.status()) }
         });
-        let others: Vec<Answer> = others.collect();
+        let others: Vec<PeerStatus> = others.collect();
         self.switch_to(leader.unwrap_or(self.instance));
         let me = Maestro { name: Name::from("m"), is_alive: true, leads: true, suspended: None, silent: None };
         let status = Status { maestros: vec![me], ..self.status() }.join(others, &self.cluster);

@@ -10,7 +10,7 @@ use maestro::facts::catalog::events::daemons::{LogRotationIneffective, SettingUn
 use maestro::facts::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
 use maestro::facts::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{fixture, generated, read, written};
 use super::invariants::FINDINGS;
@@ -48,7 +48,7 @@ fn with_schema(schema: &str) -> Cluster {
 
 #[test]
 fn idle_storage_policy_is_reported_once_per_configuration() {
-    let mut world = World::new(1, Imitation::Main, with_schema("laodavg"));
+    let mut world = World::new(1, LdmsVersion::Main, with_schema("laodavg"));
     world.start_maestro();
     world.run_for(300 * SECOND_US);
     assert_eq!(found(&mut world), [StoragePolicyMatchesNothing::CODE]);
@@ -70,7 +70,7 @@ fn idle_storage_policy_is_reported_once_per_configuration() {
 
 #[test]
 fn updater_offset_conflict_is_reported_while_it_lasts() {
-    let mut world = World::new(1, Imitation::Main, read(&written("basic-current")));
+    let mut world = World::new(1, LdmsVersion::Main, read(&written("basic-current")));
     world.start_maestro();
     world.run_for(TOLD_WITHIN_US);
     assert_eq!(found(&mut world), [UpdaterOffsetConflict::CODE]);
@@ -166,7 +166,7 @@ fn objects_created_by_maestro_are_not_reported_as_foreign() {
 
 #[test]
 fn set_names_that_a_restart_would_change_are_reported_in_advance() {
-    let mut world = World::new(1, Imitation::Main, generated(4, 2, 0));
+    let mut world = World::new(1, LdmsVersion::Main, generated(4, 2, 0));
     let samplers: Vec<_> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
     for (number, sampler) in (1..).zip(&samplers) {
         let command = |verb| Command::new(verb).with(Attribute::Name, "meminfo1");
@@ -199,7 +199,7 @@ fn set_names_that_a_restart_would_change_are_reported_in_advance() {
 #[test]
 fn group_is_reported_as_balanced_when_its_data_arrives() {
     for seed in 0..3 {
-        let mut world = World::new(seed, Imitation::Main, fixture("basic-current"));
+        let mut world = World::new(seed, LdmsVersion::Main, fixture("basic-current"));
         let begin_us = world.now_us();
         world.start_maestro();
         world.run_for(20 * SECOND_US);
@@ -223,7 +223,7 @@ fn group_is_reported_as_balanced_when_its_data_arrives() {
 
 #[test]
 fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
-    let mut world = World::new(1, Imitation::Main, fixture("basic-current"));
+    let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
     world.kill(&name("sampler-3"));
     world.refuse(&name("sampler-7"), Verb::Load);
     world.start_maestro();
@@ -239,7 +239,7 @@ fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
 
 #[test]
 fn ineffective_log_settings_are_reported_once() {
-    for (imitation, told) in [(Imitation::Main, 0), (Imitation::V44, 1)] {
+    for (imitation, told) in [(LdmsVersion::Main, 0), (LdmsVersion::V44, 1)] {
         let mut cluster = fixture("basic-current");
         let options = [("log_levels", "store=DEBUG"), ("log_rotation", "1m")];
         let mut daemons = cluster.daemons.clone();

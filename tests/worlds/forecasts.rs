@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use maestro::forecast::{Assumed, configured};
+use maestro::forecast::{Scenario, configured};
 use maestro::notation::Name;
-use maestro::placement::Situation;
-use maestro::simulation::daemon::Imitation;
+use maestro::placement::PlacementInput;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::generated;
 use super::faults::FaultKind;
@@ -19,12 +19,12 @@ const USUAL_SEEDS: usize = 3;
 type Owners = BTreeMap<(Name, Name), Name>;
 
 /// The situation of each group, as the port of this world's maestro would tell it.
-fn placement(world: &World) -> BTreeMap<Name, Situation> {
+fn placement(world: &World) -> BTreeMap<Name, PlacementInput> {
     world.controller_here().unwrap().placement(world.now())
 }
 
 /// The owners when all has happened that is predicted.
-fn predicted(mut owners: Owners, groups: &BTreeMap<Name, Assumed>) -> Owners {
+fn predicted(mut owners: Owners, groups: &BTreeMap<Name, Scenario>) -> Owners {
     for (group, assumed) in groups {
         let forecast = assumed.forecast();
         for moved in forecast.moves {
@@ -40,7 +40,7 @@ fn predicted(mut owners: Owners, groups: &BTreeMap<Name, Assumed>) -> Owners {
     owners
 }
 
-fn assumed(placement: BTreeMap<Name, Situation>) -> BTreeMap<Name, Assumed> {
+fn assumed(placement: BTreeMap<Name, PlacementInput>) -> BTreeMap<Name, Scenario> {
     placement.into_iter().map(|(name, situation)| (name, situation.into())).collect()
 }
 
@@ -83,7 +83,7 @@ fn producers_of_a_failed_aggregator_move_as_predicted() {
 
 #[test]
 fn configuration_change_moves_producers_as_predicted() {
-    let mut world = World::new(1, Imitation::Main, generated(30, 6, 1));
+    let mut world = World::new(1, LdmsVersion::Main, generated(30, 6, 1));
     world.configure(generated(29, 5, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);

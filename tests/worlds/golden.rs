@@ -6,16 +6,16 @@ use std::fmt::Write as _;
 
 use maestro::cluster::{Cluster, Relations, Removal};
 use maestro::controller::Rebalance;
-use maestro::ctrl::stories_told;
+use maestro::ctrl::format_daemon_details;
 use maestro::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
 use maestro::facts::{ClusterEvent, Condition, LoggedEvent};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Interval;
-use maestro::runtime::nothing_yet;
-use maestro::simulation::daemon::{Conditions, Imitation};
+use maestro::runtime::unconfigured_overview;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::spec::read_cluster;
 use maestro::status::text::overview;
-use maestro::status::{Answer, Maestro, Status, Uncollected, Why, stories};
+use maestro::status::{Maestro, PeerStatus, Status, Uncollected, UncollectedReason, daemon_details};
 use serde_json::Value;
 
 use super::clusters::{TREE, fixture, uneven};
@@ -58,7 +58,7 @@ struct Scene {
 }
 
 impl Scene {
-    fn new(imitation: Imitation, cluster: Cluster) -> Scene {
+    fn new(imitation: LdmsVersion, cluster: Cluster) -> Scene {
         let mut world = World::new(1, imitation, cluster);
         // The end of a scene is nothing that users read.
         world.skip_convergence_check();
@@ -67,7 +67,7 @@ impl Scene {
 
     /// A world in which maestro has done its work, which need not be told.
     fn calm(cluster: Cluster) -> Scene {
-        let mut scene = Scene::new(Imitation::Main, cluster);
+        let mut scene = Scene::new(LdmsVersion::Main, cluster);
         scene.world.start_maestro();
         scene.world.run_for(30 * SECOND_US);
         scene.written = scene.world.history.facts.len();
@@ -98,8 +98,9 @@ impl Scene {
         let status = self.status().join(Vec::new(), cluster);
         writeln!(self.seen, "\n$ maestro_ctrl status\n{}", overview(&status, None, status.verdict(0))).unwrap();
         for asked in names {
-            let stories = stories(cluster, &Relations::of(cluster), &status, asked).unwrap();
-            writeln!(self.seen, "$ maestro_ctrl status {asked}\n{}", stories_told(&stories, &status)).unwrap();
+            let daemon_details = daemon_details(cluster, &Relations::of(cluster), &status, asked).unwrap();
+            writeln!(self.seen, "$ maestro_ctrl status {asked}\n{}", format_daemon_details(&daemon_details, &status))
+                .unwrap();
         }
     }
 
@@ -126,7 +127,7 @@ fn in_seconds(json: &mut Value) {
 
 #[test]
 fn losses() {
-    let mut scene = Scene::new(Imitation::Main, cluster(&[]));
+    let mut scene = Scene::new(LdmsVersion::Main, cluster(&[]));
     scene.then("maestro starts", 0, World::start_maestro);
     scene.look(&["node-1"]);
     scene.then("a few seconds later", 20, |_| {});
@@ -201,7 +202,7 @@ fn drains() {
 
 #[test]
 fn refusals() {
-    let mut scene = Scene::new(Imitation::Main, cluster(&[]));
+    let mut scene = Scene::new(LdmsVersion::Main, cluster(&[]));
     scene.then("node-1 refuses plugins, top refuses storage policies, node-4 is down", 40, |world| {
         world.refuse(&name("node-1"), Verb::Load);
         world.refuse(&name("top"), Verb::StrgpAdd);
@@ -245,7 +246,7 @@ fn refusals() {
 fn keys() {
     let mut mistyped = cluster(&[("schema: meminfo }\n", "schema: memifno }\n")]);
     mistyped.daemons.get_mut(&name("agg-3")).unwrap().drained = true;
-    let mut scene = Scene::new(Imitation::Main, mistyped);
+    let mut scene = Scene::new(LdmsVersion::Main, mistyped);
     scene.then("maestro starts where much is wrong", 40, |world| {
         world.refuse(&name("node-1"), Verb::Load);
         world.refuse(&name("top"), Verb::UpdtrAdd);
@@ -299,13 +300,13 @@ fn configurations() {
 #[test]
 fn replacements() {
     let push = cluster(&[("interval: 1s, offset: 400ms", "mode: push, interval: 1s")]);
-    let mut scene = Scene::new(Imitation::Main, push);
+    let mut scene = Scene::new(LdmsVersion::Main, push);
     scene.then("maestro starts with updaters that push", 20, World::start_maestro);
     let mut early = cluster(&[]);
     early.plugins.get_mut(&name("meminfo")).unwrap().offset = Some(Interval::from_us(-100_000));
-    let mut old = Scene::new(Imitation::V44, early);
+    let mut old = Scene::new(LdmsVersion::V44, early);
     old.then("maestro starts with samplers that are early on 4.4", 20, World::start_maestro);
-    let mut subscribing = Scene::new(Imitation::Main, fixture("streams-current"));
+    let mut subscribing = Scene::new(LdmsVersion::Main, fixture("streams-current"));
     subscribing.world.settings.standby = true;
     subscribing.then("maestro starts with standbys and subscriptions", 20, World::start_maestro);
     subscribing.look(&[]);
@@ -319,7 +320,7 @@ fn findings() {
     let updaters = "interval: 1s, offset: 200ms }, { interval: 1s, sets: [ { regex: laodavg, field: schema } ] }, \
                     { interval: 1s, producers: [ { regex: \"^nod-1-ep$\" } ] }";
     let mistyped = [("schema: meminfo }\n", policies), ("interval: 1s, offset: 200ms }", updaters)];
-    let mut scene = Scene::new(Imitation::Main, cluster(&mistyped));
+    let mut scene = Scene::new(LdmsVersion::Main, cluster(&mistyped));
     let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
     scene.then("maestro starts where somebody has loaded a plugin", 30, |world| {
         for number in 1..=4 {
@@ -356,7 +357,7 @@ fn findings() {
 
 #[test]
 fn weights() {
-    let mut scene = Scene::new(Imitation::Main, uneven());
+    let mut scene = Scene::new(LdmsVersion::Main, uneven());
     scene.world.settings.rebalance = Rebalance::Sets;
     scene.then("maestro starts", 30, World::start_maestro);
     scene.look(&["big-1"]);
@@ -389,8 +390,9 @@ fn statuses() {
         Condition::from(ConfigHeldBack { origin, removal: Removal::between(&cluster, &smaller), pid: 4711 });
     held_back.configuration.trouble = Some(condition.what.clone());
     held_back.configuration.condition = Some(condition);
-    let silent = vec![Answer { maestro: name("adm-2"), status: Err("no answer".to_owned()) }];
-    let nothing = |reason| Status { at_ms: status.at_ms, ..nothing_yet(Some("orion"), &name("adm-1"), reason).status };
+    let silent = vec![PeerStatus { maestro: name("adm-2"), status: Err("no answer".to_owned()) }];
+    let nothing =
+        |reason| Status { at_ms: status.at_ms, ..unconfigured_overview(Some("orion"), &name("adm-1"), reason).status };
     let mut empty = with(vec![maestro(1, true, None)]);
     (empty.configuration.daemons, empty.groups) = (0, Vec::new());
     let mut samplers_only = empty.clone();
@@ -403,7 +405,13 @@ fn statuses() {
     none.groups[0].producers = 0;
     let missing = |since_s: u64| {
         let mut status = status.clone();
-        let all = [Why::NotPlanned, Why::NotConnected, Why::NoSets, Why::NotReady, Why::Stale];
+        let all = [
+            UncollectedReason::NotPlanned,
+            UncollectedReason::NotConnected,
+            UncollectedReason::NoSets,
+            UncollectedReason::NotReady,
+            UncollectedReason::Stale,
+        ];
         let uncollected = (1..).zip(all).map(|(number, why)| Uncollected {
             why,
             cause: String::new(),

@@ -6,7 +6,7 @@ use maestro::facts::catalog::daemon_settings::PluginChangeDeferred;
 use maestro::facts::catalog::events::daemons::PluginSamplesLost;
 use maestro::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginStopped};
 use maestro::ldmsd::Verb;
-use maestro::simulation::daemon::{Conditions, Hang, Imitation};
+use maestro::simulation::daemon::{Conditions, Hang, LdmsVersion};
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
@@ -14,14 +14,14 @@ use super::plugins::{Problem, problem, problems, recoveries};
 use super::scenarios::name;
 use super::world::{SECOND_US, World};
 
-const ALL_VERSIONS: [Imitation; 3] = [Imitation::V45, Imitation::Main, Imitation::V44];
+const ALL_VERSIONS: [LdmsVersion; 3] = [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44];
 
 /// [`TREE`] with a thread of its own for loadavg.
 fn exclusive() -> String {
     TREE.replace("name: loadavg,", "name: loadavg, exclusive_thread: true,")
 }
 
-fn running(imitation: Imitation, yaml: &str) -> World {
+fn running(imitation: LdmsVersion, yaml: &str) -> World {
     let mut world = World::new(1, imitation, read(yaml));
     world.start_maestro();
     world.run_for(40 * SECOND_US);
@@ -59,7 +59,7 @@ fn assert_only_loadavg_is_missing(world: &World, since_us: u64) {
 
 #[test]
 fn hung_plugin_is_reported_and_other_plugins_lose_no_samples() {
-    for imitation in [Imitation::V45, Imitation::Main] {
+    for imitation in [LdmsVersion::V45, LdmsVersion::Main] {
         let mut world = running(imitation, &exclusive());
         let begin_us = world.now_us();
         hang_loadavg(&mut world, Hang::InTransaction);
@@ -97,7 +97,7 @@ fn plugin_sharing_a_thread_with_a_hung_one_is_not_reported_as_stopped() {
 
 #[test]
 fn plugin_that_hangs_in_its_first_sample_is_reported() {
-    let mut world = World::new(1, Imitation::V45, read(TREE));
+    let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     hang_loadavg(&mut world, Hang::InTransaction);
     world.start_maestro();
     world.run_for(40 * SECOND_US);
@@ -107,7 +107,7 @@ fn plugin_that_hangs_in_its_first_sample_is_reported() {
 
 #[test]
 fn plugin_that_hangs_before_its_transaction_is_not_stopped_on_4_5() {
-    let mut world = running(Imitation::V45, &exclusive());
+    let mut world = running(LdmsVersion::V45, &exclusive());
     let begin_us = world.now_us();
     hang_loadavg(&mut world, Hang::BeforeTransaction);
     world.run_for(120 * SECOND_US);
@@ -123,7 +123,7 @@ fn plugin_that_hangs_before_its_transaction_is_not_stopped_on_4_5() {
 /// Its metric set looks like that of a hung plugin.
 #[test]
 fn plugin_that_fails_in_its_transaction_is_restarted_on_4_5() {
-    let mut world = running(Imitation::V45, TREE);
+    let mut world = running(LdmsVersion::V45, TREE);
     let plugins_failing_in_transaction = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { plugins_failing_in_transaction, ..Conditions::default() });
     world.run_for(60 * SECOND_US);
@@ -143,7 +143,7 @@ fn configuration_change_waits_until_the_plugin_no_longer_hangs() {
         ("[ meminfo, loadavg ]", "[ meminfo ]"),
     ];
     // After 1.1 s, maestro has usually not seen the hang yet.
-    for (imitation, after_us) in [(Imitation::V45, 1_100_000), (Imitation::Main, 30 * SECOND_US)] {
+    for (imitation, after_us) in [(LdmsVersion::V45, 1_100_000), (LdmsVersion::Main, 30 * SECOND_US)] {
         for (old, new) in edits {
             let mut world = running(imitation, &exclusive());
             hang_loadavg(&mut world, Hang::InTransaction);
@@ -183,7 +183,7 @@ fn maestro_started_with_a_new_configuration_detects_the_hang_first() {
 
 #[test]
 fn plugin_is_not_reported_as_recovered_when_its_daemon_goes_down() {
-    let mut world = running(Imitation::V45, TREE);
+    let mut world = running(LdmsVersion::V45, TREE);
     let failing_plugins = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { failing_plugins, ..Conditions::default() });
     world.run_for(30 * SECOND_US);

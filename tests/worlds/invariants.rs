@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::{AggregatorGroup, whole_of};
+use maestro::cluster::{AggregatorGroup, parse_share_name};
 use maestro::desired::{Change, Subject};
 use maestro::facts::catalog::events::balancing::HandoverStarted;
 use maestro::facts::catalog::events::daemons::CommandAccepted;
@@ -127,7 +127,7 @@ impl World {
             // A producer without a connection delivers nothing. It is restarted, or re-created to refresh its address.
             let state = self.producers_on(aggregator).get(producer).map(|found| found.state);
             if state == Some(ProducerState::Disconnected)
-                || self.network.calls_in_vain(self.host(aggregator), producer, self.host(&source))
+                || self.network.is_connect_blocked(self.host(aggregator), producer, self.host(&source))
             {
                 continue;
             }
@@ -207,7 +207,7 @@ impl World {
             let owner = owners.get(&(group.clone(), producer.clone()));
             let still = owner == Some(to);
             // The sets of a share are collected with its whole producer until that stops.
-            let whole = whole_of(producer).map(|(whole, _)| whole);
+            let whole = parse_share_name(producer).map(|(whole, _)| whole);
             // A producer that is connecting to an unresponsive host cannot be restarted.
             let wholes = || [producer].into_iter().chain(whole.as_ref());
             let source = wholes().find_map(|name| Some(&self.cluster.groups.get(group)?.producers.get(name)?.daemon));
@@ -259,7 +259,7 @@ impl World {
         let mut running = BTreeSet::new();
         for other in &others {
             let collected = self.collected_on(other);
-            running.extend(collected.into_iter().map(|name| whole_of(&name).map_or(name, |(whole, _)| whole)));
+            running.extend(collected.into_iter().map(|name| parse_share_name(&name).map_or(name, |(whole, _)| whole)));
         }
         let has_been_well = |daemon: &Name| self.is_well(daemon) && self.history.undisturbed_since(daemon, hung_us);
         let could_run = config.producers.values().filter(|producer| has_been_well(&producer.daemon));

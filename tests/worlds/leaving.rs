@@ -44,7 +44,7 @@ fn removed_and_stopped_node_raises_no_alert_even_after_maestro_restarts() {
 #[test]
 fn unconfigured_node_is_reported_when_it_disappears() {
     let full = fixture("advertise-current");
-    let mut world = World::new(1, maestro::simulation::daemon::Imitation::Main, full);
+    let mut world = World::new(1, maestro::simulation::daemon::LdmsVersion::Main, full);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     // A maestro that knows nothing of the past finds it on the aggregators.

@@ -5,7 +5,7 @@ use maestro::facts::catalog::events::balancing::HandoverStarted;
 use maestro::facts::catalog::events::failover::{
     AggregatorFailed, AggregatorUnresponsive, FailoverComplete, FailoverIncomplete,
 };
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, generated, read};
@@ -21,7 +21,7 @@ fn reported_loss(world: &World) -> u64 {
 #[test]
 fn loss_is_not_overstated_if_an_aggregator_hangs_before_its_new_collector_has_a_sample() {
     for delay_ms in (0..4_000).step_by(250) {
-        let mut world = World::new(1, Imitation::V45, generated(4, 2, 2));
+        let mut world = World::new(1, LdmsVersion::V45, generated(4, 2, 2));
         world.kill(&name("l2-agg-2"));
         world.start_maestro();
         world.run_for(15 * SECOND_US);
@@ -50,7 +50,7 @@ fn cut_off_before_a_sample(sampling_s: u64, fetch_s: u64) -> World {
     let yaml = TREE
         .replace("interval: 1s, config", &format!("interval: {sampling_s}s, config"))
         .replace("interval: 1s, offset", &format!("interval: {fetch_s}s, offset"));
-    let mut world = World::new(1, Imitation::V45, read(&yaml));
+    let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
     world.start_maestro();
     let interval_us = sampling_s * SECOND_US;
     world.run_until((world.now_us() + 130 * SECOND_US).next_multiple_of(interval_us) - 1_200 * MS_US);

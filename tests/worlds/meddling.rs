@@ -5,7 +5,7 @@ use maestro::facts::catalog::events::daemons::WriterConflictEnded;
 use maestro::facts::catalog::events::failover::StuckSetsReconnect;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::fixture;
 use super::scenarios::{calm, name};
@@ -96,7 +96,7 @@ fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
 
 #[test]
 fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
-    let mut world = World::new(1, Imitation::V44, fixture("basic-current"));
+    let mut world = World::new(1, LdmsVersion::V44, fixture("basic-current"));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     let owners = world.owners();

@@ -3,7 +3,7 @@
 use maestro::facts::catalog::metric_sets::SetsNotPermitted;
 use maestro::facts::catalog::plugins::PluginTooSlow;
 use maestro::ldmsd::observation::ProducerState;
-use maestro::simulation::daemon::{Conditions, Imitation};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
@@ -16,7 +16,7 @@ fn readable(yaml: &str, schema: &str) -> String {
 }
 
 fn as_other_user(yaml: &str) -> World {
-    let mut world = World::new(1, Imitation::V45, read(yaml));
+    let mut world = World::new(1, LdmsVersion::V45, read(yaml));
     for aggregator in ["agg-1", "agg-2", "agg-3"] {
         world.set_conditions(&name(aggregator), Conditions { is_other_user: true, ..Conditions::default() });
     }
@@ -46,7 +46,7 @@ fn unreadable_set_that_no_updater_wants_is_no_problem() {
     world.skip_convergence_check();
 }
 
-fn with_slow_meminfo(imitation: Imitation, duration_ms: u64) -> World {
+fn with_slow_meminfo(imitation: LdmsVersion, duration_ms: u64) -> World {
     let mut world = World::new(1, imitation, read(TREE));
     let sample_durations_us = [("meminfo".to_owned(), duration_ms * MS_US)].into();
     world.set_conditions(&name("node-1"), Conditions { sample_durations_us, ..Conditions::default() });
@@ -57,7 +57,7 @@ fn with_slow_meminfo(imitation: Imitation, duration_ms: u64) -> World {
 
 #[test]
 fn plugin_that_is_still_sampling_at_each_fetch_is_blamed_instead_of_the_store() {
-    for imitation in [Imitation::V45, Imitation::Main] {
+    for imitation in [LdmsVersion::V45, LdmsVersion::Main] {
         let mut world = with_slow_meminfo(imitation, 300);
         assert_eq!(problems(&world), [problem(PluginTooSlow::CODE, "meminfo", "node-1")]);
         assert_eq!(world.verdict().0, Verdict::Critical);
@@ -76,7 +76,7 @@ fn plugin_that_is_still_sampling_at_each_fetch_is_blamed_instead_of_the_store() 
 
 #[test]
 fn plugin_that_finishes_before_the_fetch_is_no_problem() {
-    let world = with_slow_meminfo(Imitation::V45, 150);
+    let world = with_slow_meminfo(LdmsVersion::V45, 150);
     assert_eq!(problems(&world), []);
     world.assert_converges();
 }
@@ -93,7 +93,7 @@ aggregators:
   - { daemons: 'node-[1-2]', peers: [ { endpoints: agg-ep, type: bridge } ] }
 samplers: [ { daemons: 'node-[1-2]', plugins: [ { name: meminfo, interval: 1s } ] } ]
 ";
-    let mut world = World::new(1, Imitation::V45, read(yaml));
+    let mut world = World::new(1, LdmsVersion::V45, read(yaml));
     world.start_maestro();
     world.run_for(90 * SECOND_US);
     world.stop_maestro();

@@ -4,9 +4,9 @@ use maestro::facts::catalog::daemon_settings::CommandRejected;
 use maestro::facts::catalog::events::daemons::CommandAccepted;
 use maestro::facts::catalog::events::failover::FailoverComplete;
 use maestro::ldmsd::Verb;
-use maestro::notation::{Interval, Portion};
-use maestro::simulation::daemon::{Conditions, Imitation};
-use maestro::status::{DaemonState, Why};
+use maestro::notation::{Interval, RelativeWeight};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
+use maestro::status::{DaemonState, UncollectedReason};
 
 use super::clusters::{TREE, fixture, generated, read};
 use super::scenarios::{calm, name, running};
@@ -19,7 +19,7 @@ fn loads(world: &mut World, group: &str) -> Vec<usize> {
 
 #[test]
 fn first_placement_waits_a_limited_time_for_a_possible_collector() {
-    let mut world = World::new(1, Imitation::Main, read(TREE));
+    let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     world.cut(&name("agg-3"), false);
     world.start_maestro();
     world.run_for(2 * SECOND_US);
@@ -33,7 +33,7 @@ fn first_placement_waits_a_limited_time_for_a_possible_collector() {
 fn aggregator_load_is_proportional_to_its_weight() {
     let mut world = calm(1, generated(30, 4, 1));
     let mut heavier = (*world.cluster).clone();
-    heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = Portion::parse("2").unwrap();
+    heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = RelativeWeight::parse("2").unwrap();
     let begin_us = world.now_us();
     world.configure(heavier);
     world.run_for(40 * SECOND_US);
@@ -65,7 +65,7 @@ fn possibly_failed_aggregator_does_not_count_as_collecting() {
     world.run_for(10 * SECOND_US);
     let missing = &world.status().groups[0].uncollected;
     assert!(
-        missing.iter().any(|these| these.why == Why::AggregatorSilent && !these.producers.is_empty()),
+        missing.iter().any(|these| these.why == UncollectedReason::AggregatorSilent && !these.producers.is_empty()),
         "{missing:?}"
     );
     world.assert_converges();
@@ -78,7 +78,7 @@ fn group_of_unmanaged_aggregators_is_ignored() {
         let endpoints = &mut cluster.daemons.get_mut(&aggregator).unwrap().endpoints;
         endpoints.iter_mut().for_each(|endpoint| endpoint.maestro_comm = false);
     }
-    let mut world = World::new(1, Imitation::Main, cluster);
+    let mut world = World::new(1, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     let status = world.status().join(Vec::new(), &world.cluster);
@@ -104,9 +104,9 @@ fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
 
 #[test]
 fn a_start_that_is_forgotten_is_repeated() {
-    let mut world = World::new(1, Imitation::Main, read(TREE));
+    let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let aggregator = name("agg-2");
-    world.set_conditions(&aggregator, Conditions { forgets_starts: true, ..Conditions::default() });
+    world.set_conditions(&aggregator, Conditions { ignores_producer_starts: true, ..Conditions::default() });
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     assert_eq!(world.collected_on(&aggregator).len(), 0, "the fault must take effect");
@@ -139,7 +139,7 @@ fn starting_slowly(step_us: u64) -> World {
     for updater in cluster.groups.values_mut().flat_map(|group| &mut group.updaters) {
         updater.interval = Interval::from_us(60_000_000);
     }
-    let mut world = World::new(1, Imitation::Main, cluster);
+    let mut world = World::new(1, LdmsVersion::Main, cluster);
     world.slow = (1..=150).map(|number| (name(&format!("sampler-{number}")), number * step_us)).collect();
     world.start_maestro();
     world

@@ -5,7 +5,7 @@ use maestro::facts::catalog::storage::SchemaMismatch;
 use maestro::facts::{ClusterEvent, Code};
 use maestro::ldmsd::Verb;
 use maestro::notation::Name;
-use maestro::simulation::daemon::{Conditions, Imitation};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
@@ -108,7 +108,7 @@ fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
 
 #[test]
 fn node_without_the_device_of_a_plugin_is_not_critical() {
-    let mut world = World::new(1, Imitation::Main, read(TREE));
+    let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let refusing = Conditions { refusing_plugins: ["loadavg".to_owned()].into(), ..Conditions::default() };
     world.set_conditions(&name("node-3"), refusing);
     world.start_maestro();
@@ -130,7 +130,7 @@ fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
             "plugins:\n",
             "plugins:\n  other: { name: meminfo, interval: 1s, config: [ { schema: meminfo, metrics: \"MemFree,MemTotal\" } ] }\n",
         );
-    for imitation in [Imitation::Main, Imitation::V45, Imitation::V44] {
+    for imitation in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         let mut world = World::new(1, imitation, read(&two_kinds));
         world.start_maestro();
         world.run_for(60 * SECOND_US);
@@ -146,7 +146,7 @@ fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
 
 #[test]
 fn plugin_failing_with_fresh_timestamps_is_critical_until_reloaded() {
-    for imitation in [Imitation::V45, Imitation::Main, Imitation::V44] {
+    for imitation in [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44] {
         let mut world = World::new(1, imitation, read(TREE));
         world.start_maestro();
         world.run_for(30 * SECOND_US);
@@ -174,7 +174,7 @@ fn plugin_that_fails_before_it_is_classified_is_restarted() {
     let only_on_one_node =
         TREE.replace("[ meminfo, loadavg ] }", "[ meminfo ] }, { daemons: node-2, plugins: [ loadavg ] }");
     for restarts_maestro in [false, true] {
-        let mut world = World::new(1, Imitation::V45, read(&only_on_one_node));
+        let mut world = World::new(1, LdmsVersion::V45, read(&only_on_one_node));
         world.start_maestro();
         world.run_for(4 * SECOND_US);
         if restarts_maestro {

@@ -1,9 +1,9 @@
 //! Producers are assigned only to aggregators that are ready for them, and a change of readiness alone moves nothing.
 
 use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
-use maestro::forecast::Assumed;
+use maestro::forecast::Scenario;
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::{Maestro, Status, Verdict};
 
 use super::clusters::{TREE, read};
@@ -96,7 +96,7 @@ fn producers_wait_for_an_aggregator_that_is_not_paused() {
     world.kill(&returning);
     world.run_for(10 * SECOND_US);
     let mut assumed =
-        Assumed::from(world.controller_here().unwrap().placement(world.now())[&name("agg-[1-3]")].clone());
+        Scenario::from(world.controller_here().unwrap().placement(world.now())[&name("agg-[1-3]")].clone());
     assumed.lost.insert(failing.clone());
     world.kill(&failing);
     world.run_for(20 * SECOND_US);
@@ -144,7 +144,7 @@ aggregators: [ { daemons: "agg-[1-4]", prdcr_listen: [ { updaters: [ { interval:
 samplers: [ { daemons: "node-[1-4]", plugins: [ meminfo ], advertise: [ { to: "agg-[1-4]-ep", reconnect: 20s } ] } ]
 plugins: { meminfo: { interval: 1s } }
 "#;
-    let mut world = World::new(1, Imitation::Main, read(yaml));
+    let mut world = World::new(1, LdmsVersion::Main, read(yaml));
     let late = name("agg-4");
     world.drain(&late);
     world.start_maestro();

@@ -8,14 +8,14 @@ use maestro::desired::DaemonRecord;
 use maestro::facts::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::notation::{Name, Permission};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{fixture, generated, read};
 use super::faults::without;
 use super::world::{SECOND_US, World};
 
 /// A world in which maestro has done its work and is gone.
-fn left_alone(imitation: Imitation, cluster: Cluster) -> World {
+fn left_alone(imitation: LdmsVersion, cluster: Cluster) -> World {
     let mut world = World::new(1, imitation, cluster);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -54,7 +54,7 @@ fn lines(lines: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn restart_resends_nothing() {
-    for imitation in [Imitation::Main, Imitation::V45, Imitation::V44] {
+    for imitation in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         for case in ["basic-current", "auth-current", "advertise-current", "streams-current"] {
             let mut world = left_alone(imitation, fixture(case));
             assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]), "{case} on {imitation:?}");
@@ -65,7 +65,7 @@ fn restart_resends_nothing() {
 
 #[test]
 fn restart_after_a_takeover_resends_nothing() {
-    let mut world = World::new(1, Imitation::Main, generated(12, 3, 1));
+    let mut world = World::new(1, LdmsVersion::Main, generated(12, 3, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     world.kill(&name("l1-agg-2"));
@@ -77,7 +77,7 @@ fn restart_after_a_takeover_resends_nothing() {
 
 #[test]
 fn takeover_writes_no_producers_to_the_checkpoint() {
-    let mut world = World::new(1, Imitation::Main, generated(12, 3, 1));
+    let mut world = World::new(1, LdmsVersion::Main, generated(12, 3, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     let before = world.entries.clone();
@@ -99,7 +99,7 @@ fn configure_meminfo_otherwise(cluster: &mut Cluster) {
 
 #[test]
 fn plugin_changed_while_maestro_was_down_is_the_only_one_re_created() {
-    for imitation in [Imitation::Main, Imitation::V45] {
+    for imitation in [LdmsVersion::Main, LdmsVersion::V45] {
         let mut world = left_alone(imitation, fixture("basic-current"));
         let sent = sent_at_return(&mut world, configure_meminfo_otherwise);
         let each = |number: usize| {
@@ -129,7 +129,7 @@ fn reached_over_a_restart(world: &mut World, after_us: u64) -> usize {
 
 #[test]
 fn change_survives_an_immediate_exit_of_maestro() {
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(10 * SECOND_US);
     assert_eq!(reached_over_a_restart(&mut world, 1_000), 8);
@@ -138,7 +138,7 @@ fn change_survives_an_immediate_exit_of_maestro() {
 
 #[test]
 fn change_reaches_a_daemon_that_was_unreachable_across_a_restart() {
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(5 * SECOND_US);
     world.cut(&name("sampler-3"), true);
@@ -149,7 +149,7 @@ fn change_reaches_a_daemon_that_was_unreachable_across_a_restart() {
 
 #[test]
 fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         let store = cluster.plugins.values_mut().find(|plugin| plugin.plugin == "store_csv").unwrap();
         store.config = vec![PluginConfig::Line("path=/elsewhere".into())];
@@ -164,7 +164,7 @@ fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
 
 #[test]
 fn auth_domain_and_environment_changes_reach_the_daemons() {
-    let mut world = left_alone(Imitation::Main, fixture("auth-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("auth-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         let domains =
             cluster.daemons.values_mut().flat_map(|daemon| &mut daemon.endpoints).map(|point| &mut point.auth);
@@ -212,7 +212,7 @@ fn check_permissions(sent: &BTreeSet<String>) {
 
 #[test]
 fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
-    for imitation in [Imitation::Main, Imitation::V44] {
+    for imitation in [LdmsVersion::Main, LdmsVersion::V44] {
         let mut world = left_alone(imitation, fixture("basic-current"));
         check_permissions(&sent_at_return(&mut world, permit_otherwise));
         assert_eq!(world.faults_of_state(), [""; 0]);
@@ -224,7 +224,7 @@ fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
 
 #[test]
 fn permission_changes_affect_only_their_objects() {
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
     // This one has found everything as it is, and made nothing.
     assert!(!sent_at_return(&mut world, |_| {}).iter().any(|line| line.contains("_add node")));
@@ -250,7 +250,7 @@ fn removed_variable_is_reported_and_added_variable_is_sent() {
         sampler.environment = variables.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
         cluster
     };
-    let mut world = left_alone(Imitation::Main, edited(&[("A", "1"), ("B", "2")]));
+    let mut world = left_alone(LdmsVersion::Main, edited(&[("A", "1"), ("B", "2")]));
     let sent = sent_at_return(&mut world, |cluster| *cluster = edited(&[("B", "2"), ("C", "3")]));
     assert_eq!(sent, lines(&["sampler-1 env "]));
     let removal = world.history.reported::<RemovalNeedsRestart>();
@@ -270,7 +270,7 @@ fn removed_variable_is_reported_and_added_variable_is_sent() {
 
 #[test]
 fn objects_removed_while_maestro_was_down_are_pruned() {
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         without(cluster, &name("sampler-3"));
         for group in cluster.samplers.values_mut() {
@@ -299,7 +299,7 @@ fn objects_removed_while_maestro_was_down_are_pruned() {
 #[test]
 fn aggregator_that_was_down_is_pruned_when_it_returns() {
     // Its process goes on, cut off from maestro, over two restarts.
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     let away = name("l1-agg-2");
     world.cut(&away, true);
     let mut cluster = (*world.cluster).clone();
@@ -320,7 +320,7 @@ fn aggregator_that_was_down_is_pruned_when_it_returns() {
 
 #[test]
 fn group_removed_while_maestro_was_down_leaves_its_aggregators_empty() {
-    let mut world = left_alone(Imitation::Main, fixture("three-levels-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("three-levels-current"));
     sent_at_return(&mut world, |cluster| {
         cluster.groups.remove(&name("l3-agg"));
     });
@@ -334,7 +334,7 @@ fn group_removed_while_maestro_was_down_leaves_its_aggregators_empty() {
 
 #[test]
 fn advertisers_and_listeners_removed_while_maestro_was_down_are_stopped() {
-    let mut world = left_alone(Imitation::Main, fixture("advertise-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("advertise-current"));
     let sent = sent_at_return(&mut world, |cluster| {
         for group in cluster.samplers.values_mut() {
             group.advertisers.clear();
@@ -351,7 +351,7 @@ fn advertisers_and_listeners_removed_while_maestro_was_down_are_stopped() {
 
 #[test]
 fn daemon_restarted_while_maestro_was_down_is_reconfigured() {
-    for imitation in [Imitation::Main, Imitation::V44] {
+    for imitation in [LdmsVersion::Main, LdmsVersion::V44] {
         let mut world = left_alone(imitation, fixture("basic-current"));
         for restarted in ["sampler-2", "l2-agg"] {
             world.kill(&name(restarted));
@@ -371,7 +371,7 @@ fn daemon_restarted_while_maestro_was_down_is_reconfigured() {
 
 #[test]
 fn sampler_stopped_while_maestro_was_down_is_started() {
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     let stop = maestro::ldmsd::Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
     world.meddle(&name("sampler-2"), &stop);
     let sent = sent_at_return(&mut world, |_| {});
@@ -384,7 +384,7 @@ fn sampler_stopped_while_maestro_was_down_is_started() {
 
 #[test]
 fn lost_checkpoint_costs_only_redundant_commands() {
-    let mut world = left_alone(Imitation::Main, fixture("basic-current"));
+    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
     let sent = sent_at_return(&mut world, |_| {});
     let is_harmless = |line: &String| [" auth_add ", " start ", " config csv1"].iter().any(|verb| line.contains(verb));
@@ -401,7 +401,7 @@ const NOTED: [(&str, &str); 2] = [
 
 /// A world in which a former release has done the same work and is gone.
 fn left_by(noted: &str) -> World {
-    let mut world = left_alone(Imitation::Main, read(include_str!("../fixtures/checkpoints/cluster.yaml")));
+    let mut world = left_alone(LdmsVersion::Main, read(include_str!("../fixtures/checkpoints/cluster.yaml")));
     let here = std::mem::take(&mut world.entries);
     for (key, value) in serde_json::from_str::<BTreeMap<String, serde_json::Value>>(noted).unwrap() {
         match *key.split('/').collect::<Vec<&str>>() {

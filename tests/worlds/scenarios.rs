@@ -9,7 +9,7 @@ use maestro::facts::catalog::events::daemons::CommandAccepted;
 use maestro::facts::catalog::events::failover::CrashLoop;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::notation::{Interval, Name};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, fixture, generated, read};
@@ -18,7 +18,7 @@ use super::world::{SECOND_US, World};
 
 /// A world in which all is well.
 pub(super) fn calm(seed: u64, cluster: Cluster) -> World {
-    let mut world = World::new(seed, Imitation::Main, cluster);
+    let mut world = World::new(seed, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
@@ -68,7 +68,7 @@ fn stopped_since(world: &World, begin_us: u64) -> usize {
 
 #[test]
 fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
-    let mut world = World::new(1, Imitation::Main, generated(30, 6, 1));
+    let mut world = World::new(1, LdmsVersion::Main, generated(30, 6, 1));
     world.configure(generated(29, 5, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -186,7 +186,7 @@ fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
         world
             .history
             .commands_since(since_us)
-            .filter(|sent| sent.daemon == dying && !sent.command.verb.only_asks())
+            .filter(|sent| sent.daemon == dying && !sent.command.verb.is_query())
             .count()
     };
     assert_eq!(sent_since(&world, told_us), 0);
@@ -223,7 +223,7 @@ fn flapping_aggregator_moves_its_producers_only_a_few_times() {
 #[test]
 fn refused_command_is_reported_once_rarely_retried_and_blocks_nothing() {
     for verb in [Verb::StrgpAdd, Verb::UpdtrAdd, Verb::Load] {
-        let mut world = World::new(1, Imitation::Main, fixture("basic-current"));
+        let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
         let refusing = name("l2-agg");
         world.refuse(&refusing, verb);
         world.start_maestro();
@@ -256,7 +256,7 @@ fn aggregator_that_refuses_to_store_is_drained_while_another_stores() {
         let two = two
             .replace("names: top-ep", r#"names: "top-[1-2]-ep""#)
             .replace("daemons: top,", r#"daemons: "top-[1-2]","#);
-        let mut world = World::new(1, Imitation::Main, read(&two));
+        let mut world = World::new(1, LdmsVersion::Main, read(&two));
         let refusing = name("top-2");
         world.refuse(&refusing, verb);
         world.start_maestro();
@@ -288,7 +288,7 @@ fn failed_listen_address_is_not_reported_as_working_until_it_works() {
     let endpoints = &mut cluster.daemons.get_mut(&daemon).unwrap().endpoints;
     let control = endpoints[0].clone();
     endpoints.push(Endpoint { name: name("further"), port, maestro_comm: false, ..control });
-    let mut world = World::new(1, Imitation::Main, cluster);
+    let mut world = World::new(1, LdmsVersion::Main, cluster);
     world.network.taken_ports.insert(port);
     world.start_maestro();
     world.run_for(100 * SECOND_US);
@@ -391,7 +391,7 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
 
 #[test]
 fn aggregators_that_start_in_turn_share_the_producers_at_once() {
-    let mut world = World::new(1, Imitation::Main, fixture("basic-current"));
+    let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     for aggregator in &aggregators {
         world.kill(aggregator);

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{fixture, generated};
 use super::world::{MS_US, SECOND_US, World};
@@ -93,7 +93,7 @@ pub(crate) fn chosen_seeds((several, single): (&str, &str), usual: usize, regres
 }
 
 pub(crate) fn world(seed: u64) -> World {
-    let imitation = [Imitation::Main, Imitation::V45, Imitation::V44][seed as usize % 3];
+    let imitation = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44][seed as usize % 3];
     let cluster = match seed / 3 % 16 {
         0..5 => fixture("basic-current"),
         5..9 => fixture("three-levels-current"),

@@ -2,7 +2,7 @@
 
 use maestro::forecast::consequences::{Consequence, predict_changes};
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
@@ -20,7 +20,7 @@ fn nodes_with(keys: &str) -> String {
     with_keys(TREE, "\"h-[1-6]\"", keys)
 }
 
-fn running(imitation: Imitation, yaml: &str) -> World {
+fn running(imitation: LdmsVersion, yaml: &str) -> World {
     let mut world = World::new(1, imitation, read(yaml));
     world.start_maestro();
     world.run_for(30 * SECOND_US);
@@ -52,7 +52,7 @@ fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
         let updaters = ["agg-1", "top"].map(|daemon| world.updaters_on(&name(daemon))).into_iter().flatten();
         updaters.map(|(_, updater)| (updater.interval_us, updater.offset_us)).collect::<Vec<_>>()
     };
-    let mut world = running(Imitation::V45, &every("1s"));
+    let mut world = running(LdmsVersion::V45, &every("1s"));
     assert_eq!(schedules(&mut world), [(1_000_000, Some(150_000)), (1_000_000, Some(300_000))]);
 
     let begin_us = world.now_us();
@@ -66,7 +66,7 @@ fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
 #[test]
 fn plugin_that_subscribes_gets_its_service() {
     let yaml = TREE.replace("plugins: [ meminfo, loadavg ]", "plugins: [ meminfo, { name: blob_msg_writer } ]");
-    let mut world = running(Imitation::V45, &yaml);
+    let mut world = running(LdmsVersion::V45, &yaml);
     assert!(is_enabled(&mut world, "node-1", Verb::MsgStats));
     assert!(!is_enabled(&mut world, "node-1", Verb::StreamStatus));
     assert!(!is_enabled(&mut world, "agg-1", Verb::MsgStats));
@@ -79,7 +79,7 @@ fn service_that_is_switched_off_is_disabled() {
     let changes = predict_changes(read(&on), read(&off), None);
     assert!(matches!(&changes[..], [change] if change.consequences == [Consequence::ServiceDisabled]), "{changes:?}");
 
-    for imitation in [Imitation::V44, Imitation::V45] {
+    for imitation in [LdmsVersion::V44, LdmsVersion::V45] {
         let mut world = running(imitation, &on);
         assert!(is_enabled(&mut world, "node-1", Verb::StreamStatus));
         world.configure(read(&off));
@@ -91,7 +91,7 @@ fn service_that_is_switched_off_is_disabled() {
 
 #[test]
 fn stream_service_of_ldms_4_4_needs_a_restart_to_be_enabled_again() {
-    let mut world = running(Imitation::V44, &nodes_with("stream_enable: false"));
+    let mut world = running(LdmsVersion::V44, &nodes_with("stream_enable: false"));
     world.configure(read(&nodes_with("stream_enable: true")));
     world.run_for(10 * SECOND_US);
     let refusals = world.status().refusals;
@@ -102,7 +102,7 @@ fn stream_service_of_ldms_4_4_needs_a_restart_to_be_enabled_again() {
 #[test]
 fn interval_that_a_sampler_policy_sets_is_kept_until_the_configuration_changes() {
     let yaml = nodes_with("smplrp_add: { name: jobs, path: /policy.json }, smplrp_start: { name: jobs }");
-    let mut world = running(Imitation::Main, &yaml);
+    let mut world = running(LdmsVersion::Main, &yaml);
     assert!(world.sent_since(0).iter().any(|command| command.contains("smplrp_start name=jobs")));
 
     let begin_us = world.now_us();

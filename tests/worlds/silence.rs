@@ -5,9 +5,9 @@
 //! failed aggregator.
 
 use maestro::cluster::Cluster;
-use maestro::facts::Measured;
+use maestro::facts::MetricUpdate;
 use maestro::notation::{Interval, Name};
-use maestro::simulation::daemon::{Conditions, Imitation};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use super::clusters::{fixture, generated, uneven};
 use super::faults::FaultKind;
@@ -20,7 +20,7 @@ const SEEDS: &str = "MAESTRO_SILENCE_SEEDS";
 const SEED: &str = "MAESTRO_SILENCE_SEED";
 const USUAL_SEEDS: usize = 6;
 
-const LINES: [Imitation; 3] = [Imitation::Main, Imitation::V45, Imitation::V44];
+const LINES: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 const AWAY_S: [u64; 3] = [5, 20, 60];
 /// Each way of failing for each time, with each line of development for each of both.
 const TRIALS: u64 = 9;
@@ -33,7 +33,7 @@ const SOON_US: u64 = 8 * SECOND_US;
 const SILENT: [FaultKind; 3] = [FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
 
 /// What a trial is about, from its number.
-fn trial_of(number: u64) -> (FaultKind, u64, Imitation) {
+fn trial_of(number: u64) -> (FaultKind, u64, LdmsVersion) {
     let (way, away) = (number % 3, number / 3 % 3);
     (SILENT[way as usize], AWAY_S[away as usize], LINES[((way + away + number / 9) % 3) as usize])
 }
@@ -149,7 +149,8 @@ fn failover_with_subscriptions_loses_at_most_three_samples() {
 #[test]
 fn failover_of_a_split_sampler_loses_at_most_three_samples() {
     // On 4.4 a plugin has one instance, and this cluster needs several.
-    let numbers: Vec<u64> = (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != Imitation::V44).collect();
+    let numbers: Vec<u64> =
+        (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != LdmsVersion::V44).collect();
     try_all(&numbers, |number| {
         let world = super::by_sets::by_sets(number, trial_of(number).2, uneven());
         fail_each(world, number, trial_of(number).0, &["l1-agg-2"])
@@ -257,7 +258,7 @@ fn partitioned_maestro_causes_no_loss() {
 #[test]
 fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
     for seed in 0..3 {
-        let mut world = World::new(seed, Imitation::Main, in_step("basic-current"));
+        let mut world = World::new(seed, LdmsVersion::Main, in_step("basic-current"));
         world.start_instances(3);
         world.run_for(30 * SECOND_US);
         let leader = (1..=3).find(|instance| world.role_of(*instance) == Some(maestro::peers::Role::Leader)).unwrap();
@@ -288,7 +289,7 @@ fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
         (endpoint.port, endpoint.maestro_comm) = (10_411, false);
         endpoints.push(endpoint);
     }
-    let mut world = World::new(1, Imitation::Main, cluster);
+    let mut world = World::new(1, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(30 * SECOND_US);
     assert_eq!(world.history.violations, [""; 0]);
@@ -299,7 +300,7 @@ fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
 
 #[test]
 fn default_quota_of_a_daemon_is_left_unchanged() {
-    let mut world = World::new(1, Imitation::Main, in_step("basic-current"));
+    let mut world = World::new(1, LdmsVersion::Main, in_step("basic-current"));
     let quota = Conditions { default_quota_bytes: Some(1_000_000), ..Conditions::default() };
     world.set_conditions(&name("l1-agg-1"), quota);
     world.start_maestro();
@@ -333,14 +334,14 @@ fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
 #[test]
 fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
     for (after_s, slow_us) in [(1, 3_500_000), (2, 1_500_000), (5, 3_500_000), (30, 1_500_000)] {
-        let mut world = World::new(after_s, Imitation::Main, generated(12, 3, 1));
+        let mut world = World::new(after_s, LdmsVersion::Main, generated(12, 3, 1));
         world.start_maestro();
         world.run_for(after_s * SECOND_US + 300 * MS_US);
         world.slow.insert(name("l1-agg-1"), slow_us);
         let begin_us = world.now_us();
         world.run_for(60 * SECOND_US);
         let facts = world.history.facts.iter().map(|(_, fact)| fact);
-        let failovers: Vec<_> = facts.filter(|fact| fact.measured == Some(Measured::Moves("loss"))).collect();
+        let failovers: Vec<_> = facts.filter(|fact| fact.measured == Some(MetricUpdate::Moves("loss"))).collect();
         assert!(failovers.is_empty(), "slow by {slow_us} us after {after_s} s: {failovers:?}");
         world.slow.clear();
         world.run_for(20 * SECOND_US);

@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 
 use maestro::ldmsd::Command;
 use maestro::simulation::VirtualCluster;
-use maestro::simulation::daemon::{Conditions, Imitation};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use super::world::{MS_US, SECOND_US};
 
 const BEGIN_US: u64 = 1_795_328_000 * SECOND_US;
-const EVERY_LINE: [Imitation; 3] = [Imitation::Main, Imitation::V45, Imitation::V44];
+const EVERY_LINE: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 const SET: &str = "s/meminfo";
 
 /// The sampler `s`, the aggregators `a` and `b`, of which `a` collects, and `top` above both, which stores.
 struct Tree(VirtualCluster);
 
 impl Tree {
-    fn new(imitation: Imitation) -> Tree {
+    fn new(imitation: LdmsVersion) -> Tree {
         let mut tree = Tree(VirtualCluster::new(imitation, &["s", "a", "b", "top"], BEGIN_US));
         tree.configure("s");
         for aggregator in ["a", "b", "top"] {
@@ -113,7 +113,7 @@ impl Tree {
 fn connection_resumes_at_the_next_tcp_retransmission() {
     // TCP tries 0.2, 0.6, 1.4, 3, 6.2, 12.6, 25.4, 51 and 102 s after what was sent first.
     for (away_s, least_s, most_s) in [(2, 0, 2), (11, 1, 3), (20, 5, 9), (30, 20, 25), (60, 41, 46)] {
-        let mut tree = Tree::new(Imitation::Main);
+        let mut tree = Tree::new(LdmsVersion::Main);
         tree.0.cut_off("s");
         tree.0.run_for(away_s * SECOND_US);
         assert_eq!(tree.state("a", "s"), "CONNECTED", "it notices nothing");
@@ -125,7 +125,7 @@ fn connection_resumes_at_the_next_tcp_retransmission() {
 
 #[test]
 fn power_cycled_daemon_is_empty_and_its_peers_notice_late() {
-    let mut tree = Tree::new(Imitation::Main);
+    let mut tree = Tree::new(LdmsVersion::Main);
     tree.0.power_off("a");
     tree.0.run_for(20 * SECOND_US);
     assert!(tree.0.daemon("a").is_none());
@@ -140,7 +140,7 @@ fn power_cycled_daemon_is_empty_and_its_peers_notice_late() {
 
 #[test]
 fn idle_connection_times_out_after_14_s() {
-    let mut tree = Tree::new(Imitation::Main);
+    let mut tree = Tree::new(LdmsVersion::Main);
     // Nothing is fetched of b, which has nothing.
     tree.0.cut_off("b");
     tree.0.run_for(13 * SECOND_US);
@@ -163,7 +163,7 @@ fn producer_connecting_to_a_silent_host_cannot_be_stopped_or_started() {
             assert_eq!(tree.state("top", "a"), "CONNECTING");
             tree.say("top", "prdcr_stop name=a");
             tree.0.run_for(10 * SECOND_US);
-            let stops_at_once = imitation == Imitation::V44;
+            let stops_at_once = imitation == LdmsVersion::V44;
             assert_eq!(tree.state("top", "a"), if stops_at_once { "STOPPED" } else { "STOPPING" });
             tree.say("top", "prdcr_start_regex regex=^a$");
             tree.come_back("a", hangs);
@@ -175,7 +175,7 @@ fn producer_connecting_to_a_silent_host_cannot_be_stopped_or_started() {
 
 #[test]
 fn unanswered_connection_attempt_times_out_after_127_s() {
-    let mut tree = Tree::new(Imitation::Main);
+    let mut tree = Tree::new(LdmsVersion::Main);
     tree.0.power_off("a");
     tree.say("top", "prdcr_stop name=a");
     tree.say("top", "prdcr_start_regex regex=^a$");
@@ -223,7 +223,7 @@ fn early_stop_after_a_hang_crashes_a_development_branch_store() {
             tree.0.run_for(waits_us);
             tree.say(if below { "a" } else { "top" }, "prdcr_stop_regex regex=.*");
             tree.0.run_for(SECOND_US);
-            let dies = imitation == Imitation::Main && waits_us < SECOND_US;
+            let dies = imitation == LdmsVersion::Main && waits_us < SECOND_US;
             assert_eq!(tree.0.daemon("top").is_none(), dies, "{imitation:?} {waits_us} {below}");
         }
     }
@@ -245,7 +245,7 @@ fn set_copy_hangs_on_4_4_when_another_producer_drops_a_set_of_its_name() {
         // It gives up its old producer, of whose set the top has a good copy from elsewhere.
         tree.say("a", "prdcr_stop_regex regex=.*");
         tree.0.run_for(20 * SECOND_US);
-        let hangs = imitation == Imitation::V44;
+        let hangs = imitation == LdmsVersion::V44;
         assert_eq!(tree.silent_s("top") > 18, hangs, "{imitation:?}");
         assert_eq!(tree.copies()["b"].0, if hangs { "UPDATING" } else { "READY" });
         tree.say("top", "prdcr_stop name=b");
@@ -267,7 +267,7 @@ fn daemon_inherits_the_conditions_of_its_host() {
         let refused = tree.0.request("s", &config).unwrap();
         let text = refused.text.unwrap();
         assert_eq!(refused.code, 22);
-        assert!(text.starts_with(if imitation == Imitation::V44 { "Plugin 'vmstat' conf" } else { "Error 22 conf" }));
+        assert!(text.starts_with(if imitation == LdmsVersion::V44 { "Plugin 'vmstat' conf" } else { "Error 22 conf" }));
         // With room for one set of meminfo and not for vmstat as well.
         let little = Conditions { set_memory_bytes: Some(12_000), ..Conditions::default() };
         tree.0.set_conditions("s", little.clone());
@@ -287,6 +287,6 @@ fn daemon_inherits_the_conditions_of_its_host() {
         tree.0.kill("b");
         tree.0.start("b");
         tree.configure("b");
-        assert_eq!(tree.say("b", "prdcr_status").contains(r#""quota":"1000000""#), imitation != Imitation::V44);
+        assert_eq!(tree.say("b", "prdcr_status").contains(r#""quota":"1000000""#), imitation != LdmsVersion::V44);
     }
 }

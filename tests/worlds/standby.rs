@@ -6,7 +6,7 @@ use maestro::cluster::{AggregatorGroup, Cluster, Producer};
 use maestro::ldmsd::observation::ProducerState;
 use maestro::ldmsd::{Numbering, Verb};
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{fixture, generated};
 use super::ending::REST_US;
@@ -65,7 +65,7 @@ fn name(text: &str) -> Name {
 }
 
 fn calm(seed: u64, cluster: Cluster, standby: bool) -> World {
-    let mut world = World::new(seed, Imitation::Main, cluster);
+    let mut world = World::new(seed, LdmsVersion::Main, cluster);
     world.settings.standby = standby;
     world.start_maestro();
     world.run_for(20 * SECOND_US);

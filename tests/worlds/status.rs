@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use maestro::facts::catalog::collection::Obstacle;
 use maestro::facts::catalog::metric_sets::SetsNotReady;
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
-use maestro::status::{DaemonState, Uncollected, Why};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::status::{DaemonState, Uncollected, UncollectedReason};
 
 use super::clusters::{fixture, generated, read};
 use super::scenarios::{calm, name};
@@ -59,7 +59,7 @@ fn failback_reports_nothing_as_missing() {
 #[test]
 fn advertised_daemons_are_not_missing() {
     for seed in 0..8 {
-        let mut world = World::new(seed, Imitation::Main, fixture("advertise-current"));
+        let mut world = World::new(seed, LdmsVersion::Main, fixture("advertise-current"));
         world.start_maestro();
         world.run_for(15 * SECOND_US);
         assert!(world.status().is_complete(), "seed {seed}: {:#?}", world.status().groups);
@@ -75,7 +75,7 @@ fn samples_of_a_sampler_that_is_down_are_missing() {
         world.kill(&sampler);
         world.run_for(5 * SECOND_US);
         let missing = uncollected(&world);
-        assert!(matches!(&missing[..], [Uncollected { why: Why::DaemonDown { .. }, .. }]), "{missing:?}");
+        assert!(matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]), "{missing:?}");
         assert_eq!(missing[0].producers.len(), 1);
         assert_eq!(world.status().samplers.down[0].daemons.first(), Some(&sampler));
         world.restart(&sampler);
@@ -89,14 +89,14 @@ fn samples_of_a_sampler_that_is_down_are_missing() {
 fn sampler_without_configured_plugins_is_missing_only_when_down() {
     let mut cluster = fixture("basic-current");
     cluster.samplers.clear();
-    let mut world = World::new(7, Imitation::Main, cluster);
+    let mut world = World::new(7, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     assert_eq!(uncollected(&world), [], "it may have none");
     world.kill(&name("sampler-3"));
     world.run_for(5 * SECOND_US);
     let missing = uncollected(&world);
-    assert!(matches!(&missing[..], [Uncollected { why: Why::DaemonDown { .. }, .. }]), "{missing:?}");
+    assert!(matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]), "{missing:?}");
     world.skip_convergence_check();
 }
 
@@ -132,7 +132,7 @@ fn set_with_a_long_interval_is_not_late() {
 #[test]
 fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
     let mut world = calm(1, read(super::clusters::TREE));
-    world.network.keep_name("top", "node-1/meminfo");
+    world.network.leak_set_name("top", "node-1/meminfo");
     let owner = world.owners().into_iter().find(|((_, producer), _)| *producer == name("node-1-ep")).unwrap().1;
     world.kill(&owner);
     world.run_for(SECOND_US);
@@ -267,7 +267,7 @@ samplers:
 plugins: {{ meminfo: {{ interval: 1s }} }}
 "
     );
-    let mut world = World::new(1, Imitation::Main, read(&yaml));
+    let mut world = World::new(1, LdmsVersion::Main, read(&yaml));
     world.start_maestro();
     world.run_for(30 * SECOND_US);
     world

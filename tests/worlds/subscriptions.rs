@@ -6,7 +6,7 @@ use maestro::cluster::Cluster;
 use maestro::facts::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::fixture;
 use super::scenarios::{calm, name, sent};
@@ -61,7 +61,7 @@ pub(crate) fn without_messages(world: &mut World, aggregators: &[&str]) -> Vec<S
         for (producer, _) in started {
             let slurm = ["node-1-", "node-2-"].iter().any(|begin| producer.starts_with(begin)).then_some("slurm");
             let wanted: BTreeSet<String> = slurm.into_iter().chain(["darshan"]).map(str::to_owned).collect();
-            let tags = world.network.tags_in_force(&host, &producer);
+            let tags = world.network.active_tags(&host, &producer);
             if tags != wanted {
                 without.push(format!("{producer} on {aggregator} has {tags:?}"));
             }
@@ -102,7 +102,7 @@ fn subscription_added_while_maestro_was_down_takes_effect() {
 #[test]
 fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
     for seed in 0..8 {
-        let mut world = World::new(seed, Imitation::Main, fixture("streams-current"));
+        let mut world = World::new(seed, LdmsVersion::Main, fixture("streams-current"));
         world.start_maestro();
         world.run_for(3 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);

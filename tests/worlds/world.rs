@@ -21,7 +21,7 @@ use maestro::facts::{Condition, ConditionId};
 use maestro::ldmsd::{Command, Numbering, Verb};
 use maestro::notation::Name;
 use maestro::simulation::VirtualCluster;
-use maestro::simulation::daemon::{Imitation, Reply};
+use maestro::simulation::daemon::{LdmsVersion, Reply};
 use maestro::status::Status;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -46,7 +46,7 @@ const MOST_AT_ONCE: usize = 10_000;
 
 pub(crate) struct World {
     random: StdRng,
-    imitation: Imitation,
+    imitation: LdmsVersion,
     pub(crate) network: VirtualCluster,
     pub(crate) cluster: Arc<Cluster>,
     /// The cluster with all its samplers, including those that are currently removed from the configuration.
@@ -159,7 +159,7 @@ pub(crate) struct Answer {
 
 impl World {
     /// Creates a world in which the daemons are unconfigured and maestro is not running.
-    pub(crate) fn new(seed: u64, imitation: Imitation, cluster: Cluster) -> World {
+    pub(crate) fn new(seed: u64, imitation: LdmsVersion, cluster: Cluster) -> World {
         let mut random = StdRng::seed_from_u64(seed);
         let begin_us = BEGIN_US + random.random_range(0..SECOND_US);
         let host = |name: &Name| cluster.daemons[name].host.clone();
@@ -221,7 +221,7 @@ impl World {
     }
 
     pub(crate) fn is_of_main_line(&self) -> bool {
-        self.imitation == Imitation::Main
+        self.imitation == LdmsVersion::Main
     }
 
     pub(crate) fn host(&self, daemon: &Name) -> &str {

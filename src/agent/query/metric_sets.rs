@@ -48,12 +48,12 @@ pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) 
 mod tests {
     use super::*;
     use crate::ldmsd::Numbering;
-    use crate::ldmsd::hazards::Known;
+    use crate::ldmsd::hazards::HazardContext;
 
     #[test]
     fn query_for_one_set_is_not_hazardous() {
         for numbering in [Numbering::V44, Numbering::V45] {
-            assert_eq!(Known::new(numbering).check([&command_for("n1/meminfo")]), Ok(()));
+            assert_eq!(HazardContext::new(numbering).check([&command_for("n1/meminfo")]), Ok(()));
         }
     }
 }

@@ -56,7 +56,7 @@ impl Fixture {
     /// Sends the next batch, if any. Returns the number of commands in flight.
     fn send_batch(&mut self) -> usize {
         let commands = self.session.next_batch(self.now).map(|batch| batch.commands.to_vec()).unwrap_or_default();
-        self.changes.extend(commands.iter().filter(|command| !command.verb.only_asks()).map(Command::to_string));
+        self.changes.extend(commands.iter().filter(|command| !command.verb.is_query()).map(Command::to_string));
         self.in_flight.extend(commands);
         self.in_flight.len()
     }

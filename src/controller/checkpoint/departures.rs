@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Checkpoint, control_address};
 use crate::cluster::Cluster;
-use crate::desired::{DaemonRecord, Site};
+use crate::desired::{DaemonRecord, IndexedCluster};
 use crate::notation::{Name, NameSet, WallTime};
 
 /// How long an aggregator is remembered after it has left.
@@ -29,7 +29,13 @@ pub struct Departure {
 
 impl Checkpoint {
     /// Replaces the record of an aggregator that has left by its inventory. `previous` is the site that it has left.
-    pub(super) fn record_departure(&mut self, name: &Name, record: DaemonRecord, previous: &Site, now: WallTime) {
+    pub(super) fn record_departure(
+        &mut self,
+        name: &Name,
+        record: DaemonRecord,
+        previous: &IndexedCluster,
+        now: WallTime,
+    ) {
         let listed = record.groups.iter().flat_map(|group| self.parts(group)).flat_map(|part| part.names.iter());
         let configured = previous.group_of(name).into_iter().flat_map(|group| group.producers.keys());
         let earlier = self.departures.get(name).into_iter().flat_map(|departure| departure.producers.iter());

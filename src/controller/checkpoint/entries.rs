@@ -16,7 +16,7 @@ pub struct CheckpointEntries {
     pub daemons: BTreeMap<Name, DaemonEntry>,
     /// The producers of each group, by group name and part number.
     pub producers: BTreeMap<(Name, u16), HomeAssignment>,
-    /// The notifications that have been sent, in the form of [`crate::facts::Facts::told`].
+    /// The notifications that have been sent, in the form of [`crate::facts::Facts::notification_state`].
     pub told: Option<String>,
 }
 

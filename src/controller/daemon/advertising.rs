@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::slow_reconnects::if_slow;
 use crate::controller::view::{DaemonView, ProducerView};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::{Observation, ProducerState};
 use crate::notation::{MonoTime, Name};
 
@@ -28,7 +28,13 @@ pub(super) struct AdvertiserHealth {
 
 impl AdvertiserHealth {
     /// Sets the aggregators to which the daemon has advertised itself, and which have no connection to it.
-    pub(super) fn set_disconnected(&mut self, site: &Site, daemon: &Name, aggregators: BTreeSet<Name>, now: MonoTime) {
+    pub(super) fn set_disconnected(
+        &mut self,
+        site: &IndexedCluster,
+        daemon: &Name,
+        aggregators: BTreeSet<Name>,
+        now: MonoTime,
+    ) {
         self.disconnected_since.retain(|aggregator, _| aggregators.contains(aggregator));
         for aggregator in aggregators {
             if !self.disconnected_since.contains_key(&aggregator) {
@@ -39,7 +45,13 @@ impl AdvertiserHealth {
     }
 
     /// Requests a poll of the advertisers to an aggregator that reconnect slowly. Returns whether there are any.
-    pub(super) fn request_check(&mut self, site: &Site, daemon: &Name, aggregator: &Name, now: MonoTime) -> bool {
+    pub(super) fn request_check(
+        &mut self,
+        site: &IndexedCluster,
+        daemon: &Name,
+        aggregator: &Name,
+        now: MonoTime,
+    ) -> bool {
         let mut has_any = false;
         for (advertiser, wanted) in site.advertisers.get(daemon).into_iter().flatten() {
             let target = site.relations.aggregator_at(&wanted.target.host, wanted.target.port);
@@ -67,7 +79,7 @@ impl AdvertiserHealth {
     /// Returns the advertisers whose aggregators have no connection to the daemon, each with since when that is known.
     pub(super) fn disconnected<'a>(
         &'a self,
-        site: &'a Site,
+        site: &'a IndexedCluster,
         daemon: &Name,
     ) -> impl Iterator<Item = (&'a Name, MonoTime)> + use<'a> {
         advertisers_of(site, daemon)
@@ -77,7 +89,7 @@ impl AdvertiserHealth {
     /// Returns the advertisers to stop. They remain configured, so they are started again once they have stopped.
     pub(super) fn select_restarts(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         daemon: &Name,
         view: &DaemonView,
         observed: &Observation,
@@ -110,7 +122,7 @@ impl AdvertiserHealth {
 }
 
 /// Returns the advertisers of a daemon, each with the aggregator to which it advertises.
-fn advertisers_of<'a>(site: &'a Site, daemon: &Name) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
+fn advertisers_of<'a>(site: &'a IndexedCluster, daemon: &Name) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
     site.advertisers.get(daemon).into_iter().flatten().filter_map(|(name, wanted)| {
         Some((name, site.relations.aggregator_at(&wanted.target.host, wanted.target.port)?))
     })

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::whole_of;
+use crate::cluster::parse_share_name;
 use crate::cluster::{SetMatch, Updater};
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
@@ -143,7 +143,7 @@ impl Boosts {
             return;
         }
         // A share must not fetch the sets of the other shares.
-        if named.len() > MAX_NAMED_SETS && producers.iter().all(|producer| whole_of(producer).is_none()) {
+        if named.len() > MAX_NAMED_SETS && producers.iter().all(|producer| parse_share_name(producer).is_none()) {
             named.clear();
         }
         let expected_sets = offered.unwrap_or(producers.len() * ASSUMED_SETS_PER_PRODUCER).max(named.len());

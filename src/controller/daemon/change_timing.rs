@@ -21,7 +21,7 @@ use crate::controller::update_schedule::{
     TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
 };
 use crate::controller::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, ProducerView};
-use crate::desired::{Change, DaemonConfig, Site, Subject, belongs_to};
+use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, belongs_to};
 use crate::ldmsd::{Attribute, Verb};
 use crate::notation::{Name, Now};
 
@@ -93,7 +93,7 @@ impl Reconciler {
     }
 
     /// Returns the time until the next gap between the ticks of all updaters that fetch the daemon's sets.
-    pub(super) fn deletion_delay(&self, site: &Site, schedule: &UpdateSchedule, now: Now) -> Duration {
+    pub(super) fn deletion_delay(&self, site: &IndexedCluster, schedule: &UpdateSchedule, now: Now) -> Duration {
         // A process that was suspended first serves the fetches that have queued up meanwhile.
         let catch_up = self.up_since + TICK_MARGIN - now.mono;
         let ticks = schedule.ticks_affecting(&site.relations, self.name());

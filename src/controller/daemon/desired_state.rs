@@ -7,8 +7,8 @@ use crate::arrival::PluginStats;
 use crate::cluster::UpdaterMode;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
-    Advertising, Assignment, DaemonConfig, Inventory, PluginWanted, Roles, Schedule, Site, has_levels_of_logs,
-    is_shared, needing_restart, review,
+    Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule,
+    has_per_log_levels, is_shared, needing_restart, review,
 };
 use crate::facts::catalog::events::daemons::Unsupported;
 use crate::ldmsd::Numbering;
@@ -18,7 +18,7 @@ impl Reconciler {
     /// Returns the configuration that the daemon should have now. Adds warnings and deadlines to `outcome`.
     pub(super) fn desired_state(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         assignment: &Arc<Assignment>,
         plugin_stats: &PluginStats,
         outcome: &mut ReconcileOutcome,
@@ -28,7 +28,7 @@ impl Reconciler {
         outcome.requeue_by(self.boosts.next_deadline());
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
         if is_shared(&self.observed) {
-            site.keep_to_own(self.name(), &mut config, &self.observed);
+            site.restrict_to_own_producers(self.name(), &mut config, &self.observed);
         }
         self.schedule_log_rotation(site, &mut config, outcome, now);
         self.adapt_to_version(&mut config, outcome);
@@ -44,11 +44,11 @@ impl Reconciler {
     }
 
     /// Returns what the daemon should do in addition to what the configuration specifies.
-    fn roles(&mut self, site: &Site, assignment: &Arc<Assignment>, now: Now) -> Roles {
+    fn roles(&mut self, site: &IndexedCluster, assignment: &Arc<Assignment>, now: Now) -> Roles {
         let advertising = Advertising {
             advertisers: site.advertisers.get(self.name()).cloned().unwrap_or_default(),
             // maestro itself starts the producers that advertise themselves, each on one aggregator.
-            starts_what_comes: false,
+            auto_starts_producers: false,
         };
         Roles {
             assignment: self.reconnections.apply_to(assignment),
@@ -58,7 +58,7 @@ impl Reconciler {
         }
     }
 
-    fn objects_to_remove(&mut self, site: &Site) -> Inventory {
+    fn objects_to_remove(&mut self, site: &IndexedCluster) -> Inventory {
         let mut objects = self.to_prune.clone();
         // No ldmsd can delete a producer that has advertised itself.
         let is_advertised =
@@ -74,7 +74,13 @@ impl Reconciler {
     }
 
     /// Sets when the current log file begins, and requeues the daemon for the next rotation.
-    fn schedule_log_rotation(&self, site: &Site, config: &mut DaemonConfig, outcome: &mut ReconcileOutcome, now: Now) {
+    fn schedule_log_rotation(
+        &self,
+        site: &IndexedCluster,
+        config: &mut DaemonConfig,
+        outcome: &mut ReconcileOutcome,
+        now: Now,
+    ) {
         let options = site.cluster.daemons.get(self.name()).map(|daemon| &daemon.options);
         let Some(interval) = options.and_then(log_rotation_interval) else { return };
         let elapsed = now.wall.phase(interval);
@@ -87,7 +93,7 @@ impl Reconciler {
         let mut warn = |setting: Unsupported| {
             outcome.facts.extend(self.warnings.report_deviation(&self.target.daemon, setting));
         };
-        if self.observed.development_line {
+        if self.observed.is_development_branch {
             for wanted in &mut config.updaters {
                 if matches!(wanted.mode, UpdaterMode::Push | UpdaterMode::OnChange) {
                     wanted.updater.mode = UpdaterMode::Pull;
@@ -100,7 +106,7 @@ impl Reconciler {
             if config.plugins.values().any(has_negative_offset) {
                 warn(Unsupported::NegativeOffset);
             }
-            if has_levels_of_logs(config) {
+            if has_per_log_levels(config) {
                 warn(Unsupported::LogLevels);
             }
         }

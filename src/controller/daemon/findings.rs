@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::Reconciler;
 use crate::controller::finding::Finding;
-use crate::desired::startup::{NotInForce, not_in_force};
-use crate::desired::{DaemonConfig, Renamed, Site, Strangers, stores_needing_restart};
+use crate::desired::startup::{InactiveOption, inactive_options};
+use crate::desired::{DaemonConfig, IndexedCluster, Renamed, UnmanagedObjects, stores_needing_restart};
 use crate::facts::catalog::daemon_settings::{
     CommandIneffective, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
 };
@@ -13,7 +13,7 @@ use crate::facts::catalog::storage::StoreNeedsRestart;
 
 impl Reconciler {
     /// Returns all current findings of the daemon.
-    pub(super) fn findings(&self, site: &Site, config: &DaemonConfig) -> Vec<Finding> {
+    pub(super) fn findings(&self, site: &IndexedCluster, config: &DaemonConfig) -> Vec<Finding> {
         let mut findings = Vec::new();
         findings.extend(self.conflicts.finding());
         findings.extend(self.unmanaged_duplicates(site, config));
@@ -29,8 +29,8 @@ impl Reconciler {
     }
 
     /// Finds updaters and producers that maestro did not create, and that duplicate its own.
-    fn unmanaged_duplicates(&self, site: &Site, config: &DaemonConfig) -> Vec<Finding> {
-        let Strangers { updaters, producers } = site.strangers(self.name(), config, &self.observed);
+    fn unmanaged_duplicates(&self, site: &IndexedCluster, config: &DaemonConfig) -> Vec<Finding> {
+        let UnmanagedObjects { updaters, producers } = site.unmanaged_objects(self.name(), config, &self.observed);
         let mut findings = Vec::new();
         if !updaters.is_empty() {
             let finding = Finding::new(|all| DuplicateUpdaters { aggregators: all.places, updaters: all.objects });
@@ -43,7 +43,7 @@ impl Reconciler {
         findings
     }
 
-    fn sets_renamed_on_restart(&self, site: &Site, config: &DaemonConfig) -> Option<Finding> {
+    fn sets_renamed_on_restart(&self, site: &IndexedCluster, config: &DaemonConfig) -> Option<Finding> {
         let Renamed { plugin, now, then } = site.renamed(config, &self.observed, self.numbering)?;
         Some(Finding::new(move |all| SetNamesWillChange {
             daemons: all.places,
@@ -72,11 +72,12 @@ impl Reconciler {
     }
 
     /// Finds the configured options that ldmsd accepts only when it starts, and that the daemon does not have.
-    fn options_needing_restart(&self, site: &Site) -> impl Iterator<Item = Finding> {
+    fn options_needing_restart(&self, site: &IndexedCluster) -> impl Iterator<Item = Finding> {
         let producers = site.group_of(self.name()).map_or(const { &BTreeMap::new() }, |group| &group.producers);
         let daemon = site.cluster.daemons.get(self.name());
-        let options = daemon.map(|daemon| not_in_force(&daemon.options, producers, &self.observed)).unwrap_or_default();
-        options.into_iter().map(|NotInForce { option, value, present, line }| {
+        let options =
+            daemon.map(|daemon| inactive_options(&daemon.options, producers, &self.observed)).unwrap_or_default();
+        options.into_iter().map(|InactiveOption { option, value, present, line }| {
             Finding::new(move |all| OptionNeedsRestart {
                 daemons: all.places,
                 option: option.clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::arrival::PluginStats;
 use crate::controller::update_schedule::UpdateSchedule;
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
 use crate::notation::{Name, Now};
 
@@ -20,7 +20,7 @@ pub(in crate::controller) struct AgentSession {
 
 /// What a reconciler may know about the rest of the cluster.
 pub(in crate::controller) struct ReconcileContext<'a> {
-    pub(in crate::controller) site: &'a Site,
+    pub(in crate::controller) site: &'a IndexedCluster,
     pub(in crate::controller) schedule: &'a UpdateSchedule,
     pub(in crate::controller) plugin_stats: &'a PluginStats,
     /// Whether a planner needs the weights of the daemon's metric sets.

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use super::Reconciler;
 use crate::agent::{Collected, Observed, Order, Report};
-use crate::desired::{Change, Site, is_made_by_maestro};
+use crate::desired::{Change, IndexedCluster, is_made_by_maestro};
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::events::daemons::AggregatorShared;
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
@@ -21,14 +21,14 @@ impl Reconciler {
     pub(in crate::controller) fn strip_name_prefix(
         &mut self,
         report: &mut Report,
-        site: &Site,
+        site: &IndexedCluster,
         cluster: &str,
     ) -> Option<ClusterEvent> {
         let mut event = None;
         if let Report::Up { numbering: Numbering::V45, observed, .. } = report
             && let (Some(producers), Some(updaters)) = (&observed.producers, &observed.updaters)
             && self.identity.is_unknown()
-            && site.comes_second(self.name(), producers, updaters)
+            && site.is_second_cluster(self.name(), producers, updaters)
         {
             let prefix = Name::from(prefix_of(cluster));
             event = Some(AggregatorShared { aggregator: self.name().clone(), prefix: prefix.clone() }.into());

@@ -7,7 +7,7 @@ use super::{ObserveOutcome, Reconciler};
 use crate::agent::Observed;
 use crate::controller::update_schedule::interval_of;
 use crate::controller::view::{Flow, ProducerView, SetsView};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
 use crate::notation::time::micros;
@@ -140,7 +140,7 @@ impl Reconciler {
 
     /// Weighs a sampler's metric sets by size and sampling interval. The fetch interval stands in for
     /// an unknown interval.
-    pub(super) fn weigh_sets(&self, site: &Site) -> SetsView {
+    pub(super) fn weigh_sets(&self, site: &IndexedCluster) -> SetsView {
         let collector = site.relations.collected_by(self.name()).first();
         let group = collector.and_then(|(group, _)| site.cluster.groups.get(group));
         let updaters = group.into_iter().flat_map(|group| &group.updaters);

@@ -13,7 +13,7 @@ use super::{Activity, ReconcileOutcome, Reconciler};
 use crate::agent::{Order, Scope};
 use crate::controller::update_schedule::until_next_tick;
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::desired::{Assignment, Site};
+use crate::desired::{Assignment, IndexedCluster};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::time::times;
@@ -48,7 +48,13 @@ const COOLDOWN_PER_ENTRY: Duration = Duration::from_micros(20);
 impl Reconciler {
     /// Queries a daemon that needs no change for what maestro is waiting for: its sets, its command counter, or the
     /// progress of producers.
-    pub(super) fn poll(&mut self, site: &Site, assignment: &Assignment, outcome: &mut ReconcileOutcome, now: Now) {
+    pub(super) fn poll(
+        &mut self,
+        site: &IndexedCluster,
+        assignment: &Assignment,
+        outcome: &mut ReconcileOutcome,
+        now: Now,
+    ) {
         let mut awaited = self.stopping_or_reconnecting_producers();
         let is_restarting = !awaited.is_empty() || self.advertisers.to_check().next().is_some();
         awaited.extend(assignment.awaited.iter().cloned());
@@ -116,7 +122,7 @@ impl Reconciler {
     }
 
     /// Returns the time until another set may be ready. Updaters look sets up at their ticks.
-    fn handover_poll_interval(&self, site: &Site, now: Now) -> Duration {
+    fn handover_poll_interval(&self, site: &IndexedCluster, now: Now) -> Duration {
         let updaters = site.group_of(self.name()).map(|group| group.updaters.as_slice()).unwrap_or_default();
         let is_boosted = self.boosts.next_deadline().is_some();
         let max = if is_boosted { MAX_BOOSTED_POLL_INTERVAL } else { MAX_HANDOVER_POLL_INTERVAL };

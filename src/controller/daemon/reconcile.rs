@@ -10,8 +10,8 @@ use crate::agent::Order;
 use crate::arrival::{PluginStats, Restart};
 use crate::controller::update_schedule::DELETION_WINDOW;
 use crate::desired::{
-    Assignment, Change, DaemonConfig, Site, Subject, changes, doubt_messages, revival, samplers,
-    withhold_premature_policies,
+    Assignment, Change, DaemonConfig, IndexedCluster, Subject, changes, invalidate_message_subscriptions,
+    restart_plugin, samplers, withhold_premature_policies,
 };
 use crate::facts::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved, WriterConflictEnded};
 use crate::notation::Now;
@@ -59,7 +59,7 @@ impl Reconciler {
             if !has_pending_changes {
                 self.mark_in_sync(&mut outcome);
             }
-            if config.is_calm {
+            if config.is_settled {
                 outcome.findings = Some(self.findings(site, &config));
             }
             self.poll(site, &assignment, &mut outcome, now);
@@ -76,9 +76,9 @@ impl Reconciler {
 
     /// Invalidates the write-only state after another writer's change, so that it is sent again.
     /// Resyncs are rate-limited.
-    fn resync_after_drift(&mut self, site: &Site, outcome: &mut ReconcileOutcome, now: Now) {
+    fn resync_after_drift(&mut self, site: &IndexedCluster, outcome: &mut ReconcileOutcome, now: Now) {
         if self.resync.try_start(now.mono) {
-            self.last_applied.doubt();
+            self.last_applied.invalidate();
             let name = self.name();
             // The daemon also counts subscriptions as commands, which is no news. A conflict has been reported already.
             let is_subscribed_to = site.relations.subscriptions(&site.cluster, name).next().is_some();
@@ -101,7 +101,7 @@ impl Reconciler {
     fn advance_reconnections(&mut self, assignment: &Assignment) {
         let has_stopped = self.reconnections.advance(&self.observed, assignment, self.poller.all_polled_since());
         if has_stopped {
-            doubt_messages(&mut self.last_applied);
+            invalidate_message_subscriptions(&mut self.last_applied);
         }
     }
 
@@ -124,7 +124,13 @@ impl Reconciler {
             let Some(restart) = self.sampling.decide_restart(&plugin, fault, start_is_safe, now.mono) else { continue };
             let subject = Subject::Plugin(plugin.clone());
             if needed.iter().all(|change| change.subject != subject) {
-                needed.extend(revival(config, &self.observed, &plugin, restart == Restart::Reload, self.numbering));
+                needed.extend(restart_plugin(
+                    config,
+                    &self.observed,
+                    &plugin,
+                    restart == Restart::Reload,
+                    self.numbering,
+                ));
             }
         }
         needed
@@ -154,7 +160,7 @@ impl Reconciler {
 
     /// Publishes that the daemon has had all changes that can be sent now, and the weights of its sets
     /// if they are needed.
-    fn mark_configured(&mut self, site: &Site, is_weighed: bool, outcome: &mut ReconcileOutcome) {
+    fn mark_configured(&mut self, site: &IndexedCluster, is_weighed: bool, outcome: &mut ReconcileOutcome) {
         outcome.source_changed = !self.view.source.is_configured;
         self.view.source.is_configured = true;
         if is_weighed {

@@ -7,13 +7,14 @@ use std::time::Duration;
 use super::Reconciler;
 use super::policy_quarantine::PolicyQuarantine;
 use crate::agent::Target;
-use crate::desired::{Assignment, Site, Subject};
+use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::notation::{MonoTime, Name, NameSet, Now, Shared};
 
 impl Reconciler {
     /// Sets a new assignment. It bypasses the backoffs that could delay a failover.
     pub(in crate::controller) fn assign(&mut self, assignment: Arc<Assignment>, now: MonoTime) {
-        let has_same_producers = self.assignment.as_ref().is_some_and(|current| current.gives_the_same_as(&assignment));
+        let has_same_producers =
+            self.assignment.as_ref().is_some_and(|current| current.eq_ignoring_awaited(&assignment));
         if !has_same_producers {
             self.retries.on_desired_state_changed();
         }
@@ -29,7 +30,7 @@ impl Reconciler {
     }
 
     /// Adapts to a new configuration, which also gives quarantined storage policies another chance.
-    pub(in crate::controller) fn reconfigure(&mut self, before: &Site, after: &Site) {
+    pub(in crate::controller) fn reconfigure(&mut self, before: &IndexedCluster, after: &IndexedCluster) {
         self.quarantine = PolicyQuarantine::default();
         self.on_plugins_changed();
         let previous_services = before.relations.services_of(&before.cluster, self.name());
@@ -79,7 +80,12 @@ impl Reconciler {
     }
 
     /// Records that an aggregator has begun to accept advertisements. Returns whether the daemon needs reconciling.
-    pub(in crate::controller) fn on_aggregator_listening(&mut self, site: &Site, aggregator: &Name, now: Now) -> bool {
+    pub(in crate::controller) fn on_aggregator_listening(
+        &mut self,
+        site: &IndexedCluster,
+        aggregator: &Name,
+        now: Now,
+    ) -> bool {
         self.is_up() && self.advertisers.request_check(site, &self.target.daemon, aggregator, now.mono)
     }
 
@@ -110,7 +116,7 @@ impl Reconciler {
     /// Requests a temporary fast updater for some producers. For the arguments, see [`super::boosts::Boosts::add`].
     pub(in crate::controller) fn boost(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         producers: BTreeSet<Name>,
         sets: &BTreeMap<String, String>,
         offered: Option<usize>,

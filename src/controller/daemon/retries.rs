@@ -10,7 +10,7 @@ use super::drift::stops_something;
 use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
 use crate::facts::catalog::events::daemons::{CommandAccepted, LogRotationIneffective};
-use crate::facts::{ClusterEvent, Measured};
+use crate::facts::{ClusterEvent, MetricUpdate};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::notation::{MonoTime, Name, Now};
 use crate::status::Refusal;
@@ -288,8 +288,8 @@ impl Retries {
         }
         let since_ms = attempt.reported.as_ref().map_or(now.wall.as_millis(), |reported| reported.refusal.since_ms);
         let subject = refused.subject.to_string();
-        let refusal = Refusal::by(daemon, subject, command.without_secrets(), (refused.code, refused.text), since_ms);
-        let event = refusal.begins().measured(Measured::Refusal(command.verb.word()));
+        let refusal = Refusal::new(daemon, subject, command.without_secrets(), (refused.code, refused.text), since_ms);
+        let event = refusal.first_event().measured(MetricUpdate::Refusal(command.verb.word()));
         attempt.reported = Some(Box::new(ReportedRefusal { code: refused.code, refusal }));
         Some(event)
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::{ReconcileOutcome, Reconciler};
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::view::{CollectionState, DaemonView};
-use crate::desired::{Assignment, Site};
+use crate::desired::{Assignment, IndexedCluster};
 use crate::notation::{MonoTime, Name, Now};
 
 /// The minimum time between two batches.
@@ -60,7 +60,7 @@ impl Reconciler {
     /// Starts the next batch of boosts if it is due. Adds its sets to `outcome`, because the next level must boost them.
     pub(super) fn boost_returned(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         schedule: &UpdateSchedule,
         assignment: &Assignment,
         outcome: &mut ReconcileOutcome,
@@ -106,7 +106,7 @@ impl Reconciler {
     }
 
     /// Returns the expected producers that have sets now. Forgets those that need no boost.
-    fn returned_producers(&mut self, site: &Site, assignment: &Assignment, now: MonoTime) -> Vec<Name> {
+    fn returned_producers(&mut self, site: &IndexedCluster, assignment: &Assignment, now: MonoTime) -> Vec<Name> {
         let aggregators = site.relations.group_of(self.name()).and_then(|group| site.aggregators_below(group));
         let mut returned = Vec::new();
         self.returns.expected.retain(|producer| {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::Reconciler;
 use crate::controller::update_schedule::UpdateSchedule;
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::ProducerState;
 use crate::notation::Interval;
 use crate::notation::{ExponentialBackoff, MonoTime, Name, Now};
@@ -49,7 +49,7 @@ impl Reconciler {
     /// Records that the daemon behind a producer is up again. Returns whether the aggregator needs reconciling.
     pub(in crate::controller) fn on_source_returned(
         &mut self,
-        site: &Site,
+        site: &IndexedCluster,
         schedule: &UpdateSchedule,
         producer: &Name,
         now: Now,
@@ -74,12 +74,12 @@ impl Reconciler {
         })
     }
 
-    fn slow_reconnect(&self, site: &Site, producer: &Name) -> Option<Duration> {
+    fn slow_reconnect(&self, site: &IndexedCluster, producer: &Name) -> Option<Duration> {
         if_slow(&site.group_of(self.name())?.producers.get(producer)?.reconnect)
     }
 
     /// Requests a restart of those `disconnected` producers, whose daemons are up, that would otherwise wait long.
-    pub(super) fn restart_disconnected(&mut self, site: &Site, disconnected: Vec<Name>, now: MonoTime) {
+    pub(super) fn restart_disconnected(&mut self, site: &IndexedCluster, disconnected: Vec<Name>, now: MonoTime) {
         let views = &self.view.producers;
         let SlowReconnects { unpolled, restarts } = &mut self.slow_reconnects;
         unpolled.retain(|producer, since| views.get(producer).is_some_and(|view| view.seen_at <= Some(*since)));

@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::Reconciler;
 use crate::cluster::Updater;
 use crate::controller::finding::Finding;
-use crate::desired::{Coverage, Site};
+use crate::desired::{Coverage, IndexedCluster};
 use crate::facts::catalog::plugins::PluginTooSlow;
 use crate::notation::Name;
 
 impl Reconciler {
-    pub(super) fn slow_plugins(&self, site: &Site) -> impl Iterator<Item = Finding> {
+    pub(super) fn slow_plugins(&self, site: &IndexedCluster) -> impl Iterator<Item = Finding> {
         self.observed.plugins.iter().filter_map(move |(plugin, observed)| {
             let duration = self.sampling.sample_duration(plugin)?;
             let delays = observed.sets.iter().filter_map(|set| self.missed_fetch_delay(site, plugin, &set.instance));
@@ -31,12 +31,12 @@ impl Reconciler {
     }
 
     /// Returns whether the fetches of a metric set are discarded, because its plugin is too slow.
-    pub(in crate::controller) fn is_sampled_too_slowly(&self, site: &Site, set: &str) -> bool {
+    pub(in crate::controller) fn is_sampled_too_slowly(&self, site: &IndexedCluster, set: &str) -> bool {
         self.plugin_of_set(set).is_some_and(|(plugin, _)| self.missed_fetch_delay(site, plugin, set).is_some())
     }
 
     /// Returns how long after the start of a sample a group fetches a set, if the sample is not finished by then.
-    fn missed_fetch_delay(&self, site: &Site, plugin: &Name, set: &str) -> Option<Duration> {
+    fn missed_fetch_delay(&self, site: &IndexedCluster, plugin: &Name, set: &str) -> Option<Duration> {
         let duration = self.sampling.sample_duration(plugin)?;
         let samples = self.sampling.configured_ticks(plugin)?;
         let schema = &self.observed.published.get(set)?.schema;

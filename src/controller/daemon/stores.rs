@@ -37,7 +37,8 @@ impl Reconciler {
 
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
     pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
-        let policies = self.policies_with(StoreProperty::ReportsSentRows).filter(|_| self.observed.development_line);
+        let policies =
+            self.policies_with(StoreProperty::ReportsSentRows).filter(|_| self.observed.is_development_branch);
         let prefix = self.identity.name_prefix().unwrap_or_default();
         policies.map(|policy| format!("{prefix}{}", policy.name).into()).collect()
     }
@@ -74,7 +75,7 @@ impl Reconciler {
                 self.last_applied.enter(entry);
             }
             // The daemon may have rejected some of the commands.
-            self.last_applied.doubt();
+            self.last_applied.invalidate();
         }
     }
 

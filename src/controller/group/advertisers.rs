@@ -11,7 +11,7 @@ use super::state::GroupState;
 use crate::cluster::Daemon;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::{DaemonView, DaemonViews};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::notation::{Name, NameSet};
 
 impl GroupPlanner {
@@ -46,7 +46,7 @@ impl GroupPlanner {
     /// earlier identification, or by its host name, in that order.
     pub(in crate::controller) fn advertisers<'a>(
         &'a self,
-        site: &'a Site,
+        site: &'a IndexedCluster,
         group: &Name,
         views: &dyn DaemonViews,
     ) -> BTreeMap<&'a Name, &'a Name> {

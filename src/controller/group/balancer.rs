@@ -8,7 +8,7 @@ use super::{GroupPlanner, advertised};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
 use crate::notation::{Name, Now};
-use crate::placement::{Band, Load, Role, Situation, Unit, Weight};
+use crate::placement::{Load, PlacementInput, Role, Tolerance, Unit, Weight};
 
 /// Metric sets are balanced only when every sampler that is up has reported its own, or this long after the first
 /// placement. Before that, each report would move sets back and forth.
@@ -18,16 +18,16 @@ const WEIGHTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the group is planned while an aggregator waits for a downstream connection.
 const DOWNSTREAM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A band so wide that only producers without an aggregator are placed.
-const NO_BALANCING: Band = Band { percent: 10_000 };
+const NO_BALANCING: Tolerance = Tolerance { percent: 10_000 };
 
 impl GroupPlanner {
     /// Returns the input of the placement algorithm.
-    pub(in crate::controller) fn situation(&self, context: PlanContext<'_>) -> Situation {
+    pub(in crate::controller) fn situation(&self, context: PlanContext<'_>) -> PlacementInput {
         let producers = placeable_producers(context);
         let candidates = self.eligibility.candidates(&self.state, context, self.placed_at);
         let has_weights = |placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT || are_weights_known(context);
         let may_balance = !context.is_weighed || self.placed_at.is_some_and(has_weights);
-        Situation {
+        PlacementInput {
             units: units(&self.state, context, &producers),
             producers: producers.into_iter().cloned().collect(),
             is_weighed: context.is_weighed,
@@ -43,7 +43,7 @@ impl GroupPlanner {
 /// producer, and for each configured producer that should move.
 pub(super) fn choose_owners(
     state: &mut GroupState,
-    situation: &Situation,
+    situation: &PlacementInput,
     now: Now,
     outcome: &mut PlanOutcome,
 ) -> BTreeMap<Name, Name> {

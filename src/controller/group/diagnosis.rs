@@ -15,7 +15,7 @@ use crate::controller::view::{CollectionState, DaemonView, Health, ProducerView}
 use crate::desired::Coverage;
 use crate::facts::catalog::collection::Obstacle;
 use crate::notation::{MonoTime, Name, address};
-use crate::status::Why;
+use crate::status::UncollectedReason;
 
 /// Metric sets are configured, looked up and fetched for the first time within this time plus one update interval.
 const FIRST_FETCH_DELAY: Duration = Duration::from_secs(3);
@@ -25,7 +25,7 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The reason why a producer is not being collected.
 pub(super) struct Problem<'a> {
-    pub(super) why: Why,
+    pub(super) why: UncollectedReason,
     /// The aggregator that should collect the producer, if there is one.
     pub(super) aggregator: Option<&'a Name>,
     pub(super) since: MonoTime,
@@ -88,14 +88,14 @@ impl<'a> Diagnosis<'a> {
         if aggregators.iter().all(|aggregator| context.views.health(aggregator) == Health::Down) {
             let last_failure = aggregators.iter().filter_map(|aggregator| context.views.of(aggregator)?.since).max();
             let since = last_failure.unwrap_or(self.group_since());
-            return Some(Problem { why: Why::NoAggregator, aggregator: None, since });
+            return Some(Problem { why: UncollectedReason::NoAggregator, aggregator: None, since });
         }
         let Some(owner) = self.planner.state.owners.get(name).filter(|owner| context.views.is_up(owner)) else {
             let since = self.planner.takeovers.failed_at(name).unwrap_or(self.group_since());
-            return Some(Problem { why: Why::NotPlanned, aggregator: None, since });
+            return Some(Problem { why: UncollectedReason::NotPlanned, aggregator: None, since });
         };
         if let Some(since) = self.failure_detector.unproven_since(owner) {
-            return Some(Problem { why: Why::AggregatorSilent, aggregator: Some(owner), since });
+            return Some(Problem { why: UncollectedReason::AggregatorSilent, aggregator: Some(owner), since });
         }
         self.problem_on_owner(name, owner)
     }
@@ -121,19 +121,24 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Translates the state of a producer on its owner into a reason; `None` if that state is correct.
-    fn classify(&self, name: &Name, owner: &Name, state: CollectionState) -> Option<Why> {
-        let down_or = |why: Why| self.daemon_of(name).and_then(|daemon| self.down_reason(daemon)).unwrap_or(why);
+    fn classify(&self, name: &Name, owner: &Name, state: CollectionState) -> Option<UncollectedReason> {
+        let down_or =
+            |why: UncollectedReason| self.daemon_of(name).and_then(|daemon| self.down_reason(daemon)).unwrap_or(why);
         match state {
             CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false } => None,
             CollectionState::NoSets => {
                 let producer = self.context.group.producers.get(name);
-                producer.is_none_or(|producer| self.should_have_sets(&producer.daemon)).then_some(Why::NoSets)
+                producer
+                    .is_none_or(|producer| self.should_have_sets(&producer.daemon))
+                    .then_some(UncollectedReason::NoSets)
             }
             CollectionState::NotReady | CollectionState::StandsBy if !self.is_matched_by_updater(owner, name) => None,
-            CollectionState::NotReady => Some(Why::NotReady),
-            CollectionState::StandsBy => Some(down_or(Why::NotReady)),
-            CollectionState::Late | CollectionState::Stuck { is_confirmed: true } => Some(down_or(Why::Stale)),
-            CollectionState::Stopped | CollectionState::Connecting => Some(down_or(Why::NotConnected)),
+            CollectionState::NotReady => Some(UncollectedReason::NotReady),
+            CollectionState::StandsBy => Some(down_or(UncollectedReason::NotReady)),
+            CollectionState::Late | CollectionState::Stuck { is_confirmed: true } => {
+                Some(down_or(UncollectedReason::Stale))
+            }
+            CollectionState::Stopped | CollectionState::Connecting => Some(down_or(UncollectedReason::NotConnected)),
         }
     }
 
@@ -160,7 +165,7 @@ impl<'a> Diagnosis<'a> {
             && view_on_owner().is_some_and(|view| view.flow.age.is_none() && !view.is_idle)
     }
 
-    /// Returns the likely cause of a problem, if more is known than its [`Why`].
+    /// Returns the likely cause of a problem, if more is known than its [`UncollectedReason`].
     pub(super) fn explain(&self, name: &Name, problem: &Problem<'_>) -> Option<Obstacle> {
         let context = self.context;
         let is_collected = |daemon: &Name| self.producers_of(daemon).any(|producer| self.collected.contains(producer));
@@ -170,17 +175,23 @@ impl<'a> Diagnosis<'a> {
         let is_being_taken_over =
             || self.planner.takeovers.failed_at(name).is_some_and(|at| context.now.mono < at + FIRST_FETCH_DELAY);
         match (context.group.producers.get(name), &problem.why) {
-            (None, Why::NotPlanned) if !is_visible() => Some(Obstacle::NotAdvertisedToLiveAggregator),
-            (None, Why::NotConnected) if !is_being_taken_over() => Some(Obstacle::MustAdvertiseAgain),
+            (None, UncollectedReason::NotPlanned) if !is_visible() => Some(Obstacle::NotAdvertisedToLiveAggregator),
+            (None, UncollectedReason::NotConnected) if !is_being_taken_over() => Some(Obstacle::MustAdvertiseAgain),
             // The shares of one producer also have the same daemon, but each has its own sets.
-            (Some(Producer { share: None, daemon, .. }), Why::NotReady | Why::NoSets) if is_collected(daemon) => {
+            (Some(Producer { share: None, daemon, .. }), UncollectedReason::NotReady | UncollectedReason::NoSets)
+                if is_collected(daemon) =>
+            {
                 Some(Obstacle::DuplicateSets)
             }
-            (Some(Producer { kind: ProducerKind::Passive, .. }), Why::NotConnected) => Some(Obstacle::AwaitsBridge),
-            (Some(Producer { daemon, .. }), Why::NotConnected) if is_lasting && context.views.is_up(daemon) => {
+            (Some(Producer { kind: ProducerKind::Passive, .. }), UncollectedReason::NotConnected) => {
+                Some(Obstacle::AwaitsBridge)
+            }
+            (Some(Producer { daemon, .. }), UncollectedReason::NotConnected)
+                if is_lasting && context.views.is_up(daemon) =>
+            {
                 Some(Obstacle::AggregatorCannotConnect { uses_munge: context.source_uses_munge(name) })
             }
-            (_, Why::NoSets | Why::Stale) if is_paused() => Some(Obstacle::DaemonPaused),
+            (_, UncollectedReason::NoSets | UncollectedReason::Stale) if is_paused() => Some(Obstacle::DaemonPaused),
             _ => None,
         }
     }
@@ -235,7 +246,7 @@ impl<'a> Diagnosis<'a> {
         let health_since = self.context.views.of(daemon).and_then(|view| view.since);
         let failed_at = self.planner.takeovers.failed_at_for_advertiser(daemon);
         Problem {
-            why: self.down_reason(daemon).unwrap_or(Why::NotConnected),
+            why: self.down_reason(daemon).unwrap_or(UncollectedReason::NotConnected),
             aggregator: None,
             since: health_since.max(failed_at).unwrap_or(self.group_since()),
         }
@@ -311,10 +322,10 @@ impl<'a> Diagnosis<'a> {
         in_all_groups.filter(|(group, _)| group == self.context.name).map(|(_, producer)| producer)
     }
 
-    /// Returns [`Why::DaemonDown`] if a daemon is down.
-    fn down_reason(&self, daemon: &Name) -> Option<Why> {
+    /// Returns [`UncollectedReason::DaemonDown`] if a daemon is down.
+    fn down_reason(&self, daemon: &Name) -> Option<UncollectedReason> {
         let reason = self.context.views.of(daemon)?.source.down.as_ref()?;
-        Some(Why::DaemonDown { reason: reason.to_string() })
+        Some(UncollectedReason::DaemonDown { reason: reason.to_string() })
     }
 }
 

@@ -129,7 +129,7 @@ pub(super) fn change_owners(
 /// updaters are slow. It also shortens the period in which both owners receive the streams and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
     // On the development branch, a storing aggregator can crash if it stops another producer during a boost.
-    let is_fragile = |(name, _)| context.views.observed(name).is_some_and(|observed| observed.development_line);
+    let is_fragile = |(name, _)| context.views.observed(name).is_some_and(|observed| observed.is_development_branch);
     let is_safe = || context.group.stores.is_empty() || !context.up().any(is_fragile);
     slowest_interval(&context.group.updaters) > MAX_FAST_INTERVAL
         || (!context.group.subscriptions.is_empty() && is_safe())

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::GroupPlanner;
 use crate::controller::plan::PlanContext;
 use crate::notation::Name;
-use crate::placement::{Role, Situation, standby_roles};
+use crate::placement::{PlacementInput, Role, standby_roles};
 
 /// The standbys are placed again only when these inputs change.
 #[derive(Debug, PartialEq, Eq)]
@@ -24,14 +24,14 @@ impl GroupPlanner {
         let roles = standby_roles(&self.eligibility.candidates(&self.state, context, self.placed_at));
         let inputs = StandbyInputs { owners: self.state.owners.clone(), roles };
         if self.standby_inputs.as_ref() != Some(&inputs) {
-            self.state.standbys = place(&Situation { band: context.settings.band, ..self.situation(context) });
+            self.state.standbys = place(&PlacementInput { band: context.settings.band, ..self.situation(context) });
             self.standby_inputs = Some(inputs);
         }
     }
 }
 
 /// Returns the standby aggregator of each producer.
-fn place(situation: &Situation) -> BTreeMap<Name, Name> {
+fn place(situation: &PlacementInput) -> BTreeMap<Name, Name> {
     let placed = situation.producers.iter().zip(situation.standbys());
     placed.filter_map(|(producer, standby)| Some((producer.clone(), situation.name_of(standby)?.clone()))).collect()
 }

@@ -16,7 +16,7 @@ use crate::facts::Moving;
 use crate::facts::catalog::collection::Obstacle;
 use crate::notation::time::{micros, millis};
 use crate::notation::{Name, NameSet, Now};
-use crate::status::{Aged, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, Why};
+use crate::status::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
 
 impl GroupPlanner {
     /// Returns the status of the group. `planners` holds the planners of all groups.
@@ -69,7 +69,9 @@ impl GroupPlanner {
         let views = context.group.aggregators.iter().filter_map(|name| context.views.of(name));
         let last_failure = views.filter(|view| view.health == Health::Down).filter_map(|view| view.since).max();
         let last_failure_ms = last_failure.map_or(0, |since| context.now.wall_at(since).as_millis());
-        for entry in uncollected.iter_mut().filter(|entry| entry.why == Why::NotPlanned && !paused.is_empty()) {
+        for entry in
+            uncollected.iter_mut().filter(|entry| entry.why == UncollectedReason::NotPlanned && !paused.is_empty())
+        {
             entry.cause = obstacle.explain();
             entry.cause_key = obstacle.key();
             entry.since_ms = entry.since_ms.max(last_failure_ms);
@@ -133,7 +135,7 @@ impl GroupPlanner {
 
     /// Groups the producers by the age of their newest sample, in whole seconds. For a healthy producer, that is the
     /// age at the last poll.
-    fn producers_by_age(&self, context: PlanContext<'_>) -> Vec<Aged> {
+    fn producers_by_age(&self, context: PlanContext<'_>) -> Vec<AgeBucket> {
         let mut by_age: BTreeMap<u64, NameSet> = BTreeMap::new();
         for (producer, owner) in &self.state.owners {
             let Some(view) = context.views.of(owner).and_then(|daemon| daemon.producers.get(producer)) else {
@@ -144,7 +146,7 @@ impl GroupPlanner {
             let age = if view.state() == CollectionState::Fresh { age } else { age.max(stalled_for) };
             by_age.entry(age.as_secs()).or_default().insert(producer.clone());
         }
-        by_age.into_iter().map(|(age_s, producers)| Aged { age_s, producers }).collect()
+        by_age.into_iter().map(|(age_s, producers)| AgeBucket { age_s, producers }).collect()
     }
 
     /// Returns the producers that both their owner and a paused previous owner are collecting.

@@ -11,7 +11,7 @@ use crate::controller::effective::{self, EffectiveCluster, match_renamed_groups}
 use crate::controller::group::GroupPlanner;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::{Action, CheckpointEntries, Controller, Shard, exemptions, targets};
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::notation::{Name, Now, Shared};
 
 const RECONFIGURED: &str = "the configuration or the shard has changed";
@@ -61,7 +61,7 @@ impl Controller {
         self.splits.apply(&self.state, &mut cluster);
 
         let state = &mut self.state;
-        let previous = std::mem::replace(&mut state.site, Site::of(cluster));
+        let previous = std::mem::replace(&mut state.site, IndexedCluster::of(cluster));
         state.schedule = UpdateSchedule::of(&state.site);
         state.drains.set_configured(&previous.cluster, &state.site.cluster, &removed, now.wall);
         state.daemons.reconfigure(&previous, &state.site);
@@ -77,7 +77,7 @@ impl Controller {
 
     /// Forgets and reports the daemons that have left the configuration, including those that left while no maestro
     /// ran.
-    fn forget_removed_daemons(&mut self, previous: &Site, now: Now) {
+    fn forget_removed_daemons(&mut self, previous: &IndexedCluster, now: Now) {
         let is_own = |daemon: &Name| self.state.daemons.manages(daemon) || self.state.shard.has(daemon);
         let removed = self.checkpoint.forget_removed(previous, &self.state.site.cluster, is_own, now.wall);
         self.emit(removal_event(&removed.names, &removed.labels));

@@ -85,7 +85,7 @@ aggregators:
   - { daemons: 'a-[1-3]', peers: [ { endpoints: 's-[1-4]-ep', reconnect: 1s, updaters: [ { interval: 1s } ] } ] }
   - { daemons: top, peers: [ { endpoints: 'a-[1-3]-ep', reconnect: 1s, updaters: [ { interval: 1s } ] } ] }
 ";
-        spec::sound(yaml)
+        spec::parse_valid(yaml)
     }
 
     fn check_drain(names: &[&str], drained: &[&str], down: &[&str]) -> Option<NoTakeover> {

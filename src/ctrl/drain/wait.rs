@@ -9,9 +9,9 @@ use tokio::time::sleep;
 
 use crate::cli::output::errln;
 use crate::ctrl::exempting::shell_argument;
-use crate::notation::words::{are, many};
+use crate::notation::words::{are, pluralize};
 use crate::notation::{Name, NameSet, hostlist};
-use crate::placement::Situation;
+use crate::placement::PlacementInput;
 use crate::status::{Aggregator, DaemonState, Group, Status};
 
 /// What `--wait` is waiting for.
@@ -48,7 +48,7 @@ impl fmt::Display for Awaited {
                 shell_argument(paused)
             ),
             Awaited::Producers { aggregator, count } => {
-                write!(f, "waiting for {} to return to {aggregator}", many(*count, "producer"))
+                write!(f, "waiting for {} to return to {aggregator}", pluralize(*count, "producer"))
             }
         }
     }
@@ -97,7 +97,7 @@ pub(super) fn pending_handover(
         };
         noticed.insert(name.clone());
         let can_take_over = |other: &Aggregator| status.readiness(group, other).is_spare();
-        let still = format!("{name} still has {}", many(drained.left, "producer"));
+        let still = format!("{name} still has {}", pluralize(drained.left, "producer"));
         match drained.left {
             0 => {}
             _ if !group.awaited_pauses.is_empty() => return Some(Awaited::Resume(group.awaited_pauses.clone())),
@@ -115,7 +115,7 @@ pub(super) fn pending_handover(
 /// The only missing producers are pinned to other aggregators, because their preferred aggregator cannot collect them.
 pub(super) fn pending_return(
     status: &Status,
-    placement: &BTreeMap<Name, Situation>,
+    placement: &BTreeMap<Name, PlacementInput>,
     names: &BTreeSet<Name>,
 ) -> anyhow::Result<Option<Awaited>> {
     let mut pinned = Vec::new();
@@ -182,11 +182,11 @@ mod tests {
     fn undrain_completes_only_after_the_last_handover() {
         let producers = ["node-1", "node-2", "node-3"].map(Name::from);
         let candidate = Candidate { is_up: true, is_schedulable: true, ..Candidate::named(&"a".into()) };
-        let situation = Situation {
+        let situation = PlacementInput {
             candidates: vec![candidate],
             producers: producers.to_vec(),
             units: vec![Unit { home: Some(0), ..Unit::default() }; 3],
-            ..Situation::default()
+            ..PlacementInput::default()
         };
         let placement = BTreeMap::from([("g".into(), situation)]);
         let missing = |collected: &[Name], moving: &[Name], pinned: &[Name]| {

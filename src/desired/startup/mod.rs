@@ -21,15 +21,15 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub use at_start::{NotInForce, not_in_force};
+pub use at_start::{InactiveOption, inactive_options};
 pub(super) use options::runtime_commands;
-pub use options::{OptionError, enough_memory, log_rotation_interval};
+pub use options::{OptionError, default_memory_variable, log_rotation_interval};
 
 use super::advertising::advertisers;
 use super::config::ListenWanted;
 use super::{
-    Advertising, Assignment, Change, DaemonConfig, LastApplied, Roles, Site, advertising, plugins, policies, producers,
-    services, updaters,
+    Advertising, Assignment, Change, DaemonConfig, IndexedCluster, LastApplied, Roles, advertising, plugins, policies,
+    producers, services, updaters,
 };
 use crate::cluster::{Cluster, Daemon, PluginConfig, Service};
 use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
@@ -62,7 +62,7 @@ pub enum StartupError {
 /// Generates the configuration files of the daemons of a cluster.
 #[derive(Debug)]
 pub struct StartupFiles {
-    site: Site,
+    site: IndexedCluster,
     assignments: BTreeMap<Name, Arc<Assignment>>,
     advertising: BTreeMap<Name, Advertising>,
 }
@@ -81,7 +81,7 @@ impl StartupFiles {
             let words = values.flatten().flat_map(|(key, values)| values.iter().map(move |value| (key, value)));
             check_words(name, Verb::Config, words)?;
         }
-        let site = Site::of(Arc::clone(cluster).in_full());
+        let site = IndexedCluster::of(Arc::clone(cluster).resolved_for_daemons());
         let mut held: BTreeMap<&Name, BTreeMap<Name, usize>> = BTreeMap::new();
         let mut assignments = BTreeMap::new();
         for (name, group) in &cluster.groups {
@@ -106,7 +106,7 @@ impl StartupFiles {
         }
         let mut advertising: BTreeMap<Name, Advertising> = BTreeMap::new();
         for (daemon, advertisers) in advertisers(cluster, &site.relations, &held) {
-            advertising.insert(daemon, Advertising { advertisers, starts_what_comes: true });
+            advertising.insert(daemon, Advertising { advertisers, auto_starts_producers: true });
         }
         Ok(StartupFiles { site, assignments, advertising })
     }
@@ -158,7 +158,7 @@ impl StartupFiles {
     }
 
     fn config(&self, daemon: &Daemon) -> DaemonConfig {
-        let none = Advertising { starts_what_comes: true, ..Advertising::default() };
+        let none = Advertising { auto_starts_producers: true, ..Advertising::default() };
         let advertising = self.advertising.get(&daemon.name).cloned().unwrap_or(none);
         let assignment = self.assignments.get(&daemon.name).cloned().unwrap_or_default();
         let roles = Roles { assignment, advertising: Some(advertising), ..Roles::default() };
@@ -209,7 +209,7 @@ fn commands(make: impl FnOnce(&mut Vec<Change>)) -> impl Iterator<Item = Command
 }
 
 /// Returns the error message of each option that would keep daemons from starting, with the affected daemons.
-pub fn wrong_options(cluster: &Cluster) -> BTreeMap<String, Vec<&Name>> {
+pub fn invalid_options(cluster: &Cluster) -> BTreeMap<String, Vec<&Name>> {
     let mut wrong: BTreeMap<String, Vec<&Name>> = BTreeMap::new();
     for daemon in cluster.daemons.values() {
         if let Err(error) = options::file_commands(&daemon.options) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::cluster::Daemon;
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::{Interval, size, truth};
+use crate::notation::{Interval, boolean, size};
 use crate::spec::daemon_options::{SHORTEST_ROTATION_US, expected};
 use crate::spec::diagnostic::nearest;
 
@@ -45,7 +45,7 @@ const MEMORY: &str = "LDMSD_MEM_SZ";
 /// Returns the environment variable and value that give a daemon room for many metric sets. The ldmsd default of 512 kB
 /// holds only about 130. Returns `None` if the YAML file specifies the memory, or if the daemon listens on ugni, which
 /// allocates all of that memory immediately.
-pub fn enough_memory(daemon: &Daemon) -> Option<(&'static str, &'static str)> {
+pub fn default_memory_variable(daemon: &Daemon) -> Option<(&'static str, &'static str)> {
     let is_configured = ["memory", "set_memory"].iter().any(|option| daemon.options.contains_key(*option))
         || daemon.environment.contains_key(MEMORY);
     let uses_ugni = daemon.endpoints.iter().any(|endpoint| endpoint.xprt == "ugni");
@@ -127,7 +127,7 @@ fn commands_of(option: &str, value: &str) -> Result<Vec<Command>, OptionError> {
         }
         LOG_ROTATION => Ok(Vec::new()),
         // ldmsd enables this option whatever its value, and exits if the kernel device does not exist.
-        "publish_kernel" if truth::parse(value) == Ok(false) => Ok(Vec::new()),
+        "publish_kernel" if boolean::parse(value) == Ok(false) => Ok(Vec::new()),
         _ => command(option, value).map(|command| vec![command]),
     }
 }
@@ -135,7 +135,7 @@ fn commands_of(option: &str, value: &str) -> Result<Vec<Command>, OptionError> {
 fn command(option: &str, value: &str) -> Result<Command, OptionError> {
     let known = ALIASES.iter().find(|(alias, _)| *alias == option).map_or(option, |(_, known)| known);
     let has_parameters = !value.is_empty() && value.split_whitespace().all(|word| word.contains('='));
-    if let Some(verb) = Verb::from_word(option).filter(|verb| has_parameters && !verb.only_asks()) {
+    if let Some(verb) = Verb::from_word(option).filter(|verb| has_parameters && !verb.is_query()) {
         return Ok(Command::new(verb).with(Attribute::String, value));
     }
     let Some(known) = KNOWN.iter().find(|word| **word == known) else {
@@ -210,8 +210,8 @@ mod tests {
         let memory = |keys: &str, xprt: &str| {
             let endpoint = format!("{{ names: e, ports: 10001, xprt: {xprt} }}");
             let yaml = format!("daemons: [ {{ names: n, hosts: h, {keys} endpoints: [ {endpoint} ] }} ]");
-            let cluster = crate::spec::sound(&yaml);
-            enough_memory(cluster.daemons.values().next().unwrap())
+            let cluster = crate::spec::parse_valid(&yaml);
+            default_memory_variable(cluster.daemons.values().next().unwrap())
         };
         for xprt in ["sock", "rdma"] {
             assert_eq!(memory("", xprt), Some(("LDMSD_MEM_SZ", "1G")));

@@ -5,7 +5,7 @@ use crate::spec;
 
 /// Reads a cluster from YAML in which `ENDPOINT` stands for the rest of an endpoint.
 fn cluster(yaml: &str) -> Cluster {
-    spec::sound(&yaml.replace("ENDPOINT", "xprt: sock, maestro_comm: true"))
+    spec::parse_valid(&yaml.replace("ENDPOINT", "xprt: sock, maestro_comm: true"))
 }
 
 fn text(cluster: &Cluster, daemon: &str) -> String {

@@ -6,7 +6,7 @@ use crate::desired::change::{Change, Step, Subject};
 use crate::desired::config::{BoostConfig, DaemonConfig};
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
 use crate::notation::Name;
-use crate::notation::alternation::{NAMES_IN_ONE, alternations};
+use crate::notation::alternation::{MAX_NAMES_PER_ALTERNATION, alternations};
 
 pub(super) fn start(config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
     for boost in &config.boosts {
@@ -65,7 +65,7 @@ const BUSY_DIVISOR: u64 = 2;
 pub fn boost_interval_us(named: usize, offered: usize) -> i64 {
     let count = |sets: usize| u64::try_from(sets).unwrap_or(u64::MAX);
     let fetched = if named == 0 { offered } else { named };
-    let tried = count(named.div_ceil(NAMES_IN_ONE)).saturating_mul(count(offered));
+    let tried = count(named.div_ceil(MAX_NAMES_PER_ALTERNATION)).saturating_mul(count(offered));
     let busy_us = count(fetched).saturating_mul(FETCH_US).saturating_add(tried.saturating_mul(MATCH_US));
     let at_least_us = busy_us.saturating_mul(BUSY_DIVISOR);
     let interval_us = match JUST_MORE_THAN_A_SECOND_US / at_least_us.max(MIN_INTERVAL_US) {

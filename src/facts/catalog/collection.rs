@@ -4,8 +4,8 @@ use super::daemons::resume_command;
 use super::declare::conditions;
 use super::reasons::explain_down_reason;
 use super::wording::list;
-use crate::facts::{Cases, Condition, Phrase, Tone};
-use crate::notation::words::{are, many};
+use crate::facts::{Cases, Condition, MessageTemplate, Tone};
+use crate::notation::words::{are, pluralize};
 use crate::notation::{Name, NameSet};
 
 /// Why producers are not being collected.
@@ -249,8 +249,8 @@ conditions! {
         severity: Tone,
         now_ms: u64,
     } => {
-        let phrase = Phrase::new("producer", "{are} not being collected", "{are} being collected again");
-        Condition::per_daemon(*severity, Phrase { of: format!(" of {group}"), ..phrase }, producers, *now_ms)
+        let phrase = MessageTemplate::new("producer", "{are} not being collected", "{are} being collected again");
+        Condition::per_daemon(*severity, MessageTemplate { of: format!(" of {group}"), ..phrase }, producers, *now_ms)
             .advice(obstacle.explain())
             .in_group(group)
             .object(group)
@@ -271,7 +271,7 @@ conditions! {
 
     /// A group has just been configured, and has not received samples from these producers yet.
     WAITING_FOR_SAMPLES = WaitingForSamples { group: Name, producers: NameSet } => {
-        let count = many(producers.len(), "producer");
+        let count = pluralize(producers.len(), "producer");
         Condition::new(Tone::Moving, format!("{group} is waiting for the first samples from {count}"))
             .advice("They should arrive within a few seconds or one sampling interval.")
             .harmless(false)
@@ -293,7 +293,7 @@ conditions! {
             None => format!("within {group}"),
         };
         let count = producers.len();
-        Condition::new(Tone::Moving, format!("{} {} being handed over {route}", many(count, "producer"), are(count)))
+        Condition::new(Tone::Moving, format!("{} {} being handed over {route}", pluralize(count, "producer"), are(count)))
             .advice("Collection continues during the handover.")
             .affecting(producers)
             .in_group(group)

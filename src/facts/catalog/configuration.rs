@@ -9,7 +9,7 @@ use crate::cluster::Removal;
 use crate::facts::{Condition, Tone};
 use crate::notation::NameSet;
 use crate::notation::printable::shell_quoted;
-use crate::notation::words::{are, capital};
+use crate::notation::words::{are, capitalize};
 
 /// The key of all conditions about the source. The status shows at most one of them.
 pub const SOURCE_KEY: &str = "configuration";
@@ -81,7 +81,7 @@ conditions! {
     CONFIG_UNREADABLE = StoredConfigUnreadable { prefix: String, reason: String } => {
         let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
         Condition::warning(format!("cannot read {origin}"))
-            .advice(format!("{}. {PREVIOUS_STAYS}", capital(reason)))
+            .advice(format!("{}. {PREVIOUS_STAYS}", capitalize(reason)))
             .resolution(format!("{origin} is readable again"))
             .key(SOURCE_KEY)
     }

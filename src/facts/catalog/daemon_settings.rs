@@ -2,7 +2,7 @@
 
 use super::declare::conditions;
 use super::wording::{list, plural};
-use crate::facts::{Condition, Phrase, Tone};
+use crate::facts::{Condition, MessageTemplate, Tone};
 use crate::notation::{Name, NameSet};
 
 /// Puts the daemon's text in a reply such as `22 (invalid value) text` in quotes.
@@ -42,7 +42,7 @@ conditions! {
             "maestro retries with backoff. Check the ldmsd log for the cause."
         };
         let effect = if *is_losing_rows { " Data is not being stored." } else { "" };
-        let phrase = Phrase::new("daemon", &format!("rejected {subject}"), &format!("{{are}} no longer rejecting {subject}"));
+        let phrase = MessageTemplate::new("daemon", &format!("rejected {subject}"), &format!("{{are}} no longer rejecting {subject}"));
         Condition::per_daemon(tone, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
             .advice(format!("`{command}` failed with error {}.{effect} {action}", quote_text(reply)).trim_end())
             .object(subject)

@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::declare::conditions;
 use super::reasons::explain_down_reason;
 use super::wording::{list, plural};
-use crate::facts::{Cases, Condition, Phrase, Tone};
+use crate::facts::{Cases, Condition, MessageTemplate, Tone};
 use crate::notation::time::millis;
-use crate::notation::words::{are, capital, lasting, many};
+use crate::notation::words::{are, capitalize, format_elapsed, pluralize};
 use crate::notation::{Name, NameSet};
 
 /// What has become of the producers of aggregators that are down.
@@ -42,7 +42,11 @@ impl Failover {
             Failover::Impossible { uncollected, is_only_aggregator } => {
                 let group =
                     if *is_only_aggregator { "The group has no other aggregator" } else { "The whole group is down" };
-                format!("{group}, so {} {} not being collected.", many(*uncollected, "producer"), are(*uncollected))
+                format!(
+                    "{group}, so {} {} not being collected.",
+                    pluralize(*uncollected, "producer"),
+                    are(*uncollected)
+                )
             }
             Failover::Withheld => "maestro has not started a failover.".to_owned(),
             Failover::NoActiveAggregator => "No other aggregator of the group is active.".to_owned(),
@@ -64,15 +68,15 @@ fn count(cases: &Cases) -> usize {
     cases.iter().map(|(_, names)| names.len()).sum()
 }
 
-fn aggregators_of(group: &Name, state: &str, end: &str) -> Phrase {
-    Phrase { of: format!(" in {group}"), by_name: true, ..Phrase::new("aggregator", state, end) }
+fn aggregators_of(group: &Name, state: &str, end: &str) -> MessageTemplate {
+    MessageTemplate { of: format!(" in {group}"), by_name: true, ..MessageTemplate::new("aggregator", state, end) }
 }
 
 /// Returns the key of a drain or a pause, which includes its start time.
 fn exemption_key(daemons: &NameSet, kind: &str, state: &str, since_ms: u64) -> String {
     let subject = match daemons.first() {
         Some(name) if daemons.len() == 1 => name.to_string(),
-        _ => many(daemons.len(), kind),
+        _ => pluralize(daemons.len(), kind),
     };
     format!("{subject} {} {state} {since_ms}", are(daemons.len()))
 }
@@ -92,7 +96,7 @@ pub(super) fn resume_command(daemons: &NameSet) -> String {
 }
 
 fn still_running(paused: &NameSet, producers: &NameSet) -> String {
-    let (verb, count) = (are(paused.len()), many(producers.len(), "producer"));
+    let (verb, count) = (are(paused.len()), pluralize(producers.len(), "producer"));
     format!("{} {verb} paused, and still running {count} that other aggregators have taken over", list(paused))
 }
 
@@ -119,7 +123,7 @@ conditions! {
             plural(down, "Check the host and restart its ldmsd.", "Check the hosts and restart their ldmsds.")
         };
         Condition::per_daemon(tone, aggregators_of(group, "{are} down", "{are} up again"), aggregators, *now_ms)
-            .advice(format!("{}. {} {action}", capital(&reasons.join("; ")), failover.describe(down)))
+            .advice(format!("{}. {} {action}", capitalize(&reasons.join("; ")), failover.describe(down)))
             .harmless(*has_spare)
             .in_group(group)
             .object(group)
@@ -130,7 +134,7 @@ conditions! {
     AGGREGATOR_RETURNING = AggregatorReturning { group: Name, aggregators: Cases, remaining_s: u64, now_ms: u64 } => {
         let its = plural(count(aggregators), "its", "their");
         Condition::per_daemon(Tone::Moving, aggregators_of(group, "{are} up again", ""), aggregators, *now_ms)
-            .advice(format!("{} producers will move back in {remaining_s} s.", capital(its)))
+            .advice(format!("{} producers will move back in {remaining_s} s.", capitalize(its)))
             .in_group(group)
             .object(group)
             .key(format!("back {group}"))
@@ -172,7 +176,7 @@ conditions! {
         let phrase = aggregators_of(group, "{are} drained", "");
         let condition = if *remaining > 0 {
             Condition::per_daemon(Tone::Moving, phrase, aggregators, *now_ms)
-                .advice(format!("{} {} not handed over yet.", many(*remaining, "producer"), are(*remaining)))
+                .advice(format!("{} {} not handed over yet.", pluralize(*remaining, "producer"), are(*remaining)))
         } else {
             let its = plural(count(aggregators), "its", "their");
             let advice = format!("The rest of the group is collecting {its} producers. {}", terms.join(" "));
@@ -195,14 +199,14 @@ conditions! {
             "Check the node and its ldmsd. Collection resumes automatically when it is back.",
             "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
         );
-        Condition::per_daemon(tone, Phrase::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
-            .advice(format!("{}. {advice}", capital(&explain_down_reason(reason))))
+        Condition::per_daemon(tone, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
+            .advice(format!("{}. {advice}", capitalize(&explain_down_reason(reason))))
             .key(format!("samplers: {reason}"))
     }
 
     /// An operator has drained samplers with one command.
     SAMPLER_DRAINED = SamplerDrained { samplers: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
-        let phrase = Phrase { by_name: true, ..Phrase::new("sampler", "{are} drained", "") };
+        let phrase = MessageTemplate { by_name: true, ..MessageTemplate::new("sampler", "{are} drained", "") };
         Condition::per_daemon(Tone::Drained, phrase, &vec![(*since_ms, samplers.clone())], *now_ms)
             .advice(terms)
             .key(exemption_key(samplers, "sampler", "out of service", *since_ms))
@@ -210,7 +214,7 @@ conditions! {
 
     /// An operator has paused daemons with one command.
     DAEMON_PAUSED = DaemonPaused { daemons: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
-        let phrase = Phrase { by_name: true, ..Phrase::new("daemon", "{are} paused", "") };
+        let phrase = MessageTemplate { by_name: true, ..MessageTemplate::new("daemon", "{are} paused", "") };
         let target = plural(daemons.len(), "this daemon", "these daemons");
         Condition::per_daemon(Tone::Drained, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
             .advice(format!("maestro sends no commands to {target}. {terms}").trim_end())
@@ -281,7 +285,7 @@ conditions! {
         let relation = if *is_ahead { "ahead of" } else { "behind" };
         let skew_ms = millis(*skew);
         // `lasting` truncates to minutes or to seconds, so half a unit is added to round it.
-        let skew = lasting(skew_ms + if skew_ms > 120_000 { 30_000 } else { 500 });
+        let skew = format_elapsed(skew_ms + if skew_ms > 120_000 { 30_000 } else { 500 });
         Condition { is_misdated: true, ..Condition::warning(format!("the clock is wrong on {places}")) }
             .advice(format!(
                 "{example} is {skew} {relation} maestro's host, so its samples have wrong timestamps. Check the time \

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::declare::conditions;
 use super::wording::{SEE_UNLOCK, list, plural};
 use crate::facts::Condition;
-use crate::notation::words::{capital, many};
+use crate::notation::words::{capitalize, pluralize};
 use crate::notation::{Name, NameSet};
 
 /// The two kinds of exemptions, each of which has a file in the state directory.
@@ -128,7 +128,7 @@ conditions! {
             }
             None => Condition::advisory("cannot save the checkpoint in etcd").advice(format!(
                 "{}. After a restart, maestro will send some commands again. Check that maestro may write to etcd.",
-                capital(error)
+                capitalize(error)
             )),
         };
         condition.resolution("the checkpoint is being saved again").key("found the checkpoint cannot be written")
@@ -161,7 +161,7 @@ conditions! {
         /// The error of the operating system, if it is the cause.
         error: Option<String>,
     } => {
-        let daemons = many(*waiting, if error.is_some() { "daemon" } else { "sampler" });
+        let daemons = pluralize(*waiting, if error.is_some() { "daemon" } else { "sampler" });
         let effect = plural(*waiting, "That daemon is", "Those daemons are");
         let action = match error {
             Some(error) => format!("maestro keeps retrying. The operating system reports: {error}."),
@@ -204,7 +204,7 @@ conditions! {
     /// writable or another maestro supervises them.
     AGGREGATORS_NOT_STARTED = AggregatorsNotStarted { error: String } => {
         Condition::advisory("maestro cannot start the aggregators of its host")
-            .advice(format!("{}. Fix the cause, and restart maestro.", capital(error)))
+            .advice(format!("{}. Fix the cause, and restart maestro.", capitalize(error)))
             .resolution("maestro is starting the aggregators of its host again")
             .key("found the aggregators whose host is this machine are not started")
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::declare::conditions;
 use crate::facts::{Condition, ConditionId, Tone};
-use crate::notation::words::{are, capital, many};
+use crate::notation::words::{are, capitalize, pluralize};
 use crate::notation::{Name, NameSet};
 
 fn effect(has_leader: bool) -> &'static str {
@@ -19,7 +19,7 @@ fn effect(has_leader: bool) -> &'static str {
 fn instances_are(instances: &NameSet) -> String {
     match instances.first() {
         Some(name) if instances.len() == 1 => format!("maestro instance {name} is"),
-        _ => format!("{} {}", many(instances.len(), "maestro instance"), are(instances.len())),
+        _ => format!("{} {}", pluralize(instances.len(), "maestro instance"), are(instances.len())),
     }
 }
 
@@ -64,7 +64,7 @@ conditions! {
     /// Instances are running, but send no commands.
     INSTANCE_SUSPENDED = InstanceSuspended { instances: NameSet, reason: String, has_leader: bool } => {
         Condition::warning(format!("{} suspended", instances_are(instances)))
-            .advice(format!("{}. {}", capital(reason), effect(*has_leader)))
+            .advice(format!("{}. {}", capitalize(reason), effect(*has_leader)))
             .resolution("no maestro instance is suspended")
             .harmless(*has_leader)
             .affecting(instances)
@@ -77,7 +77,7 @@ conditions! {
             .advice(format!(
                 "{}. The daemons that it manages are missing from this status. Check its `--listen` address and the \
                  firewall.",
-                capital(reason)
+                capitalize(reason)
             ))
             .resolution(format!("maestro instance {instance} is reporting its status again"))
             .harmless(*has_leader)
@@ -116,7 +116,7 @@ conditions! {
             .advice(format!(
                 "{}. maestro keeps working, but a second instance would not notice this one. Do not start another \
                  instance for {cluster}.",
-                capital(reason)
+                capitalize(reason)
             ))
             .resolution(format!("maestro has registered in etcd as the manager of {cluster}"))
             .key(format!("found cannot tell other maestros through etcd that this one manages {cluster}"))
@@ -127,7 +127,7 @@ conditions! {
         let Condition { tone, lost, is_misdated, key, doing, .. } = &**reported;
         let period = if doing.is_empty() || doing.ends_with(['.', '?']) { "" } else { "." };
         Condition::clone(reported)
-            .advice(format!("{}{period}", capital(doing)))
+            .advice(format!("{}{period}", capitalize(doing)))
             .harmless(*tone != Tone::Alarm && lost.is_none() && !is_misdated)
             .object(key)
     }

@@ -3,7 +3,7 @@
 use super::declare::conditions;
 use super::wording::{list, plural};
 use crate::facts::Condition;
-use crate::notation::words::{are, many};
+use crate::notation::words::{are, pluralize};
 use crate::notation::{Name, NameSet};
 
 /// The metric sets that a condition affects.
@@ -147,7 +147,7 @@ conditions! {
             .advice(format!(
                 "{missing} of {} {} not being collected, from {samplers}. The ldmsd has {total_kb:.0} kB and needs \
                  about {needed_kb:.0} kB. Restart it with {MORE_MEMORY}.",
-                many(*offered, "set"),
+                pluralize(*offered, "set"),
                 are(missing)
             ))
             .resolution(format!("{aggregator} has enough memory for its metric sets"))
@@ -180,7 +180,7 @@ conditions! {
     /// An aggregator does not complete the lookup of metric sets, and reports no reason.
     SETS_NOT_READY = SetsNotReady { group: Name, aggregator: Name, sets: AffectedSets } => {
         let samplers = list(&sets.samplers);
-        let count = many(sets.listed, "metric set");
+        let count = pluralize(sets.listed, "metric set");
         let verb = plural(sets.listed, "does", "do");
         sets.critical(format!("{aggregator} cannot look up {count} from {samplers}"))
             .advice(format!(
@@ -197,7 +197,7 @@ conditions! {
     /// An aggregator has older samples than its upstream aggregator.
     SETS_STALE = SetsStale { group: Name, aggregator: Name, sets: AffectedSets } => {
         let samplers = list(&sets.samplers);
-        let count = many(sets.listed, "metric set");
+        let count = pluralize(sets.listed, "metric set");
         sets.critical(format!("{aggregator} is receiving no new samples for {count} from {samplers}"))
             .advice(format!(
                 "The samples reach the upstream aggregator, so {aggregator} may be overloaded or hold stale \

@@ -1,11 +1,11 @@
 //! Small helpers for the texts of the catalog.
 
 use crate::notation::NameSet;
-use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::notation::words::{NAMES_WIDTH, truncated_hostlist};
 
 /// Returns names as a hostlist that fits into a message. Keys contain such lists, so the format must not change.
 pub(super) fn list(names: &NameSet) -> String {
-    fitted(names, Some(NAMES_WIDTH))
+    truncated_hostlist(names, Some(NAMES_WIDTH))
 }
 
 /// Chooses the singular or the plural form for a count.

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, losses};
 use crate::cluster::AggregatorGroup;
-use crate::forecast::{Assumed, Why, configured};
+use crate::forecast::{MoveReason, Scenario, configured};
 use crate::notation::Name;
-use crate::notation::words::many;
-use crate::placement::Situation;
+use crate::notation::words::pluralize;
+use crate::placement::PlacementInput;
 
 impl Comparison<'_> {
-    pub(super) fn compare_aggregators(&mut self, running: Option<&BTreeMap<Name, Situation>>) {
+    pub(super) fn compare_aggregators(&mut self, running: Option<&BTreeMap<Name, PlacementInput>>) {
         let Comparison { before, after, .. } = *self;
-        let placed = |(name, in_blocks): (Name, Assumed)| {
+        let placed = |(name, in_blocks): (Name, Scenario)| {
             let reported = running.and_then(|running| running.get(&name)).filter(|situation| situation.is_placed);
             (name, reported.cloned().unwrap_or_else(|| in_blocks.settled()))
         };
@@ -39,10 +39,10 @@ impl Comparison<'_> {
         }
     }
 
-    fn compare_group(&mut self, name: &Name, group: &AggregatorGroup, assumed: &Assumed, is_maestro_up: bool) {
+    fn compare_group(&mut self, name: &Name, group: &AggregatorGroup, assumed: &Scenario, is_maestro_up: bool) {
         let before = &self.before.cluster;
         let after = &self.after.cluster;
-        let Assumed { gone, new, lost, situation, .. } = assumed;
+        let Scenario { gone, new, lost, situation, .. } = assumed;
         let previous = self.predecessors.get(name).copied();
         let is_placed_alike = |was: &AggregatorGroup| {
             was.aggregators == group.aggregators
@@ -53,7 +53,7 @@ impl Comparison<'_> {
             return;
         }
         let forecast = assumed.forecast();
-        let all = many(forecast.producers, "producer");
+        let all = pluralize(forecast.producers, "producer");
         let summary = format!("not collected, because group {name} has no available aggregator");
         let uncollected = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
         self.record_for_producers(&forecast.uncollected, uncollected.in_group(name));
@@ -69,7 +69,7 @@ impl Comparison<'_> {
         // `moving` returns how many producers move between the selected aggregators, and the resulting loss.
         let handover = losses::of_handover(self.after, group);
         let moving = |is_selected: &dyn Fn(&Name, &Name) -> bool| {
-            let moves = forecast.moves.iter().filter(|one| one.why != Why::New);
+            let moves = forecast.moves.iter().filter(|one| one.why != MoveReason::New);
             let selected = moves.filter(|one| one.from.as_ref().is_some_and(|from| is_selected(from, &one.to)));
             let count: usize = selected.map(|one| one.producers.len()).sum();
             (count, if count > 0 { handover } else { Loss::Nothing })

@@ -11,8 +11,8 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::cluster::{AggregatorGroup, Plugin, UpdaterMode};
-use crate::desired::Site;
-use crate::notation::words::{are, many};
+use crate::desired::IndexedCluster;
+use crate::notation::words::{are, pluralize};
 use crate::notation::{Interval, Name};
 
 /// How long a set is not updated after its lookup.
@@ -48,12 +48,12 @@ impl fmt::Display for Loss {
             Loss::QueuedRows => return f.write_str("Rows that have not yet reached the Kafka broker are lost."),
             Loss::Data => return f.write_str("Data is lost."),
         };
-        write!(f, "About {} of each metric set {} lost{place}.", many(count, "sample"), are(count))
+        write!(f, "About {} of each metric set {} lost{place}.", pluralize(count, "sample"), are(count))
     }
 }
 
 /// Returns the shortest time for which any sampler buffers its samples. A slower updater misses some.
-pub(super) fn buffered_us(site: &Site) -> u64 {
+pub(super) fn buffered_us(site: &IndexedCluster) -> u64 {
     shortest_us(site, |plugin| {
         let cards = plugin.config.iter().flat_map(|config| config.values_of("set_array_card"));
         cards.filter_map(|card| card.parse().ok()).min().unwrap_or(1)
@@ -61,24 +61,24 @@ pub(super) fn buffered_us(site: &Site) -> u64 {
 }
 
 /// Returns the shortest time that any sampler needs to take `samples(plugin)` samples.
-fn shortest_us(site: &Site, samples: impl Fn(&Plugin) -> u64) -> u64 {
+fn shortest_us(site: &IndexedCluster, samples: impl Fn(&Plugin) -> u64) -> u64 {
     let time_us = |plugin: &Plugin| Some(us(plugin.interval.as_ref()?)?.saturating_mul(samples(plugin)));
     site.cluster.plugins.values().filter_map(time_us).min().unwrap_or(NOT_UPDATED_US)
 }
 
 /// Returns the loss when a daemon re-creates a metric set. `sampled_us` is the sampling interval, or `None` if only the
 /// daemon knows it.
-pub(super) fn of_new_set(site: &Site, daemon: &Name, sampled_us: Option<u64>) -> Loss {
+pub(super) fn of_new_set(site: &IndexedCluster, daemon: &Name, sampled_us: Option<u64>) -> Loss {
     worst(site, daemon, |tick_us| samples(tick_us, sampled_us.unwrap_or(NOT_UPDATED_US), 0))
 }
 
 /// Returns the loss when aggregators reconnect to a daemon.
-pub(super) fn of_new_connection(site: &Site, daemon: &Name) -> Loss {
+pub(super) fn of_new_connection(site: &IndexedCluster, daemon: &Name) -> Loss {
     worst(site, daemon, |tick_us| samples(tick_us, shortest_us(site, |_| 1), CONNECTED_AFTER_US))
 }
 
 /// Returns the loss when aggregators of a group take over producers that another aggregator has just stopped.
-pub(super) fn of_takeover(site: &Site, group: &Name) -> Loss {
+pub(super) fn of_takeover(site: &IndexedCluster, group: &Name) -> Loss {
     let producers = site.cluster.groups[group].producers.values();
     let mut daemons = producers.map(|producer| &producer.daemon).chain(site.relations.advertising_to(group));
     daemons.next().map_or(Loss::Nothing, |daemon| of_new_connection(site, daemon))
@@ -86,7 +86,7 @@ pub(super) fn of_takeover(site: &Site, group: &Name) -> Loss {
 
 /// Returns the loss when aggregators of a group hand over producers. Downstream aggregators must look up the sets on
 /// the new aggregator, which loses nothing if the samples are at least a second apart.
-pub(super) fn of_handover(site: &Site, group: &AggregatorGroup) -> Loss {
+pub(super) fn of_handover(site: &IndexedCluster, group: &AggregatorGroup) -> Loss {
     let fastest_us = shortest_us(site, |_| 1);
     let lost = |tick_us: Option<u64>| match tick_us.unwrap_or(0).max(fastest_us) {
         NOT_UPDATED_US.. => 0,
@@ -99,7 +99,7 @@ pub(super) fn of_handover(site: &Site, group: &AggregatorGroup) -> Loss {
 }
 
 /// Returns the largest loss at any level downstream of a daemon. `lost` maps an updater's interval to lost samples.
-fn worst(site: &Site, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
+fn worst(site: &IndexedCluster, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
     let mut below = vec![daemon];
     let mut seen = BTreeSet::new();
     let mut worst = None;

@@ -23,16 +23,20 @@ pub use self::change::{Change, ChangeKind, Consequence, Object, ObjectKind, Opti
 pub use self::losses::Loss;
 use crate::cluster::Cluster;
 use crate::controller::match_renamed_groups;
-use crate::desired::Site;
+use crate::desired::IndexedCluster;
 use crate::notation::{Name, NameSet};
-use crate::placement::Situation;
+use crate::placement::PlacementInput;
 
 /// Returns the changes on the daemons when the configuration `after` replaces `before`, the greatest loss first.
 ///
 /// `running` holds the known placement of the running maestro, and is `None` if maestro is not running. Where the
 /// placement is unknown, the producers are assumed to be in contiguous blocks, with all aggregators up.
-pub fn predict_changes(before: Cluster, after: Cluster, running: Option<&BTreeMap<Name, Situation>>) -> Vec<Change> {
-    let [before, after] = &[before, after].map(|cluster| Site::of(Arc::new(cluster).in_full()));
+pub fn predict_changes(
+    before: Cluster,
+    after: Cluster,
+    running: Option<&BTreeMap<Name, PlacementInput>>,
+) -> Vec<Change> {
+    let [before, after] = &[before, after].map(|cluster| IndexedCluster::of(Arc::new(cluster).resolved_for_daemons()));
     let groups = before.cluster.groups.iter().map(|(name, group)| (name, group.aggregators.as_slice()));
     let mut comparison = Comparison {
         before,
@@ -52,15 +56,15 @@ pub fn predict_changes(before: Cluster, after: Cluster, running: Option<&BTreeMa
 pub fn consequences(
     before: Cluster,
     after: Cluster,
-    running: Option<&BTreeMap<Name, Situation>>,
+    running: Option<&BTreeMap<Name, PlacementInput>>,
 ) -> Vec<(Loss, String)> {
     predict_changes(before, after, running).iter().map(|change| (change.loss, change.to_string())).collect()
 }
 
 /// A comparison of two configurations, with the changes found so far.
 struct Comparison<'a> {
-    before: &'a Site,
-    after: &'a Site,
+    before: &'a IndexedCluster,
+    after: &'a IndexedCluster,
     /// Maps each group in `after` to the group in `before` that it succeeds.
     predecessors: BTreeMap<&'a Name, &'a Name>,
     /// The old and new names of renamed daemons, which count as neither added nor removed.

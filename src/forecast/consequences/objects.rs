@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
 };
-use crate::desired::{self, Advertising, DaemonConfig, LastApplied, Roles, Site, Step, Subject, changes};
+use crate::desired::{self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, changes};
 use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
 use crate::notation::secrets::{hide, is_secret};
 use crate::notation::{Name, excerpt};
@@ -33,7 +33,7 @@ impl Comparison<'_> {
                 && sites.iter().all(|site| site.cluster.is_managed(daemon))
             {
                 let [was, is] = sites.map(|site| (site.cluster.daemons.get(daemon), site.advertisers.get(daemon)));
-                let groups = sites.map(|Site { relations, .. }| {
+                let groups = sites.map(|IndexedCluster { relations, .. }| {
                     (
                         relations.group_of(daemon),
                         relations.sampler_groups_of(daemon),
@@ -77,7 +77,7 @@ impl Comparison<'_> {
 
 /// Returns the change when the options of an object go from `was` to `now`; `None` if it has no visible effect.
 fn object_change(
-    site: &Site,
+    site: &IndexedCluster,
     daemon: &Name,
     object: &Subject,
     was: Option<&Options>,
@@ -132,7 +132,7 @@ fn object_change(
 /// Returns the loss and the consequences when the options of an object go from `was` to `now`; `None` if the change has
 /// no visible effect.
 fn assess(
-    site: &Site,
+    site: &IndexedCluster,
     daemon: &Name,
     object: &Subject,
     was: Option<&Options>,
@@ -228,9 +228,9 @@ pub(super) fn describe_options(options: &[OptionChange]) -> String {
 }
 
 /// Returns the desired state of a daemon, apart from its producers.
-fn config(site: &Site, daemon: &Name) -> DaemonConfig {
+fn config(site: &IndexedCluster, daemon: &Name) -> DaemonConfig {
     let advertisers = site.advertisers.get(daemon).cloned().unwrap_or_default();
-    let advertising = Some(Advertising { advertisers, starts_what_comes: false });
+    let advertising = Some(Advertising { advertisers, auto_starts_producers: false });
     site.daemon_config(daemon, &Roles { advertising, ..Roles::default() }, &Observation::default())
 }
 

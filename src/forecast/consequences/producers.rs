@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::objects::{Objects, describe_options, objects, option_changes};
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, losses};
 use crate::cluster::Daemon;
-use crate::desired::{Assignment, DaemonConfig, Roles, Site, Subject};
+use crate::desired::{Assignment, DaemonConfig, IndexedCluster, Roles, Subject};
 use crate::ldmsd::Observation;
 use crate::notation::{Name, NameSet};
 
@@ -61,7 +61,7 @@ impl Comparison<'_> {
 }
 
 /// Returns the desired state of an aggregator of a group, with all producers of the group.
-fn config(site: &Site, group: &Name) -> DaemonConfig {
+fn config(site: &IndexedCluster, group: &Name) -> DaemonConfig {
     let assignment = Arc::new(Assignment { has_all: true, ..Assignment::default() });
     let roles = Roles { assignment, ..Roles::default() };
     let aggregator = site.cluster.groups[group].aggregators.first();

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use super::{Consequence, Loss, differing};
 use crate::cluster::{StoreLibrary, StoreProperty};
-use crate::desired::{Site, Subject};
+use crate::desired::{IndexedCluster, Subject};
 use crate::notation::Name;
 
 /// Returns the loss and the consequences when the options of an object change from `was` to `is`. Returns `None` if the
 /// object is not part of a store, or the store behaves like `store_csv`.
 pub(super) fn assess(
-    site: &Site,
+    site: &IndexedCluster,
     daemon: &Name,
     object: &Subject,
     was: &BTreeMap<String, String>,

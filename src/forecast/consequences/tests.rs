@@ -10,7 +10,7 @@ const PROGRAMS: &str = include_str!("../../../tests/fixtures/programs/cluster.ya
 const ORION: &str = include_str!("../../../config/orion.yaml");
 
 fn read(yaml: &str) -> Cluster {
-    spec::sound(&yaml.replace("NETWORK", "127.1.1"))
+    spec::parse_valid(&yaml.replace("NETWORK", "127.1.1"))
 }
 
 fn edited(yaml: &str, edits: &[(&str, &str)]) -> String {

@@ -22,7 +22,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
 use super::Overview;
-use crate::facts::{ClusterEvent, Condition, Measured};
+use crate::facts::{ClusterEvent, Condition, MetricUpdate};
 
 /// The values of the `reason` label for moved producers.
 const REASONS: [&str; 4] = ["loss", "return", "balance", "drain"];
@@ -110,16 +110,16 @@ impl Default for Metrics {
 
 impl Metrics {
     /// Updates the metrics from an event.
-    pub fn measure(&self, fact: &ClusterEvent) {
+    pub fn record_event(&self, fact: &ClusterEvent) {
         self.lost.inc_by(fact.gap.as_ref().map_or(0, |gap| gap.samples));
         match fact.measured {
-            Some(Measured::Moves(reason)) => {
+            Some(MetricUpdate::Moves(reason)) => {
                 self.record_moves(reason, fact.moves.iter().map(|moving| moving.producers.len()).sum());
             }
-            Some(Measured::Refusal(command)) => {
+            Some(MetricUpdate::Refusal(command)) => {
                 self.refusals.get_or_create(&vec![("command", command.to_owned())]).inc();
             }
-            Some(Measured::Takeover(after)) => {
+            Some(MetricUpdate::Takeover(after)) => {
                 set(&self.last_takeover, after.as_secs_f64());
             }
             None => {}
@@ -136,7 +136,7 @@ impl Metrics {
     }
 
     /// Records whether etcd is reachable, its database size, and whether it is full. Unknown values are not exported.
-    pub fn see_etcd(&self, is_up: bool, size_bytes: Option<u64>, is_full: Option<bool>) {
+    pub fn set_etcd_state(&self, is_up: bool, size_bytes: Option<u64>, is_full: Option<bool>) {
         set(&self.etcd_up, f64::from(is_up));
         for (gauges, value) in
             [(&self.etcd_size, size_bytes.map(|bytes| bytes as f64)), (&self.etcd_is_full, is_full.map(f64::from))]
@@ -166,7 +166,9 @@ mod tests {
 
     use super::*;
     use crate::facts::catalog::instances::NoLeader;
-    use crate::status::{Aggregator, Configuration, DaemonState, Group, Maestro, Newest, Status, Uncollected, Why};
+    use crate::status::{
+        Aggregator, Configuration, DaemonState, Group, Maestro, Newest, Status, Uncollected, UncollectedReason,
+    };
 
     fn aggregator(name: &str, state: DaemonState, weight_percent: u32) -> Aggregator {
         Aggregator {
@@ -181,7 +183,7 @@ mod tests {
     fn overview() -> Overview {
         let down = DaemonState::Down { reason: "test".into() };
         let uncollected = Uncollected {
-            why: Why::Stale,
+            why: UncollectedReason::Stale,
             producers: ["node-1".into()].into_iter().collect(),
             ..Uncollected::default()
         };
@@ -210,10 +212,10 @@ mod tests {
         let metrics = Metrics::default();
         metrics.record_moves("loss", 3);
         let measuring = |measured| ClusterEvent { measured: Some(measured), ..ClusterEvent::default() };
-        metrics.measure(&measuring(Measured::Refusal("prdcr_add")));
-        metrics.measure(&measuring(Measured::Takeover(Duration::from_millis(900))));
+        metrics.record_event(&measuring(MetricUpdate::Refusal("prdcr_add")));
+        metrics.record_event(&measuring(MetricUpdate::Takeover(Duration::from_millis(900))));
         metrics.probes().observe(0.002);
-        metrics.see_etcd(true, Some(20_480), Some(false));
+        metrics.set_etcd_state(true, Some(20_480), Some(false));
         let text = metrics.render(&overview(), &[NoLeader {}.into()]);
         for expected in [
             "maestro_build_info{version=\"",
@@ -229,7 +231,7 @@ mod tests {
         ] {
             assert!(text.contains(expected), "{expected:?} is not in:\n{text}");
         }
-        metrics.see_etcd(true, None, None);
+        metrics.set_etcd_state(true, None, None);
         assert!(!metrics.render(&overview(), &[]).contains("\nmaestro_etcd_size_bytes "), "it is not known any more");
         let mut promtool = Command::new("promtool");
         promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -11,7 +11,7 @@ use super::{Gauges, Labels, PREFIX};
 use crate::facts::catalog::condition_codes;
 use crate::facts::{Code, Condition, Tone};
 use crate::http::Overview;
-use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why, loses_rows};
+use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason, loses_rows};
 
 /// Builds the registry for one scrape.
 pub(super) fn registry(overview: &Overview, cluster_conditions: &[Condition]) -> Registry {
@@ -105,7 +105,7 @@ fn losses(all: &mut GaugeRegistry, status: &Status) {
         "Metric sets that are not reaching an aggregator or store that should receive them",
         missing as f64,
     );
-    let status = &*status.in_service();
+    let status = &*status.with_exemptions_applied();
     let found = status.findings.iter().filter(|fact| fact.tone == Tone::Alarm).count();
     let refused = status.refusals.iter().filter(|refusal| loses_rows(refusal, status)).count();
     all.add_one(
@@ -249,14 +249,14 @@ fn share(group: &Group, aggregator: &Aggregator) -> f64 {
 /// Counts the uncollected producers of a group by reason. Every known reason is included, even with a count of 0.
 fn reasons(group: &Group, include: impl Fn(&Uncollected) -> bool) -> BTreeMap<String, usize> {
     let known = [
-        Why::NotPlanned,
-        Why::NoAggregator,
-        Why::AggregatorSilent,
-        Why::DaemonDown { reason: String::new() },
-        Why::NotConnected,
-        Why::NoSets,
-        Why::NotReady,
-        Why::Stale,
+        UncollectedReason::NotPlanned,
+        UncollectedReason::NoAggregator,
+        UncollectedReason::AggregatorSilent,
+        UncollectedReason::DaemonDown { reason: String::new() },
+        UncollectedReason::NotConnected,
+        UncollectedReason::NoSets,
+        UncollectedReason::NotReady,
+        UncollectedReason::Stale,
     ];
     let mut reasons: BTreeMap<String, usize> = known.iter().map(|why| (json_tag(why), 0)).collect();
     for uncollected in group.uncollected.iter().filter(|these| include(these)) {

@@ -220,7 +220,7 @@ impl Reader<'_> {
             Verb::Option => self.read_options(command.get("string").unwrap_or_default()),
             Verb::AuthAdd | Verb::DefaultAuth | Verb::Listen => self.read_listening(command),
             Verb::Load | Verb::Config | Verb::Start => self.read_plugin(command),
-            verb if verb.only_asks() => return,
+            verb if verb.is_query() => return,
             _ if self.read_setting(command) || self.read_collecting(command) => {}
             verb => return self.note(format!("command `{verb}` has no YAML equivalent and is ignored")),
         }
@@ -272,7 +272,7 @@ impl Reader<'_> {
             Some(Entry { key: key.words[0].into(), key_position: here, value })
         };
         let document = Node::new(here, Value::Map(R::KEYS.iter().filter_map(entry).collect()));
-        let report = Report::of_etcd();
+        let report = Report::for_etcd();
         let record = R::read_whole(&document, &report);
         report.into_diagnostics().iter().for_each(|diagnostic| self.omit(&diagnostic.message));
         record

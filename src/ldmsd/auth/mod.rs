@@ -5,7 +5,7 @@
 //! authenticated ([`Role`]). No message signals success: a side that rejects its peer closes the connection.
 //!
 //! Only `munge` needs a local service, and calls to that service may block. The caller therefore obtains the
-//! handshake's own credential beforehand ([`AuthMethod::credential`], [`Handshake::introduce_with`]), and verifies the
+//! handshake's own credential beforehand ([`AuthMethod::credential`], [`Handshake::set_credential`]), and verifies the
 //! peer's credential on its behalf ([`Handshake::unchecked_credential`], [`AuthMethod::check`],
 //! [`Handshake::checked`]).
 
@@ -182,9 +182,9 @@ enum Plugin {
 
 impl Handshake {
     /// Sets this side's credential, as returned by [`AuthMethod::credential`].
-    pub fn introduce_with(&mut self, credential: Credential) {
+    pub fn set_credential(&mut self, credential: Credential) {
         if let Plugin::Munge(exchange) = &mut self.0 {
-            exchange.introduce_with(credential);
+            exchange.set_credential(credential);
         }
     }
 
@@ -227,11 +227,11 @@ impl Handshake {
     }
 
     /// Returns whether this side's handshake has completed successfully.
-    pub fn is_content(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         match &self.0 {
             Plugin::None => true,
             Plugin::Naive(naive) => naive.peer().is_some(),
-            Plugin::Ovis(ovis) => ovis.is_content(),
+            Plugin::Ovis(ovis) => ovis.is_complete(),
             Plugin::Munge(exchange) => exchange.peer().is_some(),
         }
     }
@@ -279,7 +279,7 @@ mod tests {
             let mut client = method.handshake(Role::Client, 1);
             let mut server = method.handshake(Role::Server, u64::MAX);
             exchange(&mut client, &mut server).unwrap();
-            assert!(client.is_content() && server.is_content(), "{}", method.plugin());
+            assert!(client.is_complete() && server.is_complete(), "{}", method.plugin());
         }
     }
 
@@ -288,7 +288,7 @@ mod tests {
         let mut client = ovis("correct-horse").handshake(Role::Client, 1);
         let mut server = ovis("battery-staple").handshake(Role::Server, 2);
         assert_eq!(exchange(&mut client, &mut server), Err(AuthError::WrongSecret));
-        assert!(!client.is_content() && !server.is_content());
+        assert!(!client.is_complete() && !server.is_complete());
     }
 
     #[test]

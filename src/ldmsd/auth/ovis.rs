@@ -60,7 +60,7 @@ impl Ovis {
         }
     }
 
-    pub(super) fn is_content(&self) -> bool {
+    pub(super) fn is_complete(&self) -> bool {
         self.peer_proved && (self.answered || self.role == Role::Server)
     }
 }
@@ -126,13 +126,13 @@ mod tests {
 
         let mut client = Ovis::new(Role::Client, secret("secretword"), 5);
         client.receive(&right).unwrap();
-        assert!(!client.is_content());
+        assert!(!client.is_complete());
         client.receive(&challenge).unwrap();
-        assert!(client.is_content());
+        assert!(client.is_complete());
 
         let mut server = Ovis::new(Role::Server, secret("secretword"), 5);
         server.receive(&right).unwrap();
-        assert!(server.is_content());
+        assert!(server.is_complete());
     }
 
     #[test]
@@ -150,7 +150,7 @@ mod tests {
         for message in [&right[..right.len() - 1], &[&right[..], &[0]].concat(), &wrong] {
             let mut ovis = Ovis::new(Role::Server, secret("secretword"), 5);
             assert_eq!(ovis.receive(message), Err(AuthError::WrongSecret));
-            assert!(!ovis.is_content());
+            assert!(!ovis.is_complete());
         }
     }
 }

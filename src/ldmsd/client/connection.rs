@@ -92,7 +92,7 @@ impl Connection {
     }
 
     /// Returns whether reading is paused because the memory budget is exhausted.
-    pub(super) fn is_held_up(&self) -> bool {
+    pub(super) fn is_throttled(&self) -> bool {
         self.memory.is_too_small_for(self.session.held_bytes())
     }
 
@@ -102,7 +102,7 @@ impl Connection {
         self.queued = queries.collect();
     }
 
-    pub(super) fn awaits_answers(&self) -> bool {
+    pub(super) fn has_pending_answers(&self) -> bool {
         self.in_flight.len() > self.abandoned || !self.queued.is_empty()
     }
 

@@ -12,7 +12,7 @@
 //! | `prdcr_set_status` | `Vec<`[`CollectedSet`]`>` |
 //! | `prdcr_stats` | [`ProducerCounts`] |
 //! | `set_stats` | [`SetMemory`] |
-//! | `store_time_stats` | a [`Stored`] for each storage policy |
+//! | `store_time_stats` | a [`PolicyStats`] for each storage policy |
 //! | `prdcr_listen_status` | `Vec<`[`ObservedListener`](super::observation::ObservedListener)`>` |
 //! | `updtr_status` | `Vec<`[`ObservedUpdater`](super::observation::ObservedUpdater)`>` |
 //! | `updtr_match_list` | `Vec<`[`UpdaterMatches`](super::observation::UpdaterMatches)`>` |
@@ -34,4 +34,4 @@ pub use daemon::DaemonVersion;
 pub use json::{StatusError, parse};
 pub use producer::{CollectedSet, ProducerCounts, SetMemory, SetState};
 pub use set::{SetAccess, SetInfo, SetOrigin, UpdateHint};
-pub use stored::{SenderStats, Stored, StoredSet};
+pub use stored::{PolicyStats, SenderStats, StoredSet};

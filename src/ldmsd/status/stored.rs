@@ -12,7 +12,7 @@ const MIN_COMMITS_TO_DETECT_DROPS: u64 = 4;
 /// The sample counts of a storage policy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "PolicyEntry")]
-pub struct Stored {
+pub struct PolicyStats {
     /// The number of stored samples of all metric sets together.
     pub samples: u64,
     /// The statistics of each metric set that the policy stores; `None` for LDMS 4.4, which does not report them.
@@ -78,11 +78,11 @@ impl From<SetEntry> for StoredSet {
     }
 }
 
-impl From<PolicyEntry> for Stored {
-    fn from(PolicyEntry { cnt, sets }: PolicyEntry) -> Stored {
+impl From<PolicyEntry> for PolicyStats {
+    fn from(PolicyEntry { cnt, sets }: PolicyEntry) -> PolicyStats {
         let sets = sets.map(|sets| sets.into_iter().map(|(name, set)| (name, set.into())).collect::<BTreeMap<_, _>>());
         let of_sets = sets.iter().flat_map(BTreeMap::values).map(|set: &StoredSet| set.samples).sum::<u64>();
-        Stored { samples: cnt.max(of_sets), sets }
+        PolicyStats { samples: cnt.max(of_sets), sets }
     }
 }
 
@@ -90,14 +90,14 @@ impl From<PolicyEntry> for Stored {
 mod tests {
     use super::*;
 
-    fn read(json: &str) -> Stored {
+    fn read(json: &str) -> PolicyStats {
         serde_json::from_str(json).unwrap()
     }
 
     #[test]
     fn formats_of_4_4_and_later_versions_are_parsed() {
         let all = read(r#"{"min":0.1,"max":2.5,"avg":1.0,"cnt":12}"#);
-        assert_eq!(all, Stored { samples: 12, sets: None });
+        assert_eq!(all, PolicyStats { samples: 12, sets: None });
         let set = |decomposed: u64, stored: u64, min: f64| {
             let commit = format!(r#"{{"count":{stored},"min":{min}}}"#);
             format!(r#"{{"producer":"n","stage_stats":{{"decomp":{{"count":{decomposed}}},"commit":{commit}}}}}"#)

@@ -6,7 +6,7 @@ use super::producers::{ProducerSet, ProducerState, SetState};
 use super::request::Reply;
 use super::sets::MetricSet;
 use super::updaters::Updater;
-use super::{Action, Daemon, Imitation};
+use super::{Action, Daemon, LdmsVersion};
 
 /// A set directory or a directory update from a producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -151,11 +151,11 @@ impl Daemon {
         self.offered.remove(&(instance.to_owned(), producer.to_owned()));
         if set.state != SetState::Start {
             self.looked_up.remove(instance);
-        } else if self.imitation == Imitation::V44 {
+        } else if self.imitation == LdmsVersion::V44 {
             self.hang_copy(instance);
         } else if set.lost_lookup_race {
             self.hang_copy(instance);
-            self.keep_name(instance);
+            self.leak_set_name(instance);
         }
         if set.state.is_exported() {
             self.actions.push(Action::Withdraw { instance: instance.to_owned() });
@@ -204,7 +204,7 @@ impl Daemon {
 
     /// Leaks the name of a metric set, so that it stays in use after the set is gone. The development branch can do
     /// this when a producer is handed over on two levels at once.
-    pub(in crate::simulation) fn keep_name(&mut self, instance: &str) {
+    pub(in crate::simulation) fn leak_set_name(&mut self, instance: &str) {
         self.leaked_names.insert(instance.to_owned());
     }
 

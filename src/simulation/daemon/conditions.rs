@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::sets::MetricSet;
-use super::{Daemon, Imitation};
+use super::{Daemon, LdmsVersion};
 
 /// The options and injected faults of a daemon. The default is a healthy daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub struct Conditions {
     /// No Kafka broker is reachable.
     pub lacks_broker: bool,
     /// The daemon accepts `prdcr_start_regex` but starts no producer.
-    pub forgets_starts: bool,
+    pub ignores_producer_starts: bool,
     /// munged is down on the daemon's host: existing connections work, but no producer can make a new one.
     pub lacks_munged: bool,
 }
@@ -47,7 +47,7 @@ pub enum Hang {
 }
 
 impl Daemon {
-    pub fn under(imitation: Imitation, conditions: Conditions) -> Daemon {
+    pub fn under(imitation: LdmsVersion, conditions: Conditions) -> Daemon {
         Daemon { conditions, ..Daemon::new(imitation) }
     }
 

@@ -5,7 +5,7 @@ use crate::ldmsd::Numbering;
 /// The LDMS version that a daemon simulates. It determines command numbers, reply formats and defects
 /// ([`crate::ldmsd::protocol::versions`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Imitation {
+pub enum LdmsVersion {
     /// The development line.
     Main,
     /// LDMS 4.5.
@@ -16,12 +16,12 @@ pub enum Imitation {
     V44,
 }
 
-impl Imitation {
+impl LdmsVersion {
     /// Returns the family of command and attribute numbers.
     pub fn numbering(self) -> Numbering {
         match self {
-            Imitation::Main | Imitation::V45 => Numbering::V45,
-            Imitation::V44 => Numbering::V44,
+            LdmsVersion::Main | LdmsVersion::V45 => Numbering::V45,
+            LdmsVersion::V44 => Numbering::V44,
         }
     }
 
@@ -29,13 +29,13 @@ impl Imitation {
     /// the build number, which maestro uses to detect a defect.
     pub(crate) fn version_text(self) -> &'static str {
         match self {
-            Imitation::Main => {
+            LdmsVersion::Main => {
                 r#"{ "LDMSD Version":"4.5.1.210-simulated",  "LDMS Protocol Version": "4.2.0.0",  "LDMSD Plugin Interface Version": "3.2.2.0",  "git-SHA": "" }"#
             }
-            Imitation::V45 => {
+            LdmsVersion::V45 => {
                 r#"{ "LDMSD Version":"4.5.3-simulated",  "LDMS Protocol Version": "4.2.0.0",  "LDMSD Plugin Interface Version": "3.2.2.0",  "git-SHA": "" }"#
             }
-            Imitation::V44 => "LDMS Version: 4.2.0.0\nLDMSD Version: 3.2.2.0",
+            LdmsVersion::V44 => "LDMS Version: 4.2.0.0\nLDMSD Version: 3.2.2.0",
         }
     }
 }

@@ -9,7 +9,7 @@ use regex::Regex;
 use super::producers::{Producer, ProducerKind, ProducerState};
 use super::quantity::size_bytes;
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
-use super::{Daemon, Imitation};
+use super::{Daemon, LdmsVersion};
 use crate::ldmsd::Attribute;
 
 /// A producer listener, which accepts daemons that advertise themselves.
@@ -112,7 +112,7 @@ impl Daemon {
                 Some((text.to_owned(), network))
             }
         };
-        let v44 = self.imitation == Imitation::V44;
+        let v44 = self.imitation == LdmsVersion::V44;
         let active = match attributes.get(Attribute::Type) {
             Some("active") if !v44 => {
                 let text = "The attribute 'advertiser_port' is required for the 'active' mode.";
@@ -156,7 +156,7 @@ impl Daemon {
         let missing = || Reply::error(errno::ENOENT, format!("The producer listen '{name}' does not exist.\n"));
         let listener = self.listeners.get(name).ok_or_else(missing)?;
         // The development branch and 4.5 refuse even if the listener was never started (measured).
-        if listener.running || self.imitation != Imitation::V44 {
+        if listener.running || self.imitation != LdmsVersion::V44 {
             return Err(Reply::error(errno::EBUSY, format!("The producer listen '{name}' is in use.\n")));
         }
         self.listeners.remove(name);
@@ -172,7 +172,7 @@ impl Daemon {
     }
 
     pub(super) fn prdcr_listen_status(&self, attributes: &Attributes) -> Reply {
-        let main = self.imitation == Imitation::Main;
+        let main = self.imitation == LdmsVersion::Main;
         let summary = main && attributes.get(Attribute::Summary).is_some_and(|text| text.eq_ignore_ascii_case("true"));
         Reply::list(self.listeners.iter().map(|(name, listener)| {
             let producers: Vec<String> = if summary {
@@ -181,7 +181,7 @@ impl Daemon {
                 listener.producers.iter().map(|producer| format!("\"{producer}\"")).collect()
             };
             let rail = match (self.imitation, &listener.active) {
-                (Imitation::V44, _) => String::new(),
+                (LdmsVersion::V44, _) => String::new(),
                 (_, active) => format!(
                     r#""quota":"{}","rx_rate":"{}","type":"{}",{}"#,
                     listener.quota_bytes,

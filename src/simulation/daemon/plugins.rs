@@ -6,7 +6,7 @@ use super::plugin_catalogue::{Library, PluginKind, library};
 use super::quantity::{interval_us as read_interval_us, last_multiple_us};
 use super::request::{Attributes, Outcome, Reply, errno};
 use super::sets::MetricSet;
-use super::{Action, Daemon, Hang, Imitation, SECOND_US};
+use super::{Action, Daemon, Hang, LdmsVersion, SECOND_US};
 use crate::ldmsd::{Attribute, Verb};
 
 /// The permission bits of a set whose configuration specifies none (measured).
@@ -87,7 +87,7 @@ impl Plugin {
 impl Daemon {
     pub(super) fn load(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by load.")?;
-        let v44 = self.imitation == Imitation::V44;
+        let v44 = self.imitation == LdmsVersion::V44;
         // LDMS 4.4 has one instance per library, and uses `name` as the library name.
         let plugin = if v44 { name } else { attributes.get(Attribute::Plugin).unwrap_or(name) };
         let existing = self.plugins.contains_key(name);
@@ -121,7 +121,7 @@ impl Daemon {
 
     pub(super) fn config(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by config.")?;
-        let v44 = self.imitation == Imitation::V44;
+        let v44 = self.imitation == LdmsVersion::V44;
         let Some(plugin) = self.plugins.get(name) else {
             return Err(if v44 {
                 Reply::error(errno::ENOENT, format!("Plugin '{name}' configuration error."))
@@ -193,7 +193,7 @@ impl Daemon {
     pub(super) fn start(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by start.")?;
         let interval = attributes.require(Attribute::Interval, "The attribute 'interval' is required by start.")?;
-        let v44 = self.imitation == Imitation::V44;
+        let v44 = self.imitation == LdmsVersion::V44;
         let word = if v44 { "Sampler" } else { "Sampler instance" };
         let Some(plugin) = self.plugins.get_mut(name) else {
             return Err(Reply::error(errno::ENOENT, format!("{word} '{name}' not found.")));
@@ -206,7 +206,7 @@ impl Daemon {
             });
         }
         // The development branch reports an unconfigured instance as "running", before it parses the interval.
-        let never_configured = !plugin.configured && self.imitation == Imitation::Main;
+        let never_configured = !plugin.configured && self.imitation == LdmsVersion::Main;
         if plugin.running.is_some() || plugin.needs_stop || never_configured {
             return Err(Reply::error(errno::EBUSY, format!("{word} '{name}' is already running.")));
         }
@@ -247,7 +247,7 @@ impl Daemon {
 
     pub(super) fn stop(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by stop.")?;
-        let v44 = self.imitation == Imitation::V44;
+        let v44 = self.imitation == LdmsVersion::V44;
         let plugin = self.plugins.get_mut(name).filter(|plugin| v44 || !plugin.is_store()).ok_or_else(|| {
             let word = if v44 { "Sampler" } else { "Sampler instance" };
             Reply::error(errno::ENOENT, format!("{word} '{name}' not found."))
@@ -284,7 +284,7 @@ impl Daemon {
                 (set.sampled_us, set.in_transaction) = (now_us, in_transaction);
             }
             plugin.running = None;
-            plugin.needs_stop = self.imitation == Imitation::Main;
+            plugin.needs_stop = self.imitation == LdmsVersion::Main;
         }
     }
 
@@ -308,7 +308,7 @@ impl Daemon {
     pub(super) fn waits_for_hung_plugin(&self, verb: Verb, attributes: &Attributes, now_us: u64) -> bool {
         let takes_lock = match verb {
             Verb::Stop | Verb::Term => true,
-            Verb::Start | Verb::Config => self.imitation != Imitation::V45,
+            Verb::Start | Verb::Config => self.imitation != LdmsVersion::V45,
             _ => false,
         };
         let sampling = || self.plugins.get(attributes.get(Attribute::Name)?)?.running;
@@ -324,8 +324,8 @@ impl Daemon {
             || plugin.needs_stop
             || self.policies.values().any(|policy| policy.plugin_instance == name);
         if in_use {
-            let code = if self.imitation == Imitation::V44 { errno::EINVAL } else { errno::EBUSY };
-            let text = if self.imitation == Imitation::Main {
+            let code = if self.imitation == LdmsVersion::V44 { errno::EINVAL } else { errno::EBUSY };
+            let text = if self.imitation == LdmsVersion::Main {
                 format!(
                     "The plugin instance '{name}' is running. The instance needs to be stopped before being terminated."
                 )
@@ -360,7 +360,7 @@ impl Daemon {
 
     pub(super) fn plugn_status(&self) -> Reply {
         let libpath = |library: &Library| format!("/usr/lib64/ovis-ldms/lib{}.so", library.name);
-        if self.imitation == Imitation::V44 {
+        if self.imitation == LdmsVersion::V44 {
             let mut plugins: Vec<&Plugin> = self.plugins.values().collect();
             plugins.sort_by_key(|plugin| std::cmp::Reverse(plugin.order));
             return Reply::list(plugins.into_iter().map(|plugin| {

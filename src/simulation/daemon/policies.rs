@@ -7,7 +7,7 @@ use super::quantity::interval_us;
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::MetricSet;
 use super::stores::takes_row;
-use super::{Daemon, Imitation, SECOND_US};
+use super::{Daemon, LdmsVersion, SECOND_US};
 use crate::ldmsd::Attribute;
 
 #[derive(Debug)]
@@ -158,7 +158,7 @@ impl Daemon {
         }
         let entries = self.policies.iter().filter(|(_, policy)| policy.running && !policy.rows.is_empty());
         let entries = entries.map(|(name, policy)| {
-            if self.imitation == Imitation::V44 {
+            if self.imitation == LdmsVersion::V44 {
                 return format!(
                     r#""{name}":{{"min":1.0,"max":9.5,"avg":3.5,"cnt":{}}}"#,
                     policy.rows.values().sum::<u64>()

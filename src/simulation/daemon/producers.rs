@@ -15,7 +15,7 @@ use super::quantity::{interval_us, size_bytes};
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::services::SubscriptionKind;
 use super::sets::MetricSet;
-use super::{Action, Daemon, Imitation, SECOND_US};
+use super::{Action, Daemon, LdmsVersion, SECOND_US};
 use crate::ldmsd::{Attribute, Verb};
 
 /// How long a connected producer takes from `prdcr_stop` to STOPPED (measured: 0.6 to 1.4 ms).
@@ -197,13 +197,13 @@ impl Producer {
         self.state == ProducerState::Stopping && self.stopped_at_us.is_none()
     }
 
-    fn type_text(&self, imitation: Imitation) -> &'static str {
+    fn type_text(&self, imitation: LdmsVersion) -> &'static str {
         match self.kind {
             ProducerKind::Active => "active",
             ProducerKind::Passive => "passive",
             ProducerKind::Bridge => "bridge",
             ProducerKind::Advertiser => "advertiser",
-            ProducerKind::AdvertisedPassive if imitation == Imitation::V44 => "advertised",
+            ProducerKind::AdvertisedPassive if imitation == LdmsVersion::V44 => "advertised",
             ProducerKind::AdvertisedPassive => "advertised, passive",
         }
     }
@@ -261,14 +261,14 @@ impl Daemon {
         let kind = match attributes.require(Attribute::Type, required("type"))? {
             "active" => ProducerKind::Active,
             "passive" => ProducerKind::Passive,
-            "bridge" if self.imitation != Imitation::V44 => ProducerKind::Bridge,
+            "bridge" if self.imitation != LdmsVersion::V44 => ProducerKind::Bridge,
             "advertiser" => ProducerKind::Advertiser,
             "local" => return Err(Reply::error(errno::EINVAL, "producer with type 'local' is not supported.")),
             other => return Err(Reply::error(errno::EINVAL, format!("The attribute type '{other}' is invalid."))),
         };
         let xprt = attributes.require(Attribute::Xprt, required("xprt"))?;
         let host = attributes.require(Attribute::Host, required("host"))?;
-        let needs_port = kind != ProducerKind::Passive || self.imitation == Imitation::V44;
+        let needs_port = kind != ProducerKind::Passive || self.imitation == LdmsVersion::V44;
         let port = attributes.get(Attribute::Port).and_then(|port| port.parse().ok()).filter(|port| *port != 0);
         let port = match port {
             Some(port) if needs_port => port,
@@ -313,7 +313,7 @@ impl Daemon {
     /// Deletes a producer that nothing refers to.
     pub(super) fn delete_producer(&mut self, name: &str, missing: &str, in_use: &str) -> Outcome {
         let producer = self.producers.get(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))?;
-        let has_leaked_reference = producer.started_by_name && self.imitation != Imitation::V44;
+        let has_leaked_reference = producer.started_by_name && self.imitation != LdmsVersion::V44;
         let listed = self.updaters.values().any(|updater| updater.producers.contains(name));
         if producer.state != ProducerState::Stopped || has_leaked_reference || producer.queried_by_name || listed {
             return Err(Reply::error(errno::EBUSY, in_use));
@@ -351,7 +351,7 @@ impl Daemon {
         let producer = self.producers.get_mut(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))?;
         match producer.state {
             ProducerState::Stopped => {}
-            ProducerState::Stopping if imitation == Imitation::Main => {
+            ProducerState::Stopping if imitation == LdmsVersion::Main => {
                 return Err(Reply::error(errno::EBUSY, "The producer is already stopped."));
             }
             ProducerState::Stopping => {}
@@ -359,7 +359,7 @@ impl Daemon {
                 producer.state = ProducerState::Stopped;
                 self.running.stop(name);
             }
-            ProducerState::Connecting if imitation == Imitation::V44 => {
+            ProducerState::Connecting if imitation == LdmsVersion::V44 => {
                 producer.state = ProducerState::Stopped;
                 self.running.stop(name);
                 self.actions.push(Action::Disconnect { producer: name.to_owned() });
@@ -389,7 +389,7 @@ impl Daemon {
         let text = attributes.require(Attribute::Regex, "The attribute 'regex' is required by prdcr_start_regex.")?;
         let names = self.producers_matching(text)?;
         let reconnect_us = read_reconnect_us(attributes)?;
-        if self.conditions.forgets_starts {
+        if self.conditions.ignores_producer_starts {
             return Ok(Reply::ok());
         }
         for name in &names {
@@ -408,7 +408,7 @@ impl Daemon {
         }
         // LDMS 4.4 returns 1 unless the expression matches its last producer, regardless of what it started.
         let matches_last = self.producers.keys().next_back().is_none_or(|last| names.contains(last));
-        let code = i32::from(self.imitation == Imitation::V44 && !matches_last);
+        let code = i32::from(self.imitation == LdmsVersion::V44 && !matches_last);
         Ok(Reply { code, text: None, json: false })
     }
 
@@ -465,7 +465,7 @@ impl Daemon {
     fn unsubscribe(&mut self, kind: SubscriptionKind) {
         let mut later = self.services.subscriptions.iter().skip_while(|subscribed| **subscribed != kind);
         let mixed = kind == SubscriptionKind::Stream && later.any(|subscribed| *subscribed != kind);
-        if mixed && self.imitation != Imitation::V44 {
+        if mixed && self.imitation != LdmsVersion::V44 {
             self.actions
                 .push(Action::Exit { reason: "4.5 and later die of prdcr_unsubscribe of a stream before messages" });
         }

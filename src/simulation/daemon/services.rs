@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::request::{Attributes, Outcome, Reply, errno};
-use super::{Action, AuthPlugin, Daemon, Imitation};
+use super::{Action, AuthPlugin, Daemon, LdmsVersion};
 use crate::ldmsd::{Attribute, Verb};
 
 /// The settings of the daemon as a whole.
@@ -30,12 +30,12 @@ pub(super) enum SubscriptionKind {
 }
 
 impl Services {
-    pub(super) fn new(imitation: Imitation) -> Services {
+    pub(super) fn new(imitation: LdmsVersion) -> Services {
         Services {
             environment: BTreeMap::new(),
             auth_domains: BTreeMap::new(),
             endpoints: BTreeSet::new(),
-            streams: imitation == Imitation::V44,
+            streams: imitation == LdmsVersion::V44,
             messages: false,
             listen_failed: false,
             subscriptions: Vec::new(),
@@ -88,7 +88,7 @@ impl Daemon {
                     Err(Reply::error(errno::EOPNOTSUPP, "The message service is disabled."))
                 }
             }
-            Verb::SmplrpAdd | Verb::SmplrpStart if self.imitation == Imitation::Main => Ok(Reply::ok()),
+            Verb::SmplrpAdd | Verb::SmplrpStart if self.imitation == LdmsVersion::Main => Ok(Reply::ok()),
             Verb::Logrotate => Err(Reply::error(errno::EINVAL, "There is no log file.")),
             // Accepted with any value, without an effect that a client could see.
             Verb::Option
@@ -190,7 +190,7 @@ impl Daemon {
 
     /// Handles `xprt_stats`. The simulated statistics are always empty.
     fn xprt_stats(&mut self) -> Reply {
-        if self.services.listen_failed && self.imitation != Imitation::V44 {
+        if self.services.listen_failed && self.imitation != LdmsVersion::V44 {
             self.actions.push(Action::Exit { reason: "4.5 and later die of xprt_stats after a listen that failed" });
         }
         Reply::json("{}")
@@ -198,7 +198,7 @@ impl Daemon {
 
     fn set_stats(&mut self, attributes: &Attributes) -> Reply {
         let count = self.directory(0).len();
-        if self.imitation == Imitation::V44 && attributes.get(Attribute::Summary).is_none() {
+        if self.imitation == LdmsVersion::V44 && attributes.get(Attribute::Summary).is_none() {
             self.actions.push(Action::Exit { reason: "the 4.4 line dies of set_stats without summary" });
         }
         let total_kb = self.conditions.set_memory_bytes.map_or(16_384, |bytes| bytes / 1024);

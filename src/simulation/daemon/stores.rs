@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::request::errno;
-use super::{Action, Daemon, Imitation};
+use super::{Action, Daemon, LdmsVersion};
 
 const KAFKA: &str = "store_kafka";
 
@@ -38,7 +38,7 @@ impl Daemon {
 
     pub(super) fn unload_store(&mut self, instance: &str, library: &str) {
         let residue = &mut self.store_residue;
-        if residue.used.remove(instance) && self.imitation != Imitation::V44 {
+        if residue.used.remove(instance) && self.imitation != LdmsVersion::V44 {
             residue.undestroyed.insert(instance.to_owned());
         } else if residue.undestroyed.contains(instance) {
             self.actions.push(Action::Exit { reason: "an unused store was unloaded after a used one of its name" });

@@ -11,7 +11,7 @@ use super::producers::{Producer, ProducerSet};
 use super::quantity::{interval_us, last_multiple_us};
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::hint_us;
-use super::{Daemon, Imitation};
+use super::{Daemon, LdmsVersion};
 use crate::ldmsd::Attribute;
 use crate::notation::UpdaterMode;
 
@@ -273,7 +273,7 @@ impl Daemon {
         let updater = self.updater_mut(name)?;
         updater.producers.extend(found);
         updater.producer_regexes.push(regex);
-        Ok(if self.imitation == Imitation::Main { Reply::ok() } else { Reply::text("0\n") })
+        Ok(if self.imitation == LdmsVersion::Main { Reply::ok() } else { Reply::text("0\n") })
     }
 
     pub(super) fn updtr_prdcr_del(&mut self, attributes: &Attributes) -> Outcome {
@@ -340,8 +340,8 @@ impl Daemon {
     pub(super) fn updtr_status(&self, attributes: &Attributes) -> Outcome {
         let updaters = self.requested_updaters(attributes, |name| format!("updtr '{name}' doesn't exist."))?;
         let counts = match self.imitation {
-            Imitation::V44 => r#","outstanding count":0,"oversampled count":0"#,
-            Imitation::Main | Imitation::V45 => "",
+            LdmsVersion::V44 => r#","outstanding count":0,"oversampled count":0"#,
+            LdmsVersion::Main | LdmsVersion::V45 => "",
         };
         Ok(Reply::list(updaters.into_iter().map(|(name, updater)| {
             let producers: Vec<String> = updater

@@ -12,7 +12,7 @@ use super::wire::{Wire, io_error};
 use crate::ldmsd::auth::{AuthMethod, Handshake, Role};
 use crate::ldmsd::codec::transport::Rail;
 use crate::ldmsd::codec::{ConnectMessage, FrameBody, LdmsMessage};
-use crate::simulation::daemon::Imitation;
+use crate::simulation::daemon::LdmsVersion;
 
 /// The rails of a daemon's live connections: client address, process id, rail number, index.
 #[derive(Debug, Clone, Default)]
@@ -43,7 +43,7 @@ impl Drop for RailGuard {
 /// The properties that the server presents to clients.
 #[derive(Debug, Clone)]
 pub(super) struct Host {
-    pub(super) imitation: Imitation,
+    pub(super) imitation: LdmsVersion,
     pub(super) pid: u32,
     pub(super) auth: AuthMethod,
     pub(super) rails: Rails,
@@ -69,7 +69,7 @@ pub(super) async fn accept(stream: TcpStream, host: &Host) -> io::Result<Accepte
         Err(error) => return reject(wire, &error.to_string()).await,
     };
     // A 4.4 daemon ignores what follows the first 20 bytes.
-    let client_rail = if host.imitation == Imitation::V44 { None } else { client.rail };
+    let client_rail = if host.imitation == LdmsVersion::V44 { None } else { client.rail };
     let mut rail_guard = None;
     let mut rail = None;
     if let Some(client) = client_rail {
@@ -103,12 +103,12 @@ async fn reject(mut wire: Wire, reason: &str) -> io::Result<Accepted> {
 pub(super) async fn authenticate(wire: &mut Wire, method: &AuthMethod, role: Role) -> io::Result<Handshake> {
     let mut handshake = method.handshake(role, rand::random::<u64>() >> 1);
     if let Some(credential) = method.credential(wire.local_addr()?).map_err(io_error)? {
-        handshake.introduce_with(credential);
+        handshake.set_credential(credential);
     }
     if let Some(message) = handshake.start() {
         wire.send(&LdmsMessage::Auth(message)).await?;
     }
-    while !handshake.is_content() {
+    while !handshake.is_complete() {
         match wire.message().await? {
             Some(LdmsMessage::Auth(message)) => {
                 if let Some(answer) = handshake.receive(&message).map_err(io_error)? {

@@ -13,7 +13,7 @@ use crate::ldmsd::codec::record::MAX_RECORD_BYTES;
 use crate::ldmsd::codec::transport::Rail;
 use crate::ldmsd::codec::{ConnectMessage, FrameBody, LdmsMessage, RecordAssembler, Request, Response};
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
-use crate::simulation::daemon::{AuthPlugin, Imitation, errno};
+use crate::simulation::daemon::{AuthPlugin, LdmsVersion, errno};
 
 #[derive(Debug)]
 pub(super) struct Connected {
@@ -35,13 +35,13 @@ pub(super) async fn connect(
     host: &str,
     port: u16,
     auth: &AuthMethod,
-    imitation: Imitation,
+    imitation: LdmsVersion,
     pid: u32,
 ) -> io::Result<Connected> {
     let mut addresses = tokio::net::lookup_host((host, port)).await?;
     let address = addresses.find(SocketAddr::is_ipv4).ok_or_else(|| io_error("the host has no IPv4 address"))?;
     let mut wire = Wire::new(TcpStream::connect(address).await?)?;
-    let rail = (imitation != Imitation::V44).then(|| Rail::single(pid, rand::random()));
+    let rail = (imitation != LdmsVersion::V44).then(|| Rail::single(pid, rand::random()));
     let hello = ConnectMessage { auth_plugin: auth.plugin().to_owned(), rail };
     wire.send_frame(FrameBody::Connect(hello.encode())).await?;
     match wire.frame().await? {

@@ -18,7 +18,7 @@ use crate::ldmsd::codec::record::{MAX_RECORD_BYTES, MessageKind};
 use crate::ldmsd::codec::transport::Directory;
 use crate::ldmsd::codec::{LdmsMessage, RecordAssembler, Request, Response, WireAttribute};
 use crate::ldmsd::{Attribute, Verb};
-use crate::simulation::daemon::{Imitation, MetricSet, Reply, directory_text, read_directory};
+use crate::simulation::daemon::{LdmsVersion, MetricSet, Reply, directory_text, read_directory};
 
 /// The DIR flag that subscribes to directory updates.
 const FOLLOW: u32 = 1;
@@ -37,7 +37,7 @@ pub(super) struct Peer {
     pub(super) id: u64,
     pub(super) wire: Wire,
     pub(super) handshake: Handshake,
-    pub(super) imitation: Imitation,
+    pub(super) imitation: LdmsVersion,
     pub(super) address: Ipv4Addr,
     pub(super) node: mpsc::Sender<NodeEvent>,
     pub(super) commands: mpsc::UnboundedReceiver<PeerCommand>,
@@ -104,7 +104,7 @@ impl Peer {
                 self.wire.send(&LdmsMessage::DirUpdate(Directory { xid, code: 0, kind, more: false, json })).await
             }
             (PeerCommand::Withdraw { instance }, Some((_, looks_up)))
-                if looks_up || self.imitation != Imitation::Main =>
+                if looks_up || self.imitation != LdmsVersion::Main =>
             {
                 let xid = state.next_delete_xid;
                 state.next_delete_xid += 1;

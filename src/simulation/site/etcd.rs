@@ -12,7 +12,7 @@ use etcd_client::{
 use tempfile::TempDir;
 
 use super::{FreePort, Process, eventually};
-use crate::store::{EtcdStore, Progress, SaveReport, SaveTerms, StoreError, Tree};
+use crate::store::{EtcdStore, Progress, SaveOptions, SaveReport, StoreError, Tree};
 
 const START_DEADLINE: Duration = Duration::from_secs(30);
 
@@ -215,13 +215,13 @@ impl EtcdStore {
     /// Saves a configuration unconditionally and without cancellation.
     ///
     /// # Errors
-    /// See [`EtcdStore::save_on_terms`].
+    /// See [`EtcdStore::save_with_options`].
     pub async fn save(
         &self,
         prefix: &str,
         tree: &Tree,
         on_progress: impl FnMut(Progress) + Send,
     ) -> Result<SaveReport, StoreError> {
-        self.save_on_terms(prefix, tree, SaveTerms::default(), on_progress, std::future::pending()).await
+        self.save_with_options(prefix, tree, SaveOptions::default(), on_progress, std::future::pending()).await
     }
 }

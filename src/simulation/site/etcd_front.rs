@@ -18,15 +18,15 @@ use super::proxy::NETWORK;
 /// The rejected methods, such as `Maintenance/Status`, with their gRPC status code and message.
 type Refused = Arc<Mutex<BTreeMap<&'static str, (u16, &'static str)>>>;
 
-pub struct EtcdFront {
+pub struct EtcdProxy {
     port: FreePort,
     refused: Refused,
     running: JoinHandle<()>,
 }
 
-impl EtcdFront {
+impl EtcdProxy {
     /// Starts a proxy for the etcd at `target` (`host:port`). Initially it forwards all calls.
-    pub async fn of(target: String) -> EtcdFront {
+    pub async fn of(target: String) -> EtcdProxy {
         let port = FreePort::reserve();
         let refused = Refused::default();
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port.number()));
@@ -38,7 +38,7 @@ impl EtcdFront {
                 connections.spawn(serve(client, target.clone(), Arc::clone(&known)));
             }
         });
-        EtcdFront { port, refused, running }
+        EtcdProxy { port, refused, running }
     }
 
     /// Returns the client endpoint as `host:port`.
@@ -57,7 +57,7 @@ impl EtcdFront {
     }
 }
 
-impl Drop for EtcdFront {
+impl Drop for EtcdProxy {
     fn drop(&mut self) {
         self.running.abort();
     }

@@ -17,7 +17,7 @@ mod waiting;
 
 pub use addresses::{FreePort, LoopbackNetwork};
 pub use etcd::{Etcd, tls_file};
-pub use etcd_front::EtcdFront;
+pub use etcd_front::EtcdProxy;
 pub use examples::example;
 pub use munged::Munged;
 pub use process::Process;

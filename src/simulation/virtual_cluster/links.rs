@@ -74,7 +74,7 @@ impl VirtualCluster {
     }
 
     /// Returns the message tags that a collector receives from a producer.
-    pub fn tags_in_force(&self, collector: &str, producer: &str) -> BTreeSet<String> {
+    pub fn active_tags(&self, collector: &str, producer: &str) -> BTreeSet<String> {
         let connected = self.link(collector, producer).is_some_and(|id| self.links[&id].with_messages);
         let tags = self.tags.get(&(collector.to_owned(), producer.to_owned()));
         if connected { tags.cloned().unwrap_or_default() } else { BTreeSet::new() }

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use super::VirtualCluster;
 use super::links::Link;
 use super::silence::End;
-use crate::simulation::daemon::{Daemon, Imitation, Listing, errno};
+use crate::simulation::daemon::{Daemon, LdmsVersion, Listing, errno};
 
 const LATENCY_US: u64 = 300;
 
@@ -190,7 +190,7 @@ impl VirtualCluster {
             self.daemons.get(&link.collector).is_some_and(|daemon| daemon.has_copy(&link.producer, instance))
         };
         let looked_up: Vec<u64> = self.links_from(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
-        if looked_up.len() <= 1 || self.imitation != Imitation::Main {
+        if looked_up.len() <= 1 || self.imitation != LdmsVersion::Main {
             return false;
         }
         let Some(last) = looked_up.last() else { return false };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{Cluster, Endpoint, ProducerKind, Relations};
 use crate::notation::address::is_loopback;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{Name, hostlist};
 use crate::spec::diagnostic::Report;
 use crate::spec::places::ClusterPart;
@@ -30,7 +30,7 @@ fn warn_about_idle_aggregators(cluster: &Cluster, relations: &Relations, report:
         }
         let message = format!(
             "group `{name}` has {aggregators} aggregators for {}, so {} of them will be idle",
-            many(producers, "producer"),
+            pluralize(producers, "producer"),
             aggregators - producers
         );
         let help = if relations.groups_below(name).next().is_some() {

@@ -13,7 +13,7 @@ use crate::facts::{Cases, Condition, Moving};
 use crate::notation::{Name, NameSet};
 use crate::placement::Readiness;
 use crate::status::exempted::terms_as_sentences;
-use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why};
+use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
 
 /// The aggregators of a group by their state. A drained aggregator counts as drained even if it is down.
 #[derive(Default)]
@@ -135,7 +135,7 @@ fn cases(aggregators: &[&Aggregator]) -> Cases {
 
 fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
     let now_ms = status.at_ms;
-    let uncollected = group.count_uncollected(|entry| entry.why == Why::NoAggregator);
+    let uncollected = group.count_uncollected(|entry| entry.why == UncollectedReason::NoAggregator);
     let is_last_store = !group.stores.is_empty() && !lost_stores(status).is_empty();
     let is_recent = members.down.iter().all(|down| is_recent(down.since_ms.unwrap_or_default(), now_ms));
     let failover = if uncollected > 0 {
@@ -158,7 +158,7 @@ fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
 fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
     if members.down.iter().any(|down| !down.producers.is_empty()) {
         let is_available = |one: &Aggregator| status.readiness(group, one).is_available();
-        let is_stranded = group.count_uncollected(|entry| entry.why == Why::NotPlanned) > 0;
+        let is_stranded = group.count_uncollected(|entry| entry.why == UncollectedReason::NotPlanned) > 0;
         let is_rest_paused = is_stranded && !group.aggregators.iter().any(is_available);
         return if is_rest_paused { Failover::RestPaused } else { Failover::Withheld };
     }
@@ -167,7 +167,9 @@ fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
         [last] => Some(last.name.clone()),
         _ => None,
     };
-    let is_waiting = |entry: &Uncollected| is_lost(entry, status.at_ms) && !matches!(entry.why, Why::DaemonDown { .. });
+    let is_waiting = |entry: &Uncollected| {
+        is_lost(entry, status.at_ms) && !matches!(entry.why, UncollectedReason::DaemonDown { .. })
+    };
     if !group.uncollected.iter().any(is_waiting) {
         Failover::Complete { last }
     } else if status.is_paused() {

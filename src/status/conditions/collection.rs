@@ -7,7 +7,7 @@ use crate::facts::catalog::collection::{CollectionUnknown, Obstacle, ProducersNo
 use crate::facts::catalog::daemons::SamplerDown;
 use crate::facts::{Cases, Condition, Tone};
 use crate::notation::NameSet;
-use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, Why};
+use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
 
 /// Daemons that are down are critical above this percentage of a group's producers. Among thousands of nodes, a few are
 /// always down. `config/alerts.yaml` uses the same threshold.
@@ -17,8 +17,8 @@ const CRITICAL_PERCENT: usize = 10;
 pub(in crate::status) fn is_lost(entry: &Uncollected, now_ms: u64) -> bool {
     match entry.why {
         _ if entry.is_first => false,
-        Why::Unknown | Why::AggregatorSilent => false,
-        Why::NotPlanned => !entry.cause.is_empty() || !is_recent(entry.since_ms, now_ms),
+        UncollectedReason::Unknown | UncollectedReason::AggregatorSilent => false,
+        UncollectedReason::NotPlanned => !entry.cause.is_empty() || !is_recent(entry.since_ms, now_ms),
         _ => true,
     }
 }
@@ -56,13 +56,13 @@ pub(super) fn uncollected(group: &Group, status: &Status) -> Vec<Condition> {
 }
 
 /// Returns whether the cause is a daemon that has a condition of its own for being down.
-fn is_reported_as_down(why: &Why, group: &Group, status: &Status) -> bool {
+fn is_reported_as_down(why: &UncollectedReason, group: &Group, status: &Status) -> bool {
     match why {
-        Why::NoAggregator => group.aggregators.iter().any(Aggregator::is_down),
-        Why::DaemonDown { reason } if group.level == 1 => {
+        UncollectedReason::NoAggregator => group.aggregators.iter().any(Aggregator::is_down),
+        UncollectedReason::DaemonDown { reason } if group.level == 1 => {
             status.samplers.down.iter().any(|down| down.reason == *reason)
         }
-        Why::DaemonDown { reason } => {
+        UncollectedReason::DaemonDown { reason } => {
             let down = DaemonState::Down { reason: reason.clone() };
             status.aggregators().any(|aggregator| aggregator.state == down)
         }
@@ -77,28 +77,30 @@ fn obstacle(entry: &Uncollected, group: &Group, now_ms: u64) -> Obstacle {
     }
     let is_recent = is_recent(entry.since_ms, now_ms);
     match &entry.why {
-        Why::NotPlanned if is_recent => Obstacle::Discovering,
-        Why::NotConnected | Why::NoSets | Why::NotReady if is_recent => Obstacle::Connecting,
-        Why::NotPlanned => Obstacle::NotAssigned,
-        Why::Unknown => Obstacle::Unmanaged,
-        Why::NoAggregator => Obstacle::NoAggregator { is_only_aggregator: group.aggregators.len() == 1 },
-        Why::AggregatorSilent => Obstacle::AggregatorUnresponsive,
-        Why::DaemonDown { reason } => Obstacle::DaemonDown { reason: reason.clone() },
-        Why::NotConnected => Obstacle::NotConnected,
-        Why::NotReady => Obstacle::NotReady,
-        Why::NoSets => Obstacle::NoSets,
-        Why::Stale => Obstacle::Stale,
+        UncollectedReason::NotPlanned if is_recent => Obstacle::Discovering,
+        UncollectedReason::NotConnected | UncollectedReason::NoSets | UncollectedReason::NotReady if is_recent => {
+            Obstacle::Connecting
+        }
+        UncollectedReason::NotPlanned => Obstacle::NotAssigned,
+        UncollectedReason::Unknown => Obstacle::Unmanaged,
+        UncollectedReason::NoAggregator => Obstacle::NoAggregator { is_only_aggregator: group.aggregators.len() == 1 },
+        UncollectedReason::AggregatorSilent => Obstacle::AggregatorUnresponsive,
+        UncollectedReason::DaemonDown { reason } => Obstacle::DaemonDown { reason: reason.clone() },
+        UncollectedReason::NotConnected => Obstacle::NotConnected,
+        UncollectedReason::NotReady => Obstacle::NotReady,
+        UncollectedReason::NoSets => Obstacle::NoSets,
+        UncollectedReason::Stale => Obstacle::Stale,
     }
 }
 
 fn severity(entry: &Uncollected, group: &Group, now_ms: u64) -> Tone {
     let is_recent = is_recent(entry.since_ms, now_ms);
     let has_specific_cause = !entry.cause.is_empty();
-    if entry.why == Why::NotPlanned && is_recent && !has_specific_cause {
+    if entry.why == UncollectedReason::NotPlanned && is_recent && !has_specific_cause {
         return Tone::Moving;
     }
     let is_ordinary_outage = entry.why.is_out_of_reach() && !has_specific_cause && !are_many_down(group);
-    if is_recent || is_ordinary_outage || entry.why == Why::Unknown { Tone::Warning } else { Tone::Alarm }
+    if is_recent || is_ordinary_outage || entry.why == UncollectedReason::Unknown { Tone::Warning } else { Tone::Alarm }
 }
 
 /// Returns whether too many producers of a group are missing because their daemons are down or unreachable.
@@ -115,7 +117,7 @@ pub(super) fn samplers_down(status: &Status) -> impl Iterator<Item = Condition> 
         by_reason.entry(&down.reason).or_default().push((since_ms, down.daemons.clone()));
     }
     by_reason.into_iter().map(move |(reason, samplers)| {
-        let why = Why::DaemonDown { reason: reason.to_owned() };
+        let why = UncollectedReason::DaemonDown { reason: reason.to_owned() };
         let is_affected = |group: &Group| group.level == 1 && group.uncollected.iter().any(|entry| entry.why == why);
         let is_widespread = status.groups.iter().any(|group| is_affected(group) && are_many_down(group));
         let is_recent = samplers.iter().all(|(since_ms, _)| is_recent(*since_ms, now_ms));

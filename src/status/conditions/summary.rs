@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::facts::{Code, Condition, Tone};
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{NameSet, counted};
 
 /// All current conditions with one code.
@@ -48,7 +48,7 @@ fn summary(first: &Condition, others: &[&Condition]) -> CodeSummary {
         Some(phrase) if others.iter().all(is_alike) => phrase.begun_anywhere(names.len()),
         _ => match names.len() {
             0 => format!("{} conditions of the same kind", others.len() + 1),
-            daemons => format!("{} conditions affect {}", others.len() + 1, many(daemons, "daemon")),
+            daemons => format!("{} conditions affect {}", others.len() + 1, pluralize(daemons, "daemon")),
         },
     };
     CodeSummary { code: first.code.clone(), tone, count: others.len() + 1, what, names }

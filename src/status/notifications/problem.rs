@@ -9,8 +9,8 @@ use super::case::{self, Case};
 use super::notification::{Notification, Transition};
 use super::snapshot::Snapshot;
 use crate::facts::catalog::instances::Unclassified;
-use crate::facts::{Code, Condition, ConditionId, Phrase, Tone, in_ms, utc};
-use crate::notation::words::{NAMES_WIDTH, fitted};
+use crate::facts::{Code, Condition, ConditionId, MessageTemplate, Tone, in_ms, utc};
+use crate::notation::words::{NAMES_WIDTH, truncated_hostlist};
 use crate::notation::{ExponentialBackoff, Name, NameSet, printable};
 
 /// The delay before a failed notification is retried.
@@ -46,7 +46,7 @@ pub(super) struct Problem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     began_ms: Option<u64>,
     /// The texts of the condition, which are needed after it has ended.
-    phrase: Option<Box<Phrase>>,
+    phrase: Option<Box<MessageTemplate>>,
     pub(super) what: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     resolution: String,
@@ -350,5 +350,5 @@ fn named(names: &NameSet) -> NameSet {
 }
 
 fn list(names: &NameSet) -> String {
-    fitted(names, Some(NAMES_WIDTH))
+    truncated_hostlist(names, Some(NAMES_WIDTH))
 }

@@ -4,7 +4,7 @@ use super::name_lists::{NameLists, room};
 use crate::facts::catalog::daemons::{DaemonPaused, SamplerDrained};
 use crate::facts::{Code, Condition, Tone};
 use crate::notation::NameSet;
-use crate::notation::words::lasting;
+use crate::notation::words::format_elapsed;
 use crate::status::{CodeSummary, Status};
 
 /// At most this many conditions with one code are shown individually.
@@ -64,7 +64,9 @@ impl Text<'_> {
 
     fn summary(&self, condition: &Condition) -> String {
         match condition.since_ms {
-            Some(since_ms) => format!("{} (for {})", condition.what, lasting(self.now_ms.saturating_sub(since_ms))),
+            Some(since_ms) => {
+                format!("{} (for {})", condition.what, format_elapsed(self.now_ms.saturating_sub(since_ms)))
+            }
             None => condition.what.clone(),
         }
     }

@@ -1,7 +1,7 @@
 //! Fits lists of names to the width of the terminal.
 
 use crate::notation::NameSet;
-use crate::notation::words::fitted;
+use crate::notation::words::truncated_hostlist;
 
 /// A list of names gets at least this many characters, however narrow the terminal is.
 const MIN_WIDTH: usize = 24;
@@ -15,7 +15,7 @@ pub(super) struct NameLists {
 impl NameLists {
     /// Returns the names as a hostlist, truncated to `width` characters if a width is given.
     pub(super) fn fit(&mut self, names: &NameSet, width: Option<usize>) -> String {
-        let list = fitted(names, width);
+        let list = truncated_hostlist(names, width);
         if width.is_some() && list != names.folded() {
             self.is_any_truncated = true;
         }

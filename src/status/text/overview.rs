@@ -4,7 +4,7 @@ use super::conditions::condition_lines;
 use super::name_lists::{NameLists, room};
 use super::table::table;
 use crate::notation::NameSet;
-use crate::notation::words::{age, fitted, lasting, many, rate};
+use crate::notation::words::{age, format_elapsed, pluralize, rate, truncated_hostlist};
 use crate::status::conditions::is_lost;
 use crate::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
 
@@ -37,7 +37,7 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
 
 /// Returns the first line, which is the output of a monitoring check: the overall result and the uncollected producers.
 fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String {
-    let status = &*status.in_service();
+    let status = &*status.with_exemptions_applied();
     let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
     let missing: NameSet = lost.flat_map(|entry| entry.producers.iter()).cloned().collect();
     let detail = match &status.configuration.trouble {
@@ -50,7 +50,8 @@ fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String 
 
 /// Formats the time since `since_ms`, such as ` for 12 min`. Returns an empty string for `None`.
 pub(crate) fn since(status: &Status, since_ms: Option<u64>) -> String {
-    since_ms.map_or_else(String::new, |since_ms| format!(" for {}", lasting(status.at_ms.saturating_sub(since_ms))))
+    since_ms
+        .map_or_else(String::new, |since_ms| format!(" for {}", format_elapsed(status.at_ms.saturating_sub(since_ms))))
 }
 
 /// Renders the table of aggregators by group. In each group, aggregators with problems come first.
@@ -70,7 +71,7 @@ fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> 
         let stores = if group.stores.is_empty() {
             String::new()
         } else {
-            format!("{alone}, storage policies: {}{}", fitted(&group.stores, None), group.storage_caveat())
+            format!("{alone}, storage policies: {}{}", truncated_hostlist(&group.stores, None), group.storage_caveat())
         };
         rows.push(vec![format!("level {}: {}{stores}", group.level, group.name)]);
         let mut aggregators: Vec<&Aggregator> = group.aggregators.iter().collect();
@@ -150,9 +151,9 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
     if gaps.incidents > 0 {
         lines.push(format!(
             "lost in the last 24 h: about {} in {} (latest {} ago). For details, run `maestro_ctrl events --since 1day`.",
-            many(gaps.samples, "sample"),
-            many(gaps.incidents, "incident"),
-            lasting(status.at_ms.saturating_sub(gaps.last_ms))
+            pluralize(gaps.samples, "sample"),
+            pluralize(gaps.incidents, "incident"),
+            format_elapsed(status.at_ms.saturating_sub(gaps.last_ms))
         ));
     }
     for maestro in maestros {
@@ -168,7 +169,7 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
     let age = since(status, Some(configuration.since_ms));
     lines.push(match configuration.daemons {
         0 => "configuration: none yet".to_owned(),
-        daemons => format!("configuration: {}, {}, active{age}", status.cluster, many(daemons, "daemon")),
+        daemons => format!("configuration: {}, {}, active{age}", status.cluster, pluralize(daemons, "daemon")),
     });
     lines
 }
@@ -178,7 +179,7 @@ mod tests {
     use super::*;
     use crate::cluster::{Cluster, Exemption};
     use crate::notation::Name;
-    use crate::status::{Configuration, Down, Drained, Exempted, Group, Newest, Uncollected, Why};
+    use crate::status::{Configuration, Down, Drained, Exempted, Group, Newest, Uncollected, UncollectedReason};
 
     fn names(prefix: &str, numbers: impl Iterator<Item = usize>) -> NameSet {
         numbers.map(|number| Name::from(format!("{prefix}-{number}"))).collect()
@@ -250,7 +251,7 @@ mod tests {
             cause_key: String::new(),
             is_first: false,
             is_out_of_service: false,
-            why: Why::NoSets,
+            why: UncollectedReason::NoSets,
             aggregator: Some("agg-7".into()),
             since_ms: 1_700_000,
             producers: names("orion", 7..=8),
@@ -263,13 +264,15 @@ mod tests {
     fn samplers_that_are_down_are_a_warning_or_tolerated() {
         let mut status = large();
         let missing = |producers, why| Uncollected { why, producers, ..Uncollected::default() };
-        let down = Why::DaemonDown { reason: "refused".into() };
-        status.groups[0].uncollected =
-            vec![missing(names("orion", 1..=200), down), missing(names("orion", 201..=300), Why::NotConnected)];
+        let down = UncollectedReason::DaemonDown { reason: "refused".into() };
+        status.groups[0].uncollected = vec![
+            missing(names("orion", 1..=200), down),
+            missing(names("orion", 201..=300), UncollectedReason::NotConnected),
+        ];
         let line = "300 of 30000 producers are not collected, 1 aggregator is down. Missing: orion-[1-300]\n";
         assert!(text(status.clone(), 80).starts_with(&format!("WARNING: {line}")));
         assert!(tolerating(1, status.clone(), 80).starts_with(&format!("OK: {line}")));
-        status.groups[0].uncollected.push(missing(names("orion", 301..=301), Why::Stale));
+        status.groups[0].uncollected.push(missing(names("orion", 301..=301), UncollectedReason::Stale));
         assert_ne!(status.verdict(50), Verdict::Ok, "what is down is tolerated, nothing else");
     }
 

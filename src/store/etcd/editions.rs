@@ -19,7 +19,7 @@ use crate::cluster::{Cluster, changes};
 use crate::spec;
 use crate::store::edition::oldest_kept;
 use crate::store::etcd_keys::{ClusterKeys, prefix_end};
-use crate::store::{Difference, Draft, Edition, Origin, StoreError};
+use crate::store::{Difference, Edition, EditionDraft, Origin, StoreError};
 
 /// The maximum size of one part of a YAML file.
 const PART_BYTES: usize = 1 << 20;
@@ -82,7 +82,7 @@ impl EtcdStore {
 /// generated from its keys.
 pub(super) async fn prepare(
     writer: &mut Writer<'_>,
-    draft: &Draft<'_>,
+    draft: &EditionDraft<'_>,
     before: Option<&Cluster>,
     change: &Difference<'_>,
 ) -> Result<Vec<TxnOp>, StoreError> {
@@ -132,7 +132,7 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
 }
 
 /// Builds the edition that a load creates, without its number.
-fn from_draft(draft: &Draft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
+fn from_draft(draft: &EditionDraft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
     let summary = match before {
         Some(before) => changes(before, draft.cluster),
         None => "replaced an unreadable configuration".to_owned(),

@@ -14,25 +14,25 @@ const CLOCK: ClockId = ClockId::CLOCK_MONOTONIC;
 
 /// A point in time on the lease clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment(Duration);
+pub struct LeaseInstant(Duration);
 
-impl Moment {
-    pub fn now() -> Moment {
+impl LeaseInstant {
+    pub fn now() -> LeaseInstant {
         // On a system without this clock, no lease is ever valid.
-        Moment(clock_gettime(CLOCK).map_or(Duration::MAX, Duration::from))
+        LeaseInstant(clock_gettime(CLOCK).map_or(Duration::MAX, Duration::from))
     }
 
     /// Returns the time remaining until this instant, or zero if it has passed.
     pub fn from_now(self) -> Duration {
-        self.0.saturating_sub(Moment::now().0)
+        self.0.saturating_sub(LeaseInstant::now().0)
     }
 }
 
-impl Add<Duration> for Moment {
-    type Output = Moment;
+impl Add<Duration> for LeaseInstant {
+    type Output = LeaseInstant;
 
-    fn add(self, duration: Duration) -> Moment {
-        Moment(self.0.saturating_add(duration))
+    fn add(self, duration: Duration) -> LeaseInstant {
+        LeaseInstant(self.0.saturating_add(duration))
     }
 }
 
@@ -49,7 +49,7 @@ mod tests {
     fn clock_includes_suspended_time() {
         const SLEPT: Duration = Duration::from_secs(1_000_000);
         if std::env::var_os("HAS_SLEPT").is_some() {
-            println!("woken at {}", Moment::now().0.as_secs());
+            println!("woken at {}", LeaseInstant::now().0.as_secs());
             return;
         }
         let name = std::thread::current().name().unwrap_or_default().to_owned();

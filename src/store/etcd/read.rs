@@ -38,13 +38,13 @@ impl EtcdStore {
     /// # Errors
     ///
     /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and connection errors.
-    pub async fn load_former(&self, prefix: &str, revision: i64) -> Result<Option<Tree>, StoreError> {
+    pub async fn load_at_revision(&self, prefix: &str, revision: i64) -> Result<Option<Tree>, StoreError> {
         let contents = read_at(&self.session(), &ClusterKeys::new(prefix)?, revision, None, |_| {}).await?;
         Ok(contents.map(|contents| contents.tree))
     }
 
     /// Returns the percentage of the previous configuration that the one saved at `revision` may remove, if the
-    /// operator set [`SaveTerms::max_removed`](super::SaveTerms::max_removed).
+    /// operator set [`SaveOptions::max_removed`](super::SaveOptions::max_removed).
     ///
     /// # Errors
     ///

@@ -15,7 +15,7 @@ use super::writer::{Writer, batches};
 use super::{EtcdStore, editions};
 use crate::cluster::Cluster;
 use crate::store::etcd_keys::ClusterKeys;
-use crate::store::{Difference, Draft, StoreError, Tree, layout};
+use crate::store::{Difference, EditionDraft, StoreError, Tree, layout};
 
 /// How many keys a save has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,18 +30,18 @@ pub struct SaveReport {
 
 /// A check that receives the current cluster, and returns a reason if the new configuration must not replace it. An
 /// unreadable configuration can always be replaced.
-pub type Objection<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
+pub type SaveCheck<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
 
 /// The preconditions and metadata of a save. By default, the save is unconditional and records no edition.
 #[derive(Clone, Copy, Default)]
-pub struct SaveTerms<'a> {
+pub struct SaveOptions<'a> {
     /// A check that can reject the save.
-    pub objection: Option<&'a Objection<'a>>,
+    pub objection: Option<&'a SaveCheck<'a>>,
     /// The percentage of a running maestro's configuration that the new one may remove, if the operator specified it.
     /// If set, `last_updated` is written even when nothing differs, so that every instance is notified.
     pub max_removed: Option<u8>,
     /// The edition to record. It is committed atomically with the configuration.
-    pub draft: Option<&'a Draft<'a>>,
+    pub draft: Option<&'a EditionDraft<'a>>,
 }
 
 impl EtcdStore {
@@ -59,11 +59,11 @@ impl EtcdStore {
     /// [`StoreError::Objected`] if the terms forbid it; [`StoreError::Interrupted`] if it was stopped;
     /// [`StoreError::AnotherSave`], [`StoreError::LockLost`] and [`StoreError::Overtaken`] if programs save at the same
     /// time; [`StoreError::InvalidPrefix`] and [`StoreError::InvalidKey`]; and connection errors.
-    pub async fn save_on_terms(
+    pub async fn save_with_options(
         &self,
         prefix: &str,
         tree: &Tree,
-        terms: SaveTerms<'_>,
+        terms: SaveOptions<'_>,
         mut on_progress: impl FnMut(Progress) + Send,
         stop: impl Future<Output = ()>,
     ) -> Result<SaveReport, StoreError> {
@@ -113,7 +113,7 @@ async fn write_difference(
     keys: &ClusterKeys,
     lock: &mut SaveLock,
     tree: &Tree,
-    terms: SaveTerms<'_>,
+    terms: SaveOptions<'_>,
     mut on_progress: impl FnMut(Progress) + Send,
 ) -> Result<StagedSave, StoreError> {
     let current = read_current(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;

@@ -58,7 +58,7 @@ impl EtcdStore {
     /// # Errors
     ///
     /// [`StoreError::InvalidPrefix`]
-    pub fn follow_state(&self, prefix: &str, kind: StateKind) -> Result<mpsc::Receiver<State>, StoreError> {
+    pub fn watch_state(&self, prefix: &str, kind: StateKind) -> Result<mpsc::Receiver<State>, StoreError> {
         let (states, receiver) = mpsc::channel(1);
         tokio::spawn(self.state(prefix)?.follow(kind, states));
         Ok(receiver)

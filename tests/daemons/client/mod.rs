@@ -191,7 +191,7 @@ fn command(line: &str) -> Command {
 async fn hazardous_commands_are_not_sent() {
     let (mut client, mut daemon) = connected().await;
     let batch = vec![greeting("x"), command("start name=m interval=0"), greeting("y")];
-    let (place, error) = client.objection(&batch).unwrap();
+    let (place, error) = client.first_unsendable(&batch).unwrap();
     assert_eq!(place, 1);
     assert!(matches!(&error, ClientError::Hazard(Hazard::NoInterval { interval }) if interval == "0"), "{error}");
     let error = client.request_all(batch, SOON).await.unwrap_err();

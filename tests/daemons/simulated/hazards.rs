@@ -1,25 +1,25 @@
 //! Checks that the client withholds each hazardous command, and that the command does harm the simulated daemon, which
 //! reproduces the defects of real daemons.
 
-use maestro::ldmsd::hazards::{Hazard, Known};
+use maestro::ldmsd::hazards::{Hazard, HazardContext};
 use maestro::ldmsd::{Attribute, Command, Response, Verb};
 use maestro::simulation::VirtualCluster;
-use maestro::simulation::daemon::{Action, Daemon, Imitation};
+use maestro::simulation::daemon::{Action, Daemon, LdmsVersion};
 
 const NOW_US: u64 = 1_795_328_000_000_000;
 
-const EVERY_LINE: [Imitation; 3] = [Imitation::Main, Imitation::V45, Imitation::V44];
-const SINCE_4_5: [Imitation; 2] = [Imitation::Main, Imitation::V45];
+const EVERY_LINE: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
+const SINCE_4_5: [LdmsVersion; 2] = [LdmsVersion::Main, LdmsVersion::V45];
 
 /// A daemon with what a client learns of it.
 struct Conversation {
     daemon: Daemon,
-    known: Known,
+    known: HazardContext,
 }
 
 impl Conversation {
-    fn new(imitation: Imitation) -> Conversation {
-        Conversation { daemon: Daemon::new(imitation), known: Known::new(imitation.numbering()) }
+    fn new(imitation: LdmsVersion) -> Conversation {
+        Conversation { daemon: Daemon::new(imitation), known: HazardContext::new(imitation.numbering()) }
     }
 
     /// Sends a command whether or not it does harm, and learns from the answer.
@@ -54,7 +54,7 @@ fn command(line: &str) -> Command {
 
 /// After `before`, `deadly` is withheld, and kills the daemon if it is sent all the same.
 #[track_caller]
-fn kills(imitation: Imitation, before: &[&str], deadly: &str) {
+fn kills(imitation: LdmsVersion, before: &[&str], deadly: &str) {
     let mut conversation = Conversation::new(imitation);
     for line in before {
         assert_eq!(conversation.withholds(line), None, "{line}");
@@ -68,7 +68,7 @@ fn kills(imitation: Imitation, before: &[&str], deadly: &str) {
 
 #[test]
 fn fatal_commands_are_withheld() {
-    kills(Imitation::V44, &[], "set_stats");
+    kills(LdmsVersion::V44, &[], "set_stats");
     let sampler = ["load name=meminfo", "config name=meminfo producer=n1 instance=n1/meminfo"];
     for imitation in EVERY_LINE {
         kills(imitation, &sampler, "start name=meminfo interval=0");
@@ -89,13 +89,13 @@ fn fatal_commands_are_withheld() {
 
 #[test]
 fn harmless_commands_are_sent() {
-    let mut old = Conversation::new(Imitation::V44);
+    let mut old = Conversation::new(LdmsVersion::V44);
     for line in ["set_stats summary=true", "xprt_stats"] {
         assert_eq!(old.withholds(line), None, "{line}");
         old.send(line);
         assert!(!old.has_died(), "{line}");
     }
-    let mut conversation = Conversation::new(Imitation::Main);
+    let mut conversation = Conversation::new(LdmsVersion::Main);
     for line in ["set_stats", "prdcr_stats", "prdcr_status", "updtr_status", "strgp_status", "plugn_status"] {
         assert_eq!(conversation.withholds(line), None, "{line}");
         conversation.send(line);
@@ -109,7 +109,7 @@ fn push_updater_is_fatal_and_withheld_only_on_development_branch() {
         let mut conversation = Conversation::new(imitation);
         conversation.learn();
         let withheld = conversation.withholds("updtr_add name=u interval=1000000 push=true");
-        assert_eq!(withheld.is_some(), imitation == Imitation::Main, "{imitation:?}: {withheld:?}");
+        assert_eq!(withheld.is_some(), imitation == LdmsVersion::Main, "{imitation:?}: {withheld:?}");
 
         let mut cluster = VirtualCluster::new(imitation, &["s1", "a"], NOW_US);
         let named = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
@@ -128,7 +128,7 @@ fn push_updater_is_fatal_and_withheld_only_on_development_branch() {
         }
         cluster.run_for(10_000_000);
         let lives = cluster.request("a", &Command::new(Verb::DaemonStatus)).is_some();
-        assert_eq!(lives, imitation != Imitation::Main, "{imitation:?}");
+        assert_eq!(lives, imitation != LdmsVersion::Main, "{imitation:?}");
     }
 }
 

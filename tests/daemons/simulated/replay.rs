@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use maestro::ldmsd::{Command, Response, Verb};
-use maestro::simulation::daemon::{Action, Daemon, Imitation, Listing, MetricSet, Reply, read_directory};
+use maestro::simulation::daemon::{Action, Daemon, LdmsVersion, Listing, MetricSet, Reply, read_directory};
 use serde_json::Value;
 
 use crate::recordings::{Exchange, Recording};
@@ -13,13 +13,13 @@ const SECOND_US: u64 = 1_000_000;
 
 /// The daemon under test in a world with one sampler, to which port 10412 (10432 for the older lines) leads.
 struct Replay {
-    imitation: Imitation,
+    imitation: LdmsVersion,
     daemon: Daemon,
     now_us: u64,
 }
 
 impl Replay {
-    fn new(imitation: Imitation) -> Replay {
+    fn new(imitation: LdmsVersion) -> Replay {
         Replay { imitation, daemon: Daemon::new(imitation), now_us: 1_795_328_000 * SECOND_US + 300_000 }
     }
 
@@ -139,14 +139,14 @@ fn normal(mut value: Value) -> Value {
 }
 
 /// The directory of the sampler that the recorded aggregators collected from.
-fn recorded_directory(imitation: Imitation) -> Vec<MetricSet> {
-    let recording = Recording::named(if imitation == Imitation::Main { "dir" } else { "b45-dir" });
+fn recorded_directory(imitation: LdmsVersion) -> Vec<MetricSet> {
+    let recording = Recording::named(if imitation == LdmsVersion::Main { "dir" } else { "b45-dir" });
     recording.directory().iter().flat_map(|text| read_directory(text).unwrap()).collect()
 }
 
 #[test]
 fn main_line_responds_as_recorded() {
-    let mut aggregator = Replay::new(Imitation::Main);
+    let mut aggregator = Replay::new(LdmsVersion::Main);
     for recording in ["stream-msg-enable", "greeting", "bad-command", "prdcr", "updtr", "strgp", "auth_add-listen"] {
         aggregator.play(recording);
     }
@@ -158,14 +158,14 @@ fn main_line_responds_as_recorded() {
         ("prdcr_status", 1) => daemon.disconnected("vm:10412"),
         _ => {}
     });
-    Replay::new(Imitation::Main).play("plugn");
-    Replay::new(Imitation::Main).play("advertiser");
-    Replay::new(Imitation::Main).play("status-unescaped-json");
+    Replay::new(LdmsVersion::Main).play("plugn");
+    Replay::new(LdmsVersion::Main).play("advertiser");
+    Replay::new(LdmsVersion::Main).play("status-unescaped-json");
 }
 
 #[test]
 fn older_lines_respond_as_recorded() {
-    for (imitation, line) in [(Imitation::V45, "b45"), (Imitation::V44, "b44")] {
+    for (imitation, line) in [(LdmsVersion::V45, "b45"), (LdmsVersion::V44, "b44")] {
         for subject in ["prdcr-updtr-strgp", "plugn", "advertiser", "prdcr_listen"] {
             Replay::new(imitation).play(&format!("{line}-{subject}"));
         }

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::VirtualCluster;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 const SECOND_US: u64 = 1_000_000;
 const MS_US: u64 = 1_000;
@@ -19,7 +19,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn new(imitation: Imitation, interval_us: u64, phase_us: u64) -> Cluster {
+    fn new(imitation: LdmsVersion, interval_us: u64, phase_us: u64) -> Cluster {
         let virtual_cluster = VirtualCluster::new(imitation, &["s1", "a", "b", "l2"], BEGIN_US + phase_us);
         let mut cluster = Cluster { virtual_cluster, interval_us };
         cluster.ask("s1", named(Verb::Load, "meminfo"));
@@ -113,7 +113,7 @@ fn first_sample_follows_connect_lookup_and_one_second() {
     // Up to a second to connect, a tick to look up, a second of rest, a tick to update.
     for (interval_us, range_ms) in [(SECOND_US, 1_000..=4_000), (5 * SECOND_US, 5_000..=13_000)] {
         within(range_ms, "time to the first sample in ms", |phase_us| {
-            let mut cluster = Cluster::new(Imitation::Main, interval_us, phase_us);
+            let mut cluster = Cluster::new(LdmsVersion::Main, interval_us, phase_us);
             cluster.run_for(phase_us);
             let started_us = cluster.virtual_cluster.now_us;
             cluster.start_producer("b");
@@ -128,7 +128,7 @@ fn first_sample_follows_connect_lookup_and_one_second() {
 fn producers_connect_at_staggered_times_within_a_second() {
     let mut delays_ms = Vec::new();
     for phase_ms in (0..1_000).step_by(37) {
-        let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 300 * MS_US);
+        let mut cluster = Cluster::new(LdmsVersion::Main, SECOND_US, 300 * MS_US);
         cluster.run_for(phase_ms * MS_US);
         cluster.start_producer("b");
         let started_us = cluster.virtual_cluster.now_us;
@@ -143,7 +143,7 @@ fn producers_connect_at_staggered_times_within_a_second() {
 #[test]
 fn stopping_before_starting_costs_two_or_three_samples() {
     within(2..=3, "missed", |phase_us| {
-        let mut cluster = Cluster::new(Imitation::V45, SECOND_US, phase_us);
+        let mut cluster = Cluster::new(LdmsVersion::V45, SECOND_US, phase_us);
         cluster.run_for(phase_us);
         cluster.ask("a", named(Verb::PrdcrStop, "s1"));
         cluster.until("a", "s1", "STOPPED");
@@ -156,7 +156,7 @@ fn stopping_before_starting_costs_two_or_three_samples() {
 #[test]
 fn handover_without_boost_leaves_gap_downstream() {
     within(1..=3, "missed at level 2", |phase_us| {
-        let mut cluster = Cluster::new(Imitation::Main, SECOND_US, phase_us);
+        let mut cluster = Cluster::new(LdmsVersion::Main, SECOND_US, phase_us);
         cluster.start_producer("b");
         cluster.until("b", "s1", "READY");
         cluster.run_for(2 * SECOND_US + phase_us);
@@ -171,7 +171,7 @@ fn handover_without_boost_leaves_gap_downstream() {
 #[test]
 fn aggregator_failure_loses_the_measured_number_of_samples() {
     within(1_000..=4_200, "from the kill to the next sample above, in ms", |phase_us| {
-        let mut cluster = Cluster::new(Imitation::Main, SECOND_US, phase_us);
+        let mut cluster = Cluster::new(LdmsVersion::Main, SECOND_US, phase_us);
         cluster.run_for(phase_us);
         cluster.virtual_cluster.kill("a");
         let killed_us = cluster.virtual_cluster.now_us;
@@ -188,7 +188,7 @@ fn aggregator_failure_loses_the_measured_number_of_samples() {
 #[test]
 fn updater_started_between_interval_and_offset_misses_that_tick() {
     for (phase_ms, first_ms) in [(20, 1_030), (60, 990)] {
-        let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 0);
+        let mut cluster = Cluster::new(LdmsVersion::Main, SECOND_US, 0);
         cluster.ask("a", named(Verb::UpdtrStop, "u"));
         cluster.run_for(phase_ms * MS_US);
         cluster.ask("a", named(Verb::UpdtrStart, "u"));
@@ -202,7 +202,7 @@ fn updater_started_between_interval_and_offset_misses_that_tick() {
 
 #[test]
 fn duplicate_set_comes_from_first_producer_looked_up() {
-    let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 0);
+    let mut cluster = Cluster::new(LdmsVersion::Main, SECOND_US, 0);
     cluster.start_producer("b");
     cluster.run_for(10 * SECOND_US);
     assert!(cluster.status("l2", "a").contains("READY"), "{}", cluster.status("l2", "a"));
@@ -214,7 +214,7 @@ fn duplicate_set_comes_from_first_producer_looked_up() {
 
 #[test]
 fn start_immediately_after_stop_is_rejected() {
-    let mut cluster = Cluster::new(Imitation::V44, SECOND_US, 0);
+    let mut cluster = Cluster::new(LdmsVersion::V44, SECOND_US, 0);
     cluster.ask("a", named(Verb::PrdcrStop, "s1"));
     assert_eq!(cluster.send("a", named(Verb::PrdcrStart, "s1")), 16);
     cluster.run_for(500);
@@ -225,7 +225,7 @@ fn start_immediately_after_stop_is_rejected() {
 
 #[test]
 fn restarted_sampler_reconnects_at_reconnect_interval() {
-    let mut cluster = Cluster::new(Imitation::Main, SECOND_US, 0);
+    let mut cluster = Cluster::new(LdmsVersion::Main, SECOND_US, 0);
     cluster.virtual_cluster.kill("s1");
     cluster.run_for(1_500 * MS_US);
     assert!(cluster.status("a", "s1").contains(r#""state":"DISCONNECTED","sets": []"#));

@@ -130,7 +130,7 @@ async fn leases_survive_loss_of_an_etcd_member() {
     for lost in &mut etcd {
         lost.stop();
         // Everybody goes on in the same life, at the latest when etcd has elected another leader.
-        let (before, mut presence) = (Moment::now(), first.live.presence());
+        let (before, mut presence) = (LeaseInstant::now(), first.live.presence());
         eventually("it was renewed", DEADLINE, async || match &*presence.borrow_and_update() {
             Presence::Present { valid_until, .. } => (*valid_until > before + LEASE).then_some(()),
             absent => panic!("{absent:?}"),
@@ -149,7 +149,7 @@ async fn hung_etcd_member_is_skipped() {
     let membership = join(&endpoints, 0);
     let since = life_of(&membership).await;
     etcd[0].signal("STOP");
-    let begin = Moment::now();
+    let begin = LeaseInstant::now();
     let renewed = eventually("it was renewed", DEADLINE, async || match &*membership.live.presence().borrow() {
         Presence::Present { valid_until, since_revision, .. } if *valid_until > begin + LEASE => Some(*since_revision),
         _ => None,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use maestro::notation::Name;
 use maestro::peers::{Role, role};
-use maestro::store::{Absence, Membership, Moment, Presence, Publication, Topic};
+use maestro::store::{Absence, LeaseInstant, Membership, Presence, Publication, Topic};
 use serde_json::{Value, json};
 
 use super::*;

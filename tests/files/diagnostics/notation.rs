@@ -1,14 +1,14 @@
 //! Malformed hostlists, regular expressions and durations, and names that a cluster does not have.
 
-use maestro::cluster::daemons_named;
-use maestro::notation::{Interval, Mistake, hostlist, regex};
+use maestro::cluster::find_daemons;
+use maestro::notation::{Interval, ParseError, hostlist, regex};
 
 use super::CLUSTER;
 use crate::compare::compare;
 
 /// Each case is a text, the byte offset of its mistake, and the part of the text that the message names, if any.
 #[track_caller]
-fn assert_mistakes(golden: &str, parse: fn(&str) -> Option<Mistake>, cases: &[(&str, usize, Option<&str>)]) {
+fn assert_mistakes(golden: &str, parse: fn(&str) -> Option<ParseError>, cases: &[(&str, usize, Option<&str>)]) {
     let mut wording = String::new();
     for &(text, offset, name) in cases {
         let mistake = parse(text).unwrap_or_else(|| panic!("`{text}` is accepted"));
@@ -77,6 +77,6 @@ fn malformed_durations_are_rejected() {
 fn unknown_daemon_names_are_explained() {
     let cluster = crate::read("ldms.yaml", CLUSTER);
     let names = ["rack", "smapler-1", "rack-[1-2]", "rack-[1-3]", "n09-n12", "sampler-[7", "sampler-[0-999999]"];
-    let errors = names.map(|name| format!("`{name}`\n  {}\n", daemons_named(&cluster, &[name]).unwrap_err()));
+    let errors = names.map(|name| format!("`{name}`\n  {}\n", find_daemons(&cluster, &[name]).unwrap_err()));
     compare("files/notation/daemon-names.txt", &errors.concat());
 }

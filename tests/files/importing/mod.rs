@@ -49,7 +49,7 @@ fn imported_from(files: &[(&str, &str)], given: &[&str]) -> (String, Vec<Remark>
 
 /// Whether a remark has these places (separated by spaces) and this kind, and mentions all the names.
 fn is_remark(remark: &Remark, places: &str, kind: RemarkKind, names: &[&str]) -> bool {
-    remark.places.iter().map(ToString::to_string).eq(places.split(' '))
+    remark.locations.iter().map(ToString::to_string).eq(places.split(' '))
         && remark.kind == kind
         && names.iter().all(|name| remark.text.contains(name))
 }
@@ -159,7 +159,7 @@ fn shared_sampler_file_applies_to_every_producer_without_a_file() {
     assert!(yaml.contains("- names: &host host[1-10]\n"), "{yaml}");
     assert!(yaml.contains("samplers:\n- daemons: *host\n  plugins:\n  - meminfo\n"), "{yaml}");
     assert!(yaml.contains("    auth: munge\n"), "{yaml}");
-    remarks.retain(|remark| remark.places.iter().any(|place| &*place.file == "samplerd.conf"));
+    remarks.retain(|remark| remark.locations.iter().any(|place| &*place.file == "samplerd.conf"));
     assert_remarks(
         &remarks,
         &[("samplerd.conf", Note, &["`${MYCOMPID}`", "`environment`"]), ("samplerd.conf", Note, &["host[1-10]"])],
@@ -274,7 +274,7 @@ fn aggregators_form_a_group_even_if_some_are_named_after_hosts() {
         let aggregators = yaml.split_once("\naggregators:\n").unwrap().1.split("\n\n").next().unwrap().to_owned();
         // Remarks on single lines are about the producers, whose daemons have no files here.
         let is_of_whole_file =
-            |remark: &Remark| remark.is_missing() || remark.places.iter().any(|place| place.line == 0);
+            |remark: &Remark| remark.is_missing() || remark.locations.iter().any(|place| place.line == 0);
         let remarks: Vec<Remark> = remarks.into_iter().filter(is_of_whole_file).collect();
         (aggregators.matches("- daemons: ").count(), remarks)
     };

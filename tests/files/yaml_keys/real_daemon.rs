@@ -153,7 +153,7 @@ impl Site {
     async fn send(&self, line: Line, lines: &[String], wanted: &str) -> (Option<bool>, String) {
         let mut daemon = RealDaemon::start(&self.program, &["-a", "none"]);
         let mut client = connected(&mut daemon).await.expect("the daemon is ready");
-        client.survey().await.unwrap();
+        client.query_hazard_context().await.unwrap();
         let mut ports = Vec::new();
         let mut is_taken = None;
         let libraries: BTreeMap<&str, &str> = lines.iter().filter_map(|line| loaded(line)).collect();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use maestro::http::Overview;
-use maestro::status::{Uncollected, Why};
+use maestro::status::{Uncollected, UncollectedReason};
 
 use super::browser::Browser;
 use super::cluster::{cluster, configuration, exempted, names, samplers_down};
@@ -24,7 +24,8 @@ async fn with_large_cluster(check: impl AsyncFnOnce(&mut Browser)) {
     status.samplers.up = names("sampler", (1..=NODES).filter(|n| !(9..=11).contains(n)));
     status.samplers.down = vec![samplers_down(names("sampler", 9..=11))];
     let producers = names("sampler", 21..=21);
-    status.groups[0].uncollected = vec![Uncollected { why: Why::Stale, since_ms, producers, ..Uncollected::default() }];
+    status.groups[0].uncollected =
+        vec![Uncollected { why: UncollectedReason::Stale, since_ms, producers, ..Uncollected::default() }];
     let configuration = Arc::new(configuration(NODES, AGGREGATORS));
 
     let (mut port, _free, mut page) = open().await;
@@ -33,7 +34,7 @@ async fn with_large_cluster(check: impl AsyncFnOnce(&mut Browser)) {
         page.until_visible("#events").await;
         check(&mut page).await;
     };
-    port.answering(overview, looking).await;
+    port.serve_while(overview, looking).await;
 }
 
 async fn open_table(page: &mut Browser) {

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use browser::Browser;
 use maestro::facts::Facts;
-use maestro::http::{ConfigSource, Overview, Port};
+use maestro::http::{ConfigSource, HttpServer, Overview};
 use maestro::simulation::site::{FreePort, eventually};
-use maestro::status::{DaemonState, Drained, Status, Uncollected, Why};
+use maestro::status::{DaemonState, Drained, Status, Uncollected, UncollectedReason};
 
 use cluster::{cluster, down, exempted, names, samplers_down};
 
@@ -19,9 +19,9 @@ use cluster::{cluster, down, exempted, names, samplers_down};
 const WALL: (u32, u32) = (1920, 1080);
 
 /// The port of a maestro, and a browser that shows its page.
-async fn open() -> (Port, FreePort, Browser) {
+async fn open() -> (HttpServer, FreePort, Browser) {
     let free = FreePort::reserve();
-    let port = Port::open(Some(free.endpoint()), None, ConfigSource::File { copy: None }, Facts::default(), None);
+    let port = HttpServer::open(Some(free.endpoint()), None, ConfigSource::File { copy: None }, Facts::default(), None);
     eventually("maestro listens", Duration::from_secs(40), async || {
         tokio::net::TcpStream::connect(free.endpoint()).await.ok()
     })
@@ -48,13 +48,17 @@ async fn open_page_shows_failures_and_maestro_actions() {
         assert_eq!(zone, true, "{}", page.text("#subtitle").await);
         page.value("document.querySelector('#levels li:nth-child(3) a').focus()").await;
     };
-    port.answering(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| knowing(status.clone()), looking).await;
 
     let group = &mut status.groups[0];
     group.aggregators[1].state = down("connection lost");
     let producers = std::mem::take(&mut group.aggregators[1].producers);
-    group.uncollected =
-        vec![Uncollected { why: Why::NotConnected, since_ms: status.at_ms, producers, ..Uncollected::default() }];
+    group.uncollected = vec![Uncollected {
+        why: UncollectedReason::NotConnected,
+        since_ms: status.at_ms,
+        producers,
+        ..Uncollected::default()
+    }];
     let looking = async {
         page.until("h1", "3 of 8 producers are not collected").await;
         page.until("#matters [data-code=AGGREGATOR_DOWN] .names", "agg-2").await;
@@ -63,7 +67,7 @@ async fn open_page_shows_failures_and_maestro_actions() {
         let focused = page.value("document.activeElement.querySelector('b').innerText").await;
         assert_eq!(focused, "agg-3", "the focus stays");
     };
-    port.answering(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| knowing(status.clone()), looking).await;
 
     status.groups[0].uncollected.clear();
     let looking = async {
@@ -72,7 +76,7 @@ async fn open_page_shows_failures_and_maestro_actions() {
         page.until("#matters [data-code=AGGREGATOR_DOWN][data-tone=noted] .names", "agg-2").await;
         assert_eq!(page.count("#matters li").await, 1);
     };
-    port.answering(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| knowing(status.clone()), looking).await;
 
     drop(port);
     page.until("body.old[data-tone=alarm] h1", "CRITICAL").await;
@@ -91,7 +95,7 @@ async fn cluster_without_a_store_is_red() {
         page.until("body[data-tone=alarm] h1", "nothing is stored: agg-1 is down").await;
         page.until("#levels li[data-tone=alarm]", "agg-1 down").await;
     };
-    port.answering(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| knowing(status.clone()), looking).await;
 }
 
 #[tokio::test]
@@ -101,10 +105,10 @@ async fn drain_is_shown_from_its_first_hand_over_to_its_end() {
     for (left, tone) in [(2, "moving"), (0, "drained")] {
         status.groups[0].aggregators[0].drained = Some(Drained { left, ..Drained::default() });
         let names = format!("#matters [data-code=AGGREGATOR_DRAINED][data-tone={tone}] .names");
-        port.answering(|| knowing(status.clone()), page.until(&names, "agg-1")).await;
+        port.serve_while(|| knowing(status.clone()), page.until(&names, "agg-1")).await;
         assert_eq!(page.text(&format!("#levels [data-tone={tone}] b")).await, "agg-1");
     }
-    port.answering(|| knowing(status.clone()), page.until("h1", "All 8 producers are collected")).await;
+    port.serve_while(|| knowing(status.clone()), page.until("h1", "All 8 producers are collected")).await;
 }
 
 #[tokio::test]
@@ -112,7 +116,7 @@ async fn paused_aggregator_is_marked_on_its_tile() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
     status.paused = vec![exempted("agg-2", status.at_ms)];
-    port.answering(|| knowing(status.clone()), page.until_visible("#levels [data-key=agg-2] .paused")).await;
+    port.serve_while(|| knowing(status.clone()), page.until_visible("#levels [data-key=agg-2] .paused")).await;
     assert_eq!(page.count("#levels .paused").await, 1);
 }
 
@@ -122,7 +126,7 @@ async fn text_from_daemons_is_never_interpreted_as_html() {
     let mut status = cluster(8, 3);
     status.groups[0].aggregators[1].state = down("<b id=foreign>no</b>");
     status.cluster = "<b id=foreign>orion</b>".to_owned();
-    port.answering(|| knowing(status.clone()), page.until("#matters", "<b id=foreign>no</b>")).await;
+    port.serve_while(|| knowing(status.clone()), page.until("#matters", "<b id=foreign>no</b>")).await;
     assert!(page.value("document.getElementById('foreign')").await.is_null());
 }
 
@@ -133,7 +137,7 @@ async fn three_thousand_nodes_fit_on_a_screen() {
     // Names that cannot be folded to a short list.
     status.samplers.down.push(samplers_down(names("sampler", (1..=3000).step_by(2))));
     status.groups[0].aggregators[1].state = DaemonState::Returning { in_s: 3 };
-    port.answering(|| knowing(status.clone()), page.until("#levels", "agg-64")).await;
+    port.serve_while(|| knowing(status.clone()), page.until("#levels", "agg-64")).await;
     let mut size = async |edge| page.value(&format!("document.documentElement.scroll{edge}")).await.as_u64().unwrap();
     let (width, height) = (size("Width").await, size("Height").await);
     assert!(width <= u64::from(WALL.0), "the page is {width} pixels wide");

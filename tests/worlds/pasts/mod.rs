@@ -14,7 +14,7 @@ use maestro::desired::undeletable;
 use maestro::facts::catalog::events::daemons::AggregatorShared;
 use maestro::ldmsd::Attribute;
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use proptest::prelude::*;
 
 use super::as_configured::{Looked, given_otherwise, misconfigured, of_others};
@@ -43,12 +43,12 @@ fn proptest_config() -> ProptestConfig {
     if is_told { default } else { ProptestConfig { cases: PASTS, ..default } }
 }
 
-fn converges(past: &InitialState, imitation: Imitation) -> Result<(), TestCaseError> {
+fn converges(past: &InitialState, imitation: LdmsVersion) -> Result<(), TestCaseError> {
     made_right(past, imitation, MAKING_RIGHT_AFTER_OTHERS_US).map(drop)
 }
 
 /// Of daemons that only maestro has configured, even what they do not show is right.
-fn converges_in_all(past: &InitialState, imitation: Imitation) -> Result<(), TestCaseError> {
+fn converges_in_all(past: &InitialState, imitation: LdmsVersion) -> Result<(), TestCaseError> {
     let mut world = made_right(past, imitation, MAKING_RIGHT_US)?;
     for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
         let config = world.wanted(&world.site(), &daemon);
@@ -60,7 +60,7 @@ fn converges_in_all(past: &InitialState, imitation: Imitation) -> Result<(), Tes
     Ok(())
 }
 
-fn made_right(past: &InitialState, imitation: Imitation, within_us: u64) -> Result<World, TestCaseError> {
+fn made_right(past: &InitialState, imitation: LdmsVersion, within_us: u64) -> Result<World, TestCaseError> {
     let mut world = past.live(imitation);
     world.skip_convergence_check();
     let before = made_by_others(&mut world);
@@ -121,23 +121,23 @@ proptest! {
 
     #[test]
     fn daemons_of_the_development_branch_converge(past in past()) {
-        converges(&past, Imitation::Main)?;
+        converges(&past, LdmsVersion::Main)?;
     }
 
     #[test]
     fn daemons_of_4_5_converge(past in past()) {
-        converges(&past, Imitation::V45)?;
+        converges(&past, LdmsVersion::V45)?;
     }
 
     #[test]
     fn daemons_of_4_4_converge(past in past()) {
-        converges(&past, Imitation::V44)?;
+        converges(&past, LdmsVersion::V44)?;
     }
 
     #[test]
     fn daemons_configured_only_by_maestro_converge_completely(
         past in known_past(),
-        imitation in proptest::sample::select(vec![Imitation::Main, Imitation::V45, Imitation::V44]),
+        imitation in proptest::sample::select(vec![LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44]),
     ) {
         converges_in_all(&past, imitation)?;
     }

@@ -3,7 +3,7 @@
 use maestro::controller::CheckpointEntries;
 use maestro::ldmsd::Command;
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use proptest::prelude::*;
 use proptest::sample::select;
 
@@ -120,7 +120,7 @@ fn placement() -> impl Strategy<Value = Placement> {
 
 impl InitialState {
     /// A world that has lived through it, up to the moment at which maestro has its last configuration.
-    pub(crate) fn live(&self, imitation: Imitation) -> World {
+    pub(crate) fn live(&self, imitation: LdmsVersion) -> World {
         let mut world = World::new(1, imitation, self.first.0.cluster());
         world.begin(&self.first);
         for deed in &self.deeds {

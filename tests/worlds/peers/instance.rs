@@ -4,7 +4,7 @@
 use maestro::controller::{CheckpointEntries, Event, SourceView};
 use maestro::facts::Facts;
 use maestro::notation::Name;
-use maestro::peers::{Coordinator, Liveness, Role, Steps, TRY_INTERVAL};
+use maestro::peers::{Coordinator, CoordinatorActions, Liveness, PROBE_INTERVAL, Role};
 use maestro::store::{Absence, LiveMember, Topic};
 
 use super::super::world::{Happening, MS_US, SECOND_US, World};
@@ -192,11 +192,11 @@ impl World {
         match topic {
             Topic::Itself => {
                 let statement = text.map(|text| serde_json::from_str(&text).unwrap());
-                member.coordinator.hear(&name, statement);
+                member.coordinator.on_member_record(&name, statement);
             }
             Topic::Sampler(sampler) => {
                 let source = text.map(|text| serde_json::from_str(&text).unwrap());
-                if let Some(event) = member.coordinator.hear_of_sampler(sampler, source) {
+                if let Some(event) = member.coordinator.on_sampler_report(sampler, source) {
                     self.conduct(event);
                 }
             }
@@ -205,7 +205,7 @@ impl World {
 
     /// A controller that has just started has to know first that it may do nothing.
     pub(crate) fn introduce_to_peers(&mut self) {
-        if let Some(standing) = self.member().map(|member| member.coordinator.standing()) {
+        if let Some(standing) = self.member().map(|member| member.coordinator.shard_event()) {
             self.handle(standing);
         }
     }
@@ -223,7 +223,7 @@ impl World {
     pub(crate) fn note_for_peers(&mut self, event: &Event) {
         if let Some(member) = self.member() {
             if let Event::Daemon { daemon, event } = event {
-                member.coordinator.note(daemon, event);
+                member.coordinator.on_report(daemon, event);
             }
             self.review_peers();
         }
@@ -234,10 +234,10 @@ impl World {
         let now_us = self.now_us();
         let Some(member) = self.member() else { return };
         let process = member.process;
-        let Steps { events, statement, arrivals } = member.coordinator.review(&member.liveness(now_us));
+        let CoordinatorActions { events, statement, arrivals } = member.coordinator.review(&member.liveness(now_us));
         let since_revision = member.coordinator.since_revision();
-        if !member.coordinator.to_try().is_empty() && !std::mem::replace(&mut member.is_trying, true) {
-            let at_us = now_us + u64::try_from(TRY_INTERVAL.as_micros()).unwrap();
+        if !member.coordinator.probe_targets().is_empty() && !std::mem::replace(&mut member.is_trying, true) {
+            let at_us = now_us + u64::try_from(PROBE_INTERVAL.as_micros()).unwrap();
             self.at(at_us, Happening::Message(Message::Try { process }));
         }
         if let Some(statement) = statement {
@@ -267,10 +267,10 @@ impl World {
         let sees = !self.board().blind.contains(&instance);
         let Some(member) = self.member_of(process) else { return };
         member.is_trying = false;
-        let hosts = member.coordinator.to_try();
+        let hosts = member.coordinator.probe_targets();
         let is_reached = sees && hosts.iter().any(|(host, _)| self.network.daemon(host).is_some());
         if let Some(member) = self.member_of(process).filter(|_| !hosts.is_empty()) {
-            member.coordinator.tried(is_reached);
+            member.coordinator.on_probe_result(is_reached);
         }
     }
 

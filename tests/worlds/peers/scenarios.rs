@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::notation::Name;
 use maestro::peers::Role;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 
 use super::super::clusters::{fixture, generated};
@@ -17,7 +17,7 @@ use super::faults::PeerFault;
 
 /// Three instances with all at rest.
 fn calm_world(seed: u64) -> World {
-    let mut world = World::new(seed, Imitation::Main, fixture("basic-current"));
+    let mut world = World::new(seed, LdmsVersion::Main, fixture("basic-current"));
     world.start_instances(3);
     world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
@@ -293,7 +293,7 @@ fn restart_of_all_instances_moves_nothing() {
 fn subscription_to_a_sampler_of_another_instance_survives_its_restart() {
     const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
     for seed in 0..6 {
-        let mut world = World::new(seed, Imitation::Main, fixture("streams-current"));
+        let mut world = World::new(seed, LdmsVersion::Main, fixture("streams-current"));
         world.start_instances(3);
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
@@ -327,7 +327,7 @@ fn subscription_to_a_sampler_of_another_instance_survives_its_restart() {
 
 #[test]
 fn restarting_samplers_raise_no_critical_alert() {
-    let mut world = World::new(1, Imitation::Main, generated(60, 5, 2));
+    let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
     world.start_instances(3);
     world.run_for(60 * SECOND_US);
     let run = |world: &mut World, seconds: u64| {
@@ -367,7 +367,7 @@ fn removed_aggregator_hands_over_its_producers() {
 
 #[test]
 fn aggregator_failure_and_return_need_no_message_to_other_instances() {
-    let mut world = World::new(1, Imitation::Main, generated(60, 5, 2));
+    let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
     world.start_instances(3);
     world.run_for(20 * SECOND_US);
     let published_bytes = world.board().published_bytes;

@@ -1,7 +1,7 @@
 //! Both owners receive a producer's streams and messages during a handover, so maestro keeps that period short.
 
 use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::shape::{SHAPE, Shape};
 use crate::clusters::read;
@@ -17,7 +17,7 @@ pub(super) fn with_subscription(shape: Shape) -> String {
 fn handover_in_a_group_with_subscriptions_is_short_and_loses_no_sample() {
     let shape = Shape { interval_us: SECOND_US, ..SHAPE };
     for seed in 0..5 {
-        let mut world = World::new(seed, Imitation::V45, read(&with_subscription(shape)));
+        let mut world = World::new(seed, LdmsVersion::V45, read(&with_subscription(shape)));
         shape.settle(&mut world, seed * 200 * MS_US);
         let drained_us = world.now_us();
         world.drain(&name("agg-1"));

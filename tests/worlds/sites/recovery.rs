@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::facts::catalog::events::balancing::HandoverComplete;
 use maestro::ldmsd::{Attribute, Verb};
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 
 use super::shape::{SHAPE, Shape, names};
@@ -168,7 +168,7 @@ plugins: {{ meminfo: {{ interval: 20s }} }}\n",
         levels.map(|(names, _)| daemon(names)).concat(),
         levels.map(group).concat(),
     );
-    let mut world = World::new(1, Imitation::V45, read(&yaml));
+    let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
     SHAPE.settle(&mut world, 2 * SECOND_US);
     world.kill(&name("agg-1"));
     assert_eq!(SHAPE.excess_losses(&mut world, 0), [""; 0]);

@@ -1,12 +1,12 @@
 //! Builds cluster configurations from the settings that vary between sites.
 
 use maestro::notation::Name;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 
 use crate::clusters::read;
 use crate::world::{MS_US, SECOND_US, World};
 
-const VERSIONS: [Imitation; 3] = [Imitation::Main, Imitation::V45, Imitation::V44];
+const VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 
 /// Samplers `node-N`, a group of aggregators `agg-N`, and a group of storing aggregators `top-N` downstream.
 #[derive(Debug, Clone, Copy)]

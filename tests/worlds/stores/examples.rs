@@ -1,7 +1,7 @@
 //! The examples on the manual's page about stores run and cause no warnings.
 
 use maestro::ldmsd::Verb;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 use serde_yaml::Mapping;
 
@@ -38,7 +38,7 @@ fn examples_load_their_stores_and_are_ok() {
     let libraries = ["store_csv", "store_sos", "store_kafka", "blob_stream_writer"];
     assert_eq!(examples().len(), libraries.len());
     for (example, library) in examples().iter().zip(libraries) {
-        let mut world = running(Imitation::V45, example);
+        let mut world = running(LdmsVersion::V45, example);
         let plugins = world.ask(&name("top"), Verb::PlugnStatus).unwrap();
         assert!(plugins.contains(library), "{plugins}");
         assert_eq!((world.verdict().0, problems(&world)), (Verdict::Ok, vec![]), "{library}");

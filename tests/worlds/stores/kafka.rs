@@ -3,7 +3,7 @@
 use maestro::facts::catalog::storage::{StoreChangeBlocked, StoreNeedsRestart, StoreNotSending, StoreNotWriting};
 use maestro::forecast::consequences::{Consequence, Loss, predict_changes};
 use maestro::ldmsd::Verb;
-use maestro::simulation::daemon::{Conditions, Imitation};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::status::Verdict;
 
 use super::{running, sent_to_top, with_store};
@@ -22,7 +22,7 @@ fn avro_kafka(settings: &str) -> String {
 
 #[test]
 fn policy_waits_until_store_kafka_has_read_its_settings() {
-    let mut world = World::new(1, Imitation::V45, read(&kafka("/kafka.json")));
+    let mut world = World::new(1, LdmsVersion::V45, read(&kafka("/kafka.json")));
     let missing_files = ["/kafka.json".to_owned()].into();
     world.set_conditions(&name("top"), Conditions { missing_files, ..Conditions::default() });
     world.start_maestro();
@@ -40,7 +40,7 @@ fn policy_waits_until_store_kafka_has_read_its_settings() {
 
 #[test]
 fn policy_without_a_decomposition_is_critical_although_ldmsd_does_not_report_it() {
-    let mut world = running(Imitation::V45, &with_store("name: store_kafka", ""));
+    let mut world = running(LdmsVersion::V45, &with_store("name: store_kafka", ""));
     assert_eq!(problems(&world), [problem(StoreNotWriting::CODE, "memory on top", "node-[1-6]")]);
     assert_eq!(world.verdict().0, Verdict::Critical);
     world.skip_convergence_check();
@@ -48,7 +48,7 @@ fn policy_without_a_decomposition_is_critical_although_ldmsd_does_not_report_it(
 
 #[test]
 fn new_settings_of_store_kafka_wait_for_a_restart_of_the_ldmsd() {
-    let mut world = running(Imitation::V45, &kafka("/old.json"));
+    let mut world = running(LdmsVersion::V45, &kafka("/old.json"));
     let begin_us = world.now_us();
     world.configure(read(&kafka("/new.json")));
     world.run_for(20 * SECOND_US);
@@ -70,7 +70,7 @@ fn new_settings_of_store_kafka_wait_for_a_restart_of_the_ldmsd() {
 
 #[test]
 fn new_settings_of_store_kafka_are_applied_on_ldms_4_4() {
-    let mut world = running(Imitation::V44, &kafka("/old.json"));
+    let mut world = running(LdmsVersion::V44, &kafka("/old.json"));
     let begin_us = world.now_us();
     world.configure(read(&kafka("/new.json")));
     world.run_for(20 * SECOND_US);
@@ -80,7 +80,7 @@ fn new_settings_of_store_kafka_are_applied_on_ldms_4_4() {
 
 #[test]
 fn store_kafka_that_is_removed_and_added_again_works_without_a_restart() {
-    let mut world = running(Imitation::V45, &kafka("/kafka.json"));
+    let mut world = running(LdmsVersion::V45, &kafka("/kafka.json"));
     world.configure(read(kafka("/kafka.json").split("stores:").next().unwrap()));
     world.run_for(20 * SECOND_US);
     world.configure(read(&kafka("/kafka.json")));
@@ -91,7 +91,7 @@ fn store_kafka_that_is_removed_and_added_again_works_without_a_restart() {
 
 #[test]
 fn sender_without_a_broker_is_critical_until_it_sends_again() {
-    let mut world = running(Imitation::Main, &avro_kafka("/kafka.conf"));
+    let mut world = running(LdmsVersion::Main, &avro_kafka("/kafka.conf"));
     assert_eq!(world.verdict().0, Verdict::Ok);
 
     world.set_conditions(&name("top"), Conditions { lacks_broker: true, ..Conditions::default() });
@@ -110,7 +110,7 @@ fn sender_without_a_broker_is_critical_until_it_sends_again() {
 fn change_that_blocks_the_ldmsd_names_the_broker_and_is_made_once() {
     let original = avro_kafka("/kafka.conf");
     for changed in [original.replace("/rows.json", "/other.json"), avro_kafka("/other.conf")] {
-        let mut world = running(Imitation::Main, &original);
+        let mut world = running(LdmsVersion::Main, &original);
         // Between two probes, so that the change is the request that gets no response.
         world.run_for(SECOND_US / 2);
         let begin_us = world.now_us();

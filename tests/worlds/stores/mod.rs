@@ -7,7 +7,7 @@ mod kafka;
 mod sos;
 
 use maestro::ldmsd::Verb;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 
 use crate::clusters::{TREE, read};
@@ -22,7 +22,7 @@ fn with_store(plugin: &str, policy_keys: &str) -> String {
         .replace("{ schema: meminfo }", "{ schema: meminfo, component_id: '[1-6]' }")
 }
 
-fn running(imitation: Imitation, yaml: &str) -> World {
+fn running(imitation: LdmsVersion, yaml: &str) -> World {
     let mut world = World::new(1, imitation, read(yaml));
     world.start_maestro();
     world.run_for(40 * SECOND_US);
@@ -43,7 +43,7 @@ fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
         ("name: store_kafka", ", decomposition: /rows.json", (true, true)),
     ];
     for (plugin, keys, expected) in cases {
-        let mut world = running(Imitation::Main, &with_store(plugin, keys));
+        let mut world = running(LdmsVersion::Main, &with_store(plugin, keys));
         let status = world.status();
         let top = status.groups.iter().find(|group| group.name == "top").unwrap();
         assert_eq!((top.stores_unseen, top.sends_rows), expected, "{plugin}");
@@ -55,7 +55,7 @@ fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
 #[test]
 fn flush_is_not_sent_for_a_store_that_it_would_crash() {
     let mut world =
-        running(Imitation::V45, &with_store("name: store_influx, config: { host_port: db }", ", flush: 2s"));
+        running(LdmsVersion::V45, &with_store("name: store_influx, config: { host_port: db }", ", flush: 2s"));
     let policies = world.ask(&name("top"), Verb::StrgpStatus).unwrap();
     assert!(policies.contains("RUNNING") && policies.contains(r#""flush":"0.000000""#), "{policies}");
     world.assert_converges();
@@ -64,7 +64,7 @@ fn flush_is_not_sent_for_a_store_that_it_would_crash() {
 #[test]
 fn store_that_never_got_a_policy_is_not_unloaded_after_a_used_one() {
     let at = |path: &str| read(&with_store(&format!("name: store_csv, config: {{ path: {path} }}"), ""));
-    let mut world = running(Imitation::V45, &with_store("name: store_csv, config: { path: /first }", ""));
+    let mut world = running(LdmsVersion::V45, &with_store("name: store_csv, config: { path: /first }", ""));
     let begin_us = world.now_us();
     world.refuse(&name("top"), Verb::StrgpAdd);
     world.configure(at("/second"));

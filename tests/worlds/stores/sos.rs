@@ -3,7 +3,7 @@
 use maestro::facts::catalog::storage::{RowsUnidentified, SchemaMismatch, StoreColumnsChanged, StoreLocked};
 use maestro::forecast::consequences::{Consequence, Loss, predict_changes};
 use maestro::ldmsd::Verb;
-use maestro::simulation::daemon::Imitation;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::status::Verdict;
 
 use super::{running, sent_to_top, with_store};
@@ -23,7 +23,7 @@ fn with_other_metrics(yaml: &str) -> String {
 #[test]
 fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() {
     let changed = with_other_metrics(&sos(""));
-    for imitation in [Imitation::V45, Imitation::Main] {
+    for imitation in [LdmsVersion::V45, LdmsVersion::Main] {
         let mut world = running(imitation, &sos(""));
         world.configure(read(&changed));
         world.run_for(30 * SECOND_US);
@@ -52,7 +52,7 @@ fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() 
 #[test]
 fn changed_metrics_are_no_problem_with_a_decomposition() {
     let yaml = sos(", decomposition: /rows.json");
-    let mut world = running(Imitation::V45, &yaml);
+    let mut world = running(LdmsVersion::V45, &yaml);
     world.configure(read(&with_other_metrics(&yaml)));
     world.run_for(40 * SECOND_US);
     assert_eq!(problems(&world), []);
@@ -65,7 +65,7 @@ fn changed_selection_of_metrics_is_predicted_and_reported() {
     let changes = predict_changes(read(&before), read(&after), None);
     assert_eq!((changes[0].loss, &changes[0].consequences[..]), (Loss::Data, &[Consequence::ColumnsKept][..]));
 
-    let mut world = running(Imitation::V45, &before);
+    let mut world = running(LdmsVersion::V45, &before);
     world.configure(read(&after));
     world.run_for(30 * SECOND_US);
     assert_eq!(problems(&world), [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")]);
@@ -75,7 +75,7 @@ fn changed_selection_of_metrics_is_predicted_and_reported() {
 #[test]
 fn aggregator_that_blocks_at_its_first_row_is_suspected_of_a_locked_container() {
     let top = name("top");
-    let mut world = running(Imitation::V45, &sos(""));
+    let mut world = running(LdmsVersion::V45, &sos(""));
     for _ in 0..5 {
         world.kill(&top);
         world.restart(&top);
@@ -99,7 +99,7 @@ fn aggregator_that_blocks_at_its_first_row_is_suspected_of_a_locked_container() 
 
 #[test]
 fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
-    let mut world = running(Imitation::V45, &sos(""));
+    let mut world = running(LdmsVersion::V45, &sos(""));
     world.run_for(150 * SECOND_US);
     world.hang(&name("top"));
     world.run_for(30 * SECOND_US);
@@ -109,7 +109,7 @@ fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
 
 #[test]
 fn nodes_with_one_component_id_are_a_warning_that_leaves_the_result_ok() {
-    let mut world = running(Imitation::V45, &sos("").replace(", component_id: '[1-6]'", ""));
+    let mut world = running(LdmsVersion::V45, &sos("").replace(", component_id: '[1-6]'", ""));
     assert_eq!(problems(&world), [problem(RowsUnidentified::CODE, "", "")]);
     assert_eq!(world.verdict().0, Verdict::Ok);
     world.assert_converges();
@@ -130,7 +130,7 @@ plugins:
   store_sos: { config: { path: /data } }
 stores: { all: { daemons: top, plugin: store_sos, container: c, schema: vmstat } }
 ";
-    let mut world = running(Imitation::V45, yaml);
+    let mut world = running(LdmsVersion::V45, yaml);
     assert_eq!(problems(&world), [problem(SchemaMismatch::CODE, "all on top", "node-[1-2]")]);
     assert_eq!(world.verdict().0, Verdict::Critical);
     world.skip_convergence_check();

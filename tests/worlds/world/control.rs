@@ -6,7 +6,7 @@ use std::sync::Arc;
 use maestro::agent;
 use maestro::cluster::Cluster;
 use maestro::controller::{Action, CheckpointWrite, Controller, Event};
-use maestro::facts::{ClusterEvent, Measured};
+use maestro::facts::{ClusterEvent, MetricUpdate};
 
 use super::super::agent::Agent;
 use super::super::history::Wrong;
@@ -150,7 +150,7 @@ impl World {
     fn record_event(&mut self, event: ClusterEvent) {
         self.history.log(self.network.now_us, || format!("{}: {}", event.code, event.line()));
         self.check_event(&event);
-        if matches!(event.measured, Some(Measured::Moves(_))) {
+        if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
             self.history.repetitions.forgive(self.network.now_us);
         }
         self.history.facts.push((self.network.now_us, event));

@@ -61,7 +61,7 @@ impl World {
             return;
         }
         let Batch { commands, directory } = exchange.batch;
-        let changing = commands.iter().any(|command| !command.verb.only_asks());
+        let changing = commands.iter().any(|command| !command.verb.is_query());
         let breaks = changing && self.breaking.remove(&daemon);
         let heard = if breaks { self.random(0..commands.len() as u64 + 1) as usize } else { commands.len() };
         let replies = commands[..heard].iter().map(|command| self.execute(&daemon, command)).collect();
@@ -100,7 +100,7 @@ impl World {
             true => Reply::error(REFUSAL, "told to refuse"),
             false => self.network.request(host, command).unwrap_or_else(|| Reply::error(-1, "it is down")),
         };
-        if !command.verb.only_asks() {
+        if !command.verb.is_query() {
             self.history.sent(self.network.now_us, self.instance, daemon, command, reply.code != 0);
             self.note_carried_out(daemon, command, &reply);
         }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use maestro::cluster::{UpdaterMode, whole_of};
+use maestro::cluster::{UpdaterMode, parse_share_name};
 use maestro::controller::DaemonEntry;
-use maestro::desired::{Advertising, Assignment, DaemonConfig, Inventory, Roles, Run, Site};
+use maestro::desired::{Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, Roles, Run};
 use maestro::ldmsd::{Numbering, Observation};
 use maestro::notation::Name;
 
@@ -15,17 +15,17 @@ use super::World;
 
 impl World {
     /// Returns the configured cluster with all derived data.
-    pub(crate) fn site(&self) -> Site {
-        Site::of(Arc::clone(&self.cluster).in_full())
+    pub(crate) fn site(&self) -> IndexedCluster {
+        IndexedCluster::of(Arc::clone(&self.cluster).resolved_for_daemons())
     }
 
     /// Returns a daemon's deviations from its desired state, each as an object name and a description.
-    pub(crate) fn faults_of(&mut self, site: &Site, daemon: &Name) -> Vec<Fault> {
+    pub(crate) fn faults_of(&mut self, site: &IndexedCluster, daemon: &Name) -> Vec<Fault> {
         let config = self.wanted(site, daemon);
         faults(&config, &mut Looked { world: self, daemon })
     }
 
-    pub(crate) fn wanted(&self, site: &Site, daemon: &Name) -> DaemonConfig {
+    pub(crate) fn wanted(&self, site: &IndexedCluster, daemon: &Name) -> DaemonConfig {
         let group = site.group_of(daemon);
         let stands_by = group.is_some_and(|group| self.keeps_standbys(group));
         let goes_by_sets = group.is_some_and(|group| self.goes_by_sets(group));
@@ -47,14 +47,14 @@ impl World {
         let roles = Roles {
             assignment: Arc::new(assignment),
             to_prune,
-            advertising: Some(Advertising { advertisers, starts_what_comes: false }),
+            advertising: Some(Advertising { advertisers, auto_starts_producers: false }),
             boosts: Vec::new(),
         };
         let mut config = site.daemon_config(daemon, &roles, &Observation::default());
         if stands_by {
             // The placement of standbys is checked separately.
             let others = config.producers.values_mut().filter(|wanted| wanted.run == Run::Stopped);
-            others.for_each(|wanted| wanted.run = Run::AsItIs);
+            others.for_each(|wanted| wanted.run = Run::Unchanged);
         }
         if goes_by_sets {
             config.producers.clear();
@@ -86,7 +86,7 @@ impl World {
     pub(super) fn recall_former(&mut self) {
         let site = self.site();
         // Shares change without a configuration change, and advertised producers cannot be deleted.
-        let lasts = |name: &&Name| whole_of(name).is_none() && !name.contains(':');
+        let lasts = |name: &&Name| parse_share_name(name).is_none() && !name.contains(':');
         let noted = |(daemon, record): (&Name, &DaemonEntry)| {
             let group = site.relations.group_of(daemon);
             let parts = self.entries.producers.iter().filter(|((of, _), _)| group == Some(of));
@@ -98,7 +98,7 @@ impl World {
 }
 
 /// Returns the objects that the configuration specifies for `daemon`.
-fn configured(site: &Site, daemon: &Name) -> Inventory {
+fn configured(site: &IndexedCluster, daemon: &Name) -> Inventory {
     let producers = site.group_of(daemon).into_iter().flat_map(|group| group.producers.keys());
     Inventory { producers: producers.cloned().collect(), ..Inventory::wanted(site, daemon) }
 }

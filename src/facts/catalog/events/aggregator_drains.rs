@@ -4,7 +4,7 @@ use super::failover::{UNTIL_RESUMED, describe_paused_owners};
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::declare::events;
 use crate::facts::phrase::clock;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{Name, NameSet};
 
 /// What happens to the producers of an aggregator when its drain begins. Each number counts those producers.
@@ -27,19 +27,22 @@ impl DrainEffect {
             DrainEffect::HandingOver(count) => {
                 format!(
                     "Do not stop it yet: maestro is handing over {} to the rest of the group.",
-                    many(count, "producer")
+                    pluralize(count, "producer")
                 )
             }
             DrainEffect::Paused(count) => {
-                format!("{aggregator} is also paused, so it keeps its {} {UNTIL_RESUMED}.", many(count, "producer"))
+                format!(
+                    "{aggregator} is also paused, so it keeps its {} {UNTIL_RESUMED}.",
+                    pluralize(count, "producer")
+                )
             }
             DrainEffect::DownstreamPaused(count) => format!(
                 "A downstream aggregator is paused, so {aggregator} keeps its {} {UNTIL_RESUMED}.",
-                many(count, "producer")
+                pluralize(count, "producer")
             ),
             DrainEffect::NoSuccessor(count) => format!(
                 "No other aggregator of the group is available, so {aggregator} keeps its {} for now.",
-                many(count, "producer")
+                pluralize(count, "producer")
             ),
         }
     }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::failover::UNTIL_RESUMED;
 use crate::facts::catalog::declare::events;
 use crate::facts::catalog::wording::{list, plural};
-use crate::facts::{ClusterEvent, Measured, Moving};
+use crate::facts::{ClusterEvent, MetricUpdate, Moving};
 use crate::notation::time::millis;
-use crate::notation::words::{lasting, many};
+use crate::notation::words::{format_elapsed, pluralize};
 use crate::notation::{Name, NameSet};
 use crate::placement::Load;
 
@@ -47,7 +47,7 @@ pub struct AggregatorLoad {
 impl AggregatorLoad {
     fn describe(&self) -> String {
         let aggregator = &self.aggregator;
-        let producers = many(self.producers, "producer");
+        let producers = pluralize(self.producers, "producer");
         match self.load {
             None => format!("{aggregator} has {producers}"),
             // The load includes samplers that are down, so it is not what the aggregator collects now.
@@ -61,7 +61,7 @@ impl AggregatorLoad {
 fn describe_fault(producers: &NameSet, singular: &str, several: &str) -> Option<String> {
     let count = producers.len();
     let fault = plural(count, singular, several);
-    (count > 0).then(|| format!("{} ({}) {fault}.", many(count, "producer"), list(producers)))
+    (count > 0).then(|| format!("{} ({}) {fault}.", pluralize(count, "producer"), list(producers)))
 }
 
 /// Returns an event about a move, which concerns both aggregators.
@@ -84,7 +84,7 @@ events! {
         has_subscriptions: bool,
     } => {
         let Moving { from, to, producers } = moving;
-        let count = many(producers.len(), "producer");
+        let count = pluralize(producers.len(), "producer");
         let load = load.map(|load| format!(" with {load}")).unwrap_or_default();
         let event = if *is_paused {
             move_event(format!("the handover of {count}{load} from {from} to {to} is waiting"), moving)
@@ -94,13 +94,13 @@ events! {
             move_event(format!("maestro is handing over {count}{load} from {from} to {to}"), moving)
                 .advice(if *has_subscriptions { duplicates } else { "" })
         };
-        event.measured(Measured::Moves(cause.label())).in_group(group)
+        event.measured(MetricUpdate::Moves(cause.label())).in_group(group)
     }
 
     /// The new aggregator of a planned move is collecting the producers, so the old one can stop them.
     HANDOVER_IN_PROGRESS = HandoverComplete { group: Name, moving: Moving } => {
         let Moving { from, to, producers } = moving;
-        let what = format!("{to} has taken over {} from {from}", many(producers.len(), "producer"));
+        let what = format!("{to} has taken over {} from {from}", pluralize(producers.len(), "producer"));
         ClusterEvent { is_resolved: true, ..move_event(what, moving) }.in_group(group)
     }
 
@@ -116,7 +116,7 @@ events! {
         /// The time until the producer may move again.
         retry_after: Duration,
     } => {
-        let timeout = lasting(millis(*timeout));
+        let timeout = format_elapsed(millis(*timeout));
         let action = if *is_paused {
             format!("{to} is paused, and cannot take over {UNTIL_RESUMED}.")
         } else {
@@ -125,7 +125,7 @@ events! {
         ClusterEvent::warning(format!("the handover of producer {producer} to {to} timed out after {timeout}"))
             .advice(format!(
                 "{from} is still collecting the producer, and keeps it for at least {}. {action}",
-                lasting(millis(*retry_after))
+                format_elapsed(millis(*retry_after))
             ))
             .of([from, to])
             .in_group(group)

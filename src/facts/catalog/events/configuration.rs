@@ -8,7 +8,7 @@ use crate::facts::catalog::declare::events;
 use crate::facts::catalog::host::ExemptionKind;
 use crate::facts::catalog::wording::{list, plural};
 use crate::notation::NameSet;
-use crate::notation::words::{are, capital, many};
+use crate::notation::words::{are, capitalize, pluralize};
 
 /// Adds text from a file below the message. Only the log gets it.
 fn quoting(text: &str, event: ClusterEvent) -> ClusterEvent {
@@ -28,7 +28,7 @@ events! {
 
     /// A new configuration has more than 20 effects.
     CONFIG_CHANGE = ConfigChangesOmitted { count: usize } => {
-        let changes = many(*count, "less important change");
+        let changes = pluralize(*count, "less important change");
         ClusterEvent::info(format!("{changes} of the new configuration {} not listed", are(*count)))
     }
 
@@ -95,7 +95,7 @@ events! {
     /// etcd has rejected the request for the checkpoint at maestro's start.
     CHECKPOINT_UNREADABLE = CheckpointUnreadable { error: String } => {
         ClusterEvent::warning("cannot read the checkpoint from etcd")
-            .advice(format!("{}. maestro continues without it, and sends some commands again.", capital(error)))
+            .advice(format!("{}. maestro continues without it, and sends some commands again.", capitalize(error)))
     }
 
     /// The checkpoint has an entry for a daemon or group that maestro cannot parse.
@@ -112,7 +112,7 @@ events! {
     DRAINS_UNREADABLE = DrainsUnreadable { error: String } => {
         ClusterEvent::warning("cannot read the drains and pauses from etcd").advice(format!(
             "{}. Until maestro can read them, it treats no daemon as drained or paused by command.",
-            capital(error)
+            capitalize(error)
         ))
     }
 

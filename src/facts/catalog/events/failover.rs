@@ -5,9 +5,9 @@ use std::time::Duration;
 use crate::facts::catalog::declare::events;
 use crate::facts::catalog::reasons::explain_down_reason;
 use crate::facts::catalog::wording::{list, plural};
-use crate::facts::{ClusterEvent, Measured, Moving};
+use crate::facts::{ClusterEvent, MetricUpdate, Moving};
 use crate::notation::time::{micros, millis};
-use crate::notation::words::{are, lasting, many};
+use crate::notation::words::{are, format_elapsed, pluralize};
 use crate::notation::{Name, NameSet};
 
 /// The end of a sentence about something that a pause delays.
@@ -99,7 +99,7 @@ fn is_down(aggregator: &Name, reason: &str) -> String {
 }
 
 fn describe_failover(moves: &[Moving]) -> String {
-    let count = many(moves.iter().map(|moving| moving.producers.len()).sum::<usize>(), "producer");
+    let count = pluralize(moves.iter().map(|moving| moving.producers.len()).sum::<usize>(), "producer");
     if let [only] = moves {
         format!("maestro has moved {count} to {}.", only.to)
     } else {
@@ -157,7 +157,7 @@ events! {
         };
         ClusterEvent { moves: moves.clone(), ..event }
             .advice(sentences.join(" "))
-            .measured(Measured::Moves("loss"))
+            .measured(MetricUpdate::Moves("loss"))
             .of([aggregator])
             .in_group(group)
     }
@@ -181,7 +181,7 @@ events! {
         };
         let effect = match producers.len() {
             0 => String::new(),
-            count => format!(", so data from {} ({}) is not being collected", many(count, "producer"), list(sources)),
+            count => format!(", so data from {} ({}) is not being collected", pluralize(count, "producer"), list(sources)),
         };
         ClusterEvent { uncollected: producers.clone(), ..ClusterEvent::warning(is_down(aggregator, reason)) }
             .advice(format!("{cause}{effect}. Check the host and restart its ldmsd."))
@@ -220,7 +220,7 @@ events! {
                 "Other aggregators of {group} are not responding either, so maestro itself may be cut off. maestro \
                  delays the failover by at least {}, unless a downstream aggregator confirms the failure. Check the \
                  network between maestro and the aggregators.",
-                lasting(millis(*grace))
+                format_elapsed(millis(*grace))
             )
         };
         ClusterEvent::warning(format!("aggregator {aggregator} is unreachable ({})", explain_down_reason(reason)))
@@ -249,12 +249,12 @@ events! {
         let lost_messages = "Streams and messages that were published during the failover were lost.";
         ClusterEvent::info(format!(
             "{} of aggregator {aggregator} {} being collected again, {} after the failover began",
-            many(*producers, "producer"),
+            pluralize(*producers, "producer"),
             are(*producers),
             in_tenths(*elapsed)
         ))
         .advice(if *has_subscriptions { lost_messages } else { "" })
-        .measured(Measured::Takeover(*elapsed))
+        .measured(MetricUpdate::Takeover(*elapsed))
         .of([aggregator])
         .in_group(group)
     }
@@ -262,7 +262,7 @@ events! {
     /// An aggregator has failed to collect producers that it took over, and whose daemons are not known to be down.
     FAILOVER_RETRIED = FailoverRetried { group: Name, moving: Moving, stall: Stall, uses_munge: bool } => {
         let Moving { from, to, producers } = moving;
-        let count = many(producers.len(), "producer");
+        let count = pluralize(producers.len(), "producer");
         let (problem, check) = match stall {
             Stall::Paused => ("has not started", "whether the pause is still needed"),
             Stall::NotStarted => ("has not started", "the ldmsd log"),
@@ -273,7 +273,7 @@ events! {
         let what = format!("aggregator {from} {problem} {count} ({}) that it took over", list(producers));
         ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::warning(what) }
             .advice(format!("Samples are being lost, so maestro is trying {to} instead. On {from}, check {check}."))
-            .measured(Measured::Moves("loss"))
+            .measured(MetricUpdate::Moves("loss"))
             .of([from, to])
             .in_group(group)
     }
@@ -294,9 +294,9 @@ events! {
         let what = format!(
             "{} of {} of aggregator {aggregator} {} still not being collected, {} after the failure",
             missing.len(),
-            many(*producers, "producer"),
+            pluralize(*producers, "producer"),
             are(missing.len()),
-            lasting(millis(*elapsed))
+            format_elapsed(millis(*elapsed))
         );
         let advice = if !paused.is_empty() {
             describe_paused_successors(paused)
@@ -317,7 +317,7 @@ events! {
             "the producers of aggregator {aggregator} are being collected again, but their samples have not reached {}, \
              {} after the failure",
             list(lacking),
-            lasting(millis(*elapsed))
+            format_elapsed(millis(*elapsed))
         );
         ClusterEvent::warning(what).advice("Run `maestro_ctrl status` for the cause.").of([aggregator]).in_group(group)
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::declare::events;
 use crate::notation::Name;
-use crate::notation::words::{capital, many};
+use crate::notation::words::{capitalize, pluralize};
 
 const WAITING: &str = "This instance sends no commands, and will take over when the other instance exits.";
 
@@ -45,7 +45,7 @@ events! {
         /// The number of these daemons, which only the instance itself knows.
         daemons: Option<usize>,
     } => {
-        let daemons = daemons.map_or_else(|| "daemons".to_owned(), |count| many(count, "daemon"));
+        let daemons = daemons.map_or_else(|| "daemons".to_owned(), |count| pluralize(count, "daemon"));
         ClusterEvent::warning(format!("maestro instance {instance} cannot reach any of its {daemons}"))
             .advice("Instances that can still reach daemons are taking over. Check the network of its host.")
     }
@@ -66,7 +66,7 @@ events! {
     /// maestro runs without `maestro_members`, and another instance has taken over during an outage of etcd.
     INSTANCE_WAITING = ClusterTakenOver { holder: String } => {
         ClusterEvent::warning("another instance took over while this instance could not reach etcd")
-            .advice(format!("{}. {WAITING}", capital(holder)))
+            .advice(format!("{}. {WAITING}", capitalize(holder)))
     }
 
     /// The instance for which this instance has been waiting no longer manages the cluster.

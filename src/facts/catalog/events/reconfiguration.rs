@@ -3,7 +3,7 @@
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::declare::events;
 use crate::facts::catalog::wording::{list, plural};
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{Name, NameSet};
 
 events! {
@@ -19,9 +19,9 @@ events! {
     } => {
         ClusterEvent::info(format!(
             "configuration applied: {} ({managed} managed by maestro), {}, {} (samplers and upstream aggregators)",
-            many(*daemons, "daemon"),
-            many(*groups, "aggregator group"),
-            many(*producers, "producer")
+            pluralize(*daemons, "daemon"),
+            pluralize(*groups, "aggregator group"),
+            pluralize(*producers, "producer")
         ))
     }
 
@@ -32,7 +32,7 @@ events! {
     } => {
         let summary = match *daemons {
             0 => "no changes for the daemons that this maestro instance manages".to_owned(),
-            count => format!("new plugin options or intervals for {}", many(count, "daemon")),
+            count => format!("new plugin options or intervals for {}", pluralize(count, "daemon")),
         };
         ClusterEvent::info(format!("configuration applied: {summary}"))
     }

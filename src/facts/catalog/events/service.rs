@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::declare::events;
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -28,19 +28,19 @@ events! {
 
     /// More than 4 MiB of log messages were waiting for the reader of standard error.
     LOG_LINES_LOST = LogOverflowed { lines: usize } => {
-        let lines = many(*lines, "log line");
+        let lines = pluralize(*lines, "log line");
         ClusterEvent::warning(format!("dropped {lines} because standard error was not read in time"))
     }
 
     /// Writing to standard error has failed, and works again.
     LOG_LINES_LOST = LogWriteFailed { lines: usize } => {
-        let lines = many(*lines, "log line");
+        let lines = pluralize(*lines, "log line");
         ClusterEvent::warning(format!("dropped {lines} because writing to standard error failed"))
     }
 
     /// Looking up host names has taken more than 10 seconds, while maestro determines which daemons run on its host.
     HOST_LOOKUP_TIMEOUT = HostLookupTimeout { hosts: usize } => {
-        ClusterEvent::warning(format!("the lookup of {} timed out", many(*hosts, "host name")))
+        ClusterEvent::warning(format!("the lookup of {} timed out", pluralize(*hosts, "host name")))
             .advice("maestro assumes that unresolved names belong to other hosts. Check the name servers.")
     }
 
@@ -60,7 +60,7 @@ events! {
         let date = humantime::format_rfc3339_seconds(*expiry);
         let when = match expiry.duration_since(*now) {
             Ok(left) if left < DAY => "expires in less than a day,".to_owned(),
-            Ok(left) => format!("expires in {},", many(left.as_secs() / DAY.as_secs(), "day")),
+            Ok(left) => format!("expires in {},", pluralize(left.as_secs() / DAY.as_secs(), "day")),
             Err(_) => "expired".to_owned(),
         };
         ClusterEvent::warning(format!("the certificate in {} {when} at {date}", path.display()))

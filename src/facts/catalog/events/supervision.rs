@@ -10,7 +10,7 @@ use nix::sys::signal::Signal;
 use crate::facts::ClusterEvent;
 use crate::facts::catalog::declare::events;
 use crate::facts::catalog::wording::{list, plural};
-use crate::notation::words::many;
+use crate::notation::words::pluralize;
 use crate::notation::{Name, NameSet};
 
 /// A process that exits sooner than this is said to exit "immediately".
@@ -53,7 +53,7 @@ fn rounded(time: Duration) -> String {
 events! {
     /// `maestro_ctrl --local` has found the daemons of its host, and is about to start them.
     SUPERVISION_STARTED = SupervisionStarted { local: usize, all: usize, directory: PathBuf } => {
-        let all = many(*all, "daemon");
+        let all = pluralize(*all, "daemon");
         ClusterEvent::info(format!("supervising {local} of {all}, with files in {}", directory.display()))
     }
 
@@ -64,7 +64,7 @@ events! {
 
     /// `maestro_ctrl --local` has received a signal to stop.
     SUPERVISION_STOPPING = SupervisionStopping { daemons: usize } => {
-        ClusterEvent::info(format!("stopping {}", many(*daemons, "daemon")))
+        ClusterEvent::info(format!("stopping {}", pluralize(*daemons, "daemon")))
     }
 
     /// `maestro_ctrl --local` has stopped its daemons, and exits.

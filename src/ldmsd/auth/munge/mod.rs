@@ -135,7 +135,7 @@ pub(super) struct Exchange {
 }
 
 impl Exchange {
-    pub(super) fn introduce_with(&mut self, credential: Credential) {
+    pub(super) fn set_credential(&mut self, credential: Credential) {
         self.own = Some(credential);
     }
 

@@ -12,7 +12,7 @@ fn initial_placement_keeps_neighbours_together() {
     assert_eq!(numbers(&cluster.owners()), [0, 0, 0, 1, 1, 1, 2, 2]);
     assert_eq!(cluster.homes(), cluster.owners());
     assert_eq!(
-        place(&cluster.units, &[], Band::default()).owners,
+        place(&cluster.units, &[], Tolerance::default()).owners,
         cluster.owners(),
         "without aggregators nothing moves"
     );

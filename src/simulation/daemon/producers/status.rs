@@ -4,11 +4,11 @@ use super::{Producer, ProducerSet, ProducerState, SetState};
 use crate::ldmsd::Attribute;
 use crate::simulation::daemon::quantity::size_text;
 use crate::simulation::daemon::request::{Attributes, Outcome, Reply, errno};
-use crate::simulation::daemon::{Daemon, Imitation, SECOND_US};
+use crate::simulation::daemon::{Daemon, LdmsVersion, SECOND_US};
 
 impl Daemon {
     pub(in crate::simulation::daemon) fn prdcr_status(&self, attributes: &Attributes) -> Outcome {
-        let knows_filters = self.imitation == Imitation::Main;
+        let knows_filters = self.imitation == LdmsVersion::Main;
         // Only the lowercase word counts as true.
         let summary = knows_filters && attributes.get(Attribute::Summary) == Some("true");
         let state_filter = if knows_filters { attributes.get(Attribute::State) } else { None };
@@ -37,7 +37,7 @@ impl Daemon {
 
     fn producer_status(&self, name: &str, producer: &Producer, summary: bool) -> String {
         let mut rail = String::new();
-        if self.imitation != Imitation::V44 {
+        if self.imitation != LdmsVersion::V44 {
             rail = format!(
                 r#""auth":"{}","rail":"{}","quota":"{}","rx_rate":"{}","#,
                 producer.auth.as_deref().unwrap_or("DEFAULT"),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Schedule, Updater};
 use crate::notation::UpdaterMode;
 use crate::simulation::daemon::producers::{ProducerSet, ProducerState, SetState};
-use crate::simulation::daemon::{Action, Daemon, Imitation, SECOND_US};
+use crate::simulation::daemon::{Action, Daemon, LdmsVersion, SECOND_US};
 
 /// A set is not updated during its first second (measured: a constant on all versions).
 const SETTLING_US: u64 = SECOND_US;
@@ -88,7 +88,7 @@ impl Daemon {
         if work.update.is_none() && !self.has_room_for_copy(&work.producer, &work.instance) {
             return;
         }
-        if pushed && work.update.is_some() && self.imitation == Imitation::Main {
+        if pushed && work.update.is_some() && self.imitation == LdmsVersion::Main {
             self.actions
                 .push(Action::Exit { reason: "the development line dies of the first set that is pushed to it" });
             return;

@@ -22,7 +22,7 @@ use crate::notation::address::is_loopback;
 use crate::store::etcd::holder::Holder;
 use crate::store::etcd::lock::renew;
 use crate::store::etcd::members::Etcd;
-use crate::store::etcd::moment::Moment;
+use crate::store::etcd::moment::LeaseInstant;
 use crate::store::etcd::pages::revision_of;
 use crate::store::etcd::session::{Session, Timeouts};
 use crate::store::{FencingToken, StoreError};
@@ -67,7 +67,7 @@ struct KeepAlive {
 
 enum Heartbeat {
     /// This instance has been registered since `since_revision`. `sent_at` is when the answered request was sent.
-    Alive { since_revision: i64, live: Vec<LiveMember>, at_revision: i64, sent_at: Moment },
+    Alive { since_revision: i64, live: Vec<LiveMember>, at_revision: i64, sent_at: LeaseInstant },
     /// The lease has expired, or the live key is missing or belongs to another process.
     Dead,
 }
@@ -143,7 +143,7 @@ impl KeepAlive {
         let mut heartbeats = JoinSet::new();
         let mut next = Instant::now();
         let mut newest = (0, Vec::new());
-        let mut valid_until = Moment::now();
+        let mut valid_until = LeaseInstant::now();
         let mut trouble = None;
         loop {
             let result = tokio::select! {
@@ -205,7 +205,7 @@ async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64) -> Result<H
     let both = |client: Client| {
         let renewed = renew(client.clone(), lease);
         let found = read(client, root.clone());
-        async move { Ok((Moment::now(), tokio::try_join!(renewed, found)?)) }
+        async move { Ok((LeaseInstant::now(), tokio::try_join!(renewed, found)?)) }
     };
     let (sent_at, (is_renewed, found)) = etcd.call(both).await?;
     let own = found.kvs().iter().find(|entry| entry.key() == key.as_bytes() && entry.lease() == lease);

@@ -30,7 +30,7 @@ pub use self::instances::Instance;
 pub use self::keeper::LiveKey;
 use self::own::{ALONE, LocalMember, MemberKey};
 use self::publish::Publisher;
-use super::moment::Moment;
+use super::moment::LeaseInstant;
 use super::session::{Session, Timeouts};
 use crate::notation::Name;
 use crate::store::etcd_keys::ClusterKeys;
@@ -49,7 +49,7 @@ pub enum Presence {
         /// The revision at which the instance registered, which orders the members. Each registration has a new one.
         since_revision: i64,
         /// No other instance can have replaced this one before this time. Each heartbeat extends it.
-        valid_until: Moment,
+        valid_until: LeaseInstant,
         /// The live members, including this one.
         live: Vec<LiveMember>,
         /// The error of the last heartbeat, or `None` if it succeeded.
@@ -60,7 +60,7 @@ pub enum Presence {
 impl Presence {
     /// Returns whether it is certain that no other instance has replaced this one.
     pub fn is_valid(&self) -> bool {
-        matches!(self, Presence::Present { valid_until, .. } if Moment::now() < *valid_until)
+        matches!(self, Presence::Present { valid_until, .. } if LeaseInstant::now() < *valid_until)
     }
 }
 

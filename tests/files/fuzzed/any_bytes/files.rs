@@ -66,7 +66,7 @@ pub fn script(data: &[u8]) {
     let lines = file.text.lines().count();
     let itself = |path: &str, _: &str| if path == "f" { Ok(vec![file.clone()]) } else { Err(String::new()) };
     let Ok((_, remarks)) = import(std::slice::from_ref(&file), &[], &itself) else { return };
-    let mut places = remarks.iter().flat_map(|remark| &remark.places).filter(|place| &*place.file == "f");
+    let mut places = remarks.iter().flat_map(|remark| &remark.locations).filter(|place| &*place.file == "f");
     assert!(places.all(|place| place.line <= lines), "{remarks:?}");
 }
 

@@ -134,9 +134,9 @@ pub fn auth(data: &[u8]) {
             let mut handshake = method.handshake(role, 3_141_592_653_589_793_238);
             let _ = (handshake.receive(first), handshake.receive(second));
             match method {
-                AuthMethod::None => assert!(handshake.is_content()),
+                AuthMethod::None => assert!(handshake.is_complete()),
                 AuthMethod::Naive(_) => {}
-                AuthMethod::Ovis(_) | AuthMethod::Munge(_) => assert!(!handshake.is_content(), "{role:?}"),
+                AuthMethod::Ovis(_) | AuthMethod::Munge(_) => assert!(!handshake.is_complete(), "{role:?}"),
             }
         }
     }

@@ -2,37 +2,37 @@
 
 use std::fmt;
 
-use super::Mistake;
+use super::ParseError;
 
 /// The maximum weight. The limit also keeps sums of many weights small.
 const MAX_PERCENT: u32 = 10_000;
 
 /// A multiple of an even share, stored in percent. The default is 100%.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Portion {
+pub struct RelativeWeight {
     percent: u32,
 }
 
-impl Default for Portion {
-    fn default() -> Portion {
-        Portion { percent: 100 }
+impl Default for RelativeWeight {
+    fn default() -> RelativeWeight {
+        RelativeWeight { percent: 100 }
     }
 }
 
 /// Formats the weight as a multiple: `2`, `0.5`.
-impl fmt::Display for Portion {
+impl fmt::Display for RelativeWeight {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", f64::from(self.percent) / 100.0)
     }
 }
 
-impl Portion {
+impl RelativeWeight {
     /// Parses a multiple or a percentage of an even share.
     ///
     /// # Errors
     ///
-    /// Returns a [`Mistake`] if the text is not a number or is out of range.
-    pub fn parse(text: &str) -> Result<Portion, Mistake> {
+    /// Returns a [`ParseError`] if the text is not a number or is out of range.
+    pub fn parse(text: &str) -> Result<RelativeWeight, ParseError> {
         let trimmed = text.trim();
         let (number, unit) = match trimmed.strip_suffix('%') {
             Some(number) => (number.trim_end(), 1.0),
@@ -41,9 +41,9 @@ impl Portion {
         let percent = number.parse::<f64>().ok().map(|number| (number * unit).round());
         let percent = percent.filter(|percent| (1.0..=f64::from(MAX_PERCENT)).contains(percent));
         // The cast is exact, because the value is rounded and in range.
-        percent.map(|percent| Portion { percent: percent as u32 }).ok_or_else(|| {
+        percent.map(|percent| RelativeWeight { percent: percent as u32 }).ok_or_else(|| {
             let help = "write 1 for the normal load, 2 for twice the load, or 0.5 or 50% for half";
-            Mistake::at(0, format!("`{trimmed}` is not a number from 0.01 to 100"), help)
+            ParseError::at(0, format!("`{trimmed}` is not a number from 0.01 to 100"), help)
         })
     }
 
@@ -61,21 +61,21 @@ mod tests {
     #[test]
     fn multiples_and_percentages_are_equivalent() {
         for (text, percent) in [("1", 100), ("2", 200), ("0.5", 50), ("50%", 50), ("150 %", 150), ("1.25", 125)] {
-            assert_eq!(Portion::parse(text).map(Portion::percent), Ok(percent), "{text}");
+            assert_eq!(RelativeWeight::parse(text).map(RelativeWeight::percent), Ok(percent), "{text}");
         }
     }
 
     #[test]
     fn invalid_weights_are_rejected() {
         for text in ["", "%", "0", "0.001", "-1", "101", "1e9", "inf", "NaN", "half", "1,5", "1/2"] {
-            assert!(Portion::parse(text).is_err(), "{text}");
+            assert!(RelativeWeight::parse(text).is_err(), "{text}");
         }
     }
 
     proptest! {
         #[test]
         fn display_and_parse_round_trip(percent in 1..=MAX_PERCENT) {
-            prop_assert_eq!(Portion::parse(&Portion { percent }.to_string()), Ok(Portion { percent }));
+            prop_assert_eq!(RelativeWeight::parse(&RelativeWeight { percent }.to_string()), Ok(RelativeWeight { percent }));
         }
     }
 }

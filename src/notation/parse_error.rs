@@ -3,15 +3,15 @@
 /// A syntax error in a value, with a suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct Mistake {
+pub struct ParseError {
     /// The byte offset at which the error begins.
     pub offset: usize,
     pub message: String,
     pub help: String,
 }
 
-impl Mistake {
-    pub fn at(offset: usize, message: impl Into<String>, help: impl Into<String>) -> Mistake {
-        Mistake { offset, message: message.into(), help: help.into() }
+impl ParseError {
+    pub fn at(offset: usize, message: impl Into<String>, help: impl Into<String>) -> ParseError {
+        ParseError { offset, message: message.into(), help: help.into() }
     }
 }

@@ -24,25 +24,25 @@ pub(super) struct ActiveConfig {
 /// Returns the configuration that the one at `revision` would replace, or `None` if there is none or `revision` was
 /// already active.
 ///
-/// If maestro has started from the local copy `at_work`, that copy is the result. Otherwise the result is the
+/// If maestro has started from the local copy `running_copy`, that copy is the result. Otherwise the result is the
 /// configuration of the previous run, if the state directory or the revision history of etcd still has it.
-pub(super) async fn former(
+pub(super) async fn previous_configuration(
     store: &EtcdStore,
     cluster: &str,
     revision: i64,
     copies: Option<&LocalCopies>,
-    at_work: Option<Arc<Cluster>>,
+    running_copy: Option<Arc<Cluster>>,
 ) -> Result<Option<Arc<Cluster>>, StoreError> {
     let state = store.state(cluster)?.read(StateKind::Configuration).await?;
     let recorded = state.entries.values().find_map(|text| serde_json::from_str::<ActiveConfig>(text).ok());
     if recorded.as_ref().is_some_and(|recorded| recorded.revision == revision) {
         return Ok(None);
     }
-    let (Some(recorded), None) = (recorded, &at_work) else { return Ok(at_work) };
+    let (Some(recorded), None) = (recorded, &running_copy) else { return Ok(running_copy) };
     let is_recorded = |tree: &Tree| digest(tree) == recorded.digest;
     let tree = match copies.and_then(|copies| copies.read(cluster)).filter(is_recorded) {
         Some(copy) => Some(copy),
-        None => store.load_former(cluster, recorded.revision).await.unwrap_or_default().filter(is_recorded),
+        None => store.load_at_revision(cluster, recorded.revision).await.unwrap_or_default().filter(is_recorded),
     };
     Ok(tree.and_then(|tree| layout::read(&tree).ok()).map(Arc::new))
 }
