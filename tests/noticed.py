@@ -26,7 +26,7 @@ from threading import Timer
 ROOT = Path(__file__).resolve().parent.parent
 COPY = ROOT / "target/noticed/source"
 WORLDS = ["worlds", "lib"]
-RULES = ["src/controller", "src/agent", "src/arrival"]
+RULES = ["src/controller", "src/agent"]
 LONGEST_SECONDS = 900
 # The release profile would optimize the whole program again for each test binary.
 PROFILE = ["--config", "profile.dev.package.maestro.opt-level=1", "--config", "profile.dev.package.maestro.debug=false"]
@@ -52,21 +52,21 @@ FUNCTIONS = [
     ("the cost of a loss is counted", "src/controller/gap_tracker.rs", "on_takeover", "None", WORLDS),
     ("silence is noticed", "src/agent/session/silence.rs", "on_timeout", "None", WORLDS),
     ("a suspended instance sends nothing", "src/agent/lease.rs", "is_valid", "true", WORLDS),
-    ("a majority has to be alive", "src/peers/role.rs", "majority", "members.min(1)", WORLDS),
-    ("who reaches no daemon gets none", "src/peers/role.rs", "able",
+    ("a majority has to be alive", "src/ha/role.rs", "majority", "members.min(1)", WORLDS),
+    ("who reaches no daemon gets none", "src/ha/role.rs", "able",
      "configured(members, live).into_iter().map(|member| member.name.clone()).collect()", WORLDS),
-    ("who gets a daemon knows what it was sent", "src/peers/coordinator.rs", "recall",
+    ("who gets a daemon knows what it was sent", "src/ha/coordinator.rs", "recall",
      "{ self.have(self.shard.clone()); vec![self.standing()] }", WORLDS),
-    ("what a daemon does not show is remembered", "src/desired/unshown.rs", "contradicts", "false", WORLDS),
-    ("what was sent outlives maestro", "src/desired/sent.rs", "to_remember", "LastApplied::default()", WORLDS),
-    ("a set that does not arrive is missed", "src/arrival/collection.rs", "is_late", "false", WORLDS),
-    ("rows that are not stored are missed", "src/arrival/mod.rs", "find_missing_sets", "Default::default()", WORLDS),
-    ("a sampler that stopped is started again", "src/arrival/sampling.rs", "decide_restart", "None", WORLDS),
+    ("what a daemon does not show is remembered", "src/desired/write_only.rs", "contradicts", "false", WORLDS),
+    ("what was sent outlives maestro", "src/desired/last_applied.rs", "to_remember", "LastApplied::default()", WORLDS),
+    ("a set that does not arrive is missed", "src/controller/data_health/collection.rs", "is_late", "false", WORLDS),
+    ("rows that are not stored are missed", "src/controller/data_health/mod.rs", "find_missing_sets", "Default::default()", WORLDS),
+    ("a sampler that stopped is started again", "src/controller/data_health/sampling.rs", "decide_restart", "None", WORLDS),
     ("what kills daemons is withheld", "src/ldmsd/hazards.rs", "check", "Ok(())", ["lib", "daemons"]),
-    ("what lasts is told once", "src/facts/table.rs", "raise", "self.emit(condition.into().started())", ["lib", "programs"]),
-    ("secrets are hidden", "src/facts/logged_event.rs", "public", "line.to_owned()", ["lib", "programs"]),
-    ("a group of which nobody tells counts as such", "src/status/join.rs", "add_unknown_groups", "", ["lib"]),
-    ("stores whose aggregator is lost are named", "src/status/conditions/aggregators.rs", "lost_stores", "NameSet::default()", WORLDS),
+    ("what lasts is told once", "src/report/recorder.rs", "raise", "self.emit(condition.into().started())", ["lib", "programs"]),
+    ("secrets are hidden", "src/report/logged_event.rs", "public", "line.to_owned()", ["lib", "programs"]),
+    ("a group of which nobody tells counts as such", "src/report/status/join.rs", "add_unknown_groups", "", ["lib"]),
+    ("stores whose aggregator is lost are named", "src/report/status/conditions/aggregators.rs", "lost_stores", "NameSet::default()", WORLDS),
     ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "too_much", "None", ["lib", "programs"]),
     ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "former", "Ok(None)", ["programs"]),
     ("one maestro of a host works on a file", "src/runtime/file_claim.rs", "on",
@@ -79,10 +79,10 @@ FUNCTIONS = [
     ("systemd hears that maestro is ready", "src/http/systemd.rs", "say", "", ["programs"]),
     ("a full log holds nothing up", "src/cli/log.rs", "log_without_waiting", "{ log_to_stderr(LogLevel::Info); Ok(()) }",
      ["programs"]),
-    ("one save at a time", "src/store/etcd/lock.rs", "is_held", "Compare::version(\"-\", CompareOp::Equal, 0)",
+    ("one save at a time", "src/config_store/etcd/lock.rs", "is_held", "Compare::version(\"-\", CompareOp::Equal, 0)",
      ["etcd"]),
-    ("a half saved cluster is not read", "src/store/etcd/read.rs", "is_as_saved", "true", ["etcd"]),
-    ("who has lost its place writes nothing", "src/store/etcd/membership/keeper.rs", "fencing_token",
+    ("a half saved cluster is not read", "src/config_store/etcd/read.rs", "is_as_saved", "true", ["etcd"]),
+    ("who has lost its place writes nothing", "src/config_store/etcd/membership/keep_alive.rs", "fencing_token",
      "FencingToken { key: self.key.clone() + \"-\", create_revision: 0 * since_revision }", ["etcd", "programs"]),
 ]
 

@@ -65,7 +65,7 @@ else
     echo "run.sh: the tests that need an ldmsd were not run: MAESTRO_TEST_LDMSD is not set"
 fi
 if unshare --user --time true 2>/dev/null; then
-    check cargo test --locked --lib -- --ignored store::etcd::moment
+    check cargo test --locked --lib -- --ignored config_store::etcd::lease_clock
 fi
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 check cargo test --locked --doc

@@ -1,13 +1,13 @@
-//! Tracks the progress of one [`Order`]: its changes and then its read-back, both in batches.
+//! Tracks the progress of one [`ApplyRequest`]: its changes and then its read-back, both in batches.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{LeaseCheck, Observed, Order, Outcome, Scope};
+use super::{ApplyRequest, LeaseCheck, Observed, Outcome, Scope};
 use crate::desired::Change;
 use crate::ldmsd::hazards::{HazardAt, HazardContext};
 use crate::ldmsd::{Command, Numbering, Request, Response, Verb};
-use crate::notation::excerpt;
+use crate::util::excerpt;
 
 /// ENOSYS, with which a daemon responds to a command that it does not know.
 const NOT_IMPLEMENTED: i32 = 38;
@@ -33,7 +33,7 @@ pub(super) struct Execution {
     pub(super) may_read_back: bool,
     /// Whether a command opens files or devices, which may keep the daemon busy for a while.
     pub(super) has_slow_commands: bool,
-    /// Whether the changes were skipped because the daemon was busy for longer than [`Order::within`].
+    /// Whether the changes were skipped because the daemon was busy for longer than [`ApplyRequest::within`].
     pub(super) is_expired: bool,
 }
 
@@ -67,8 +67,13 @@ pub(super) struct ExecutionResult {
 }
 
 impl Execution {
-    pub(super) fn new(order: Order, lease: LeaseCheck, hazards: &HazardContext, numbering: Numbering) -> Execution {
-        let Order { changes, scope, .. } = order;
+    pub(super) fn new(
+        order: ApplyRequest,
+        lease: LeaseCheck,
+        hazards: &HazardContext,
+        numbering: Numbering,
+    ) -> Execution {
+        let ApplyRequest { changes, scope, .. } = order;
         let has_slow_commands = changes.iter().flat_map(|change| &change.steps).any(|step| is_slow(step.command.verb));
         Execution {
             outcomes: predict_outcomes(&changes, hazards, numbering),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{Collected, Observed, Scope, Sections};
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
-use crate::notation::Name;
+use crate::util::Name;
 
 /// A request from the controller to an agent.
 #[derive(Debug, Clone)]
@@ -37,12 +37,12 @@ pub enum Message {
         senders: Vec<Name>,
     },
     /// Apply changes. The result is a [`Report::Done`].
-    Order(Order),
+    ApplyRequest(ApplyRequest),
 }
 
 /// Changes to apply to a daemon, and what to read back afterwards.
 #[derive(Debug, Clone)]
-pub struct Order {
+pub struct ApplyRequest {
     /// The connection that the order is meant for.
     pub session: u64,
     /// The changes, which are pipelined in this order. Empty if the order only queries the daemon.
@@ -72,11 +72,11 @@ pub enum Report {
     Observed { session: u64, observed: Box<Observed> },
     /// The metric sets that an aggregator collects, as requested by [`Message::QuerySets`] or [`Message::ListSets`].
     Sets { session: u64, collected: Collected },
-    /// An [`Order`] is finished. Orders finish in the sequence in which they were given.
+    /// An [`ApplyRequest`] is finished. Orders finish in the sequence in which they were given.
     Done {
         session: u64,
         /// The outcome of each change that was attempted, in order. Any remaining changes were not sent, because the
-        /// lease check failed, another order was waiting, or [`Order::within`] had passed.
+        /// lease check failed, another order was waiting, or [`ApplyRequest::within`] had passed.
         outcomes: Vec<Outcome>,
         /// The result of the read-back. If another order was waiting, parts may be missing: they are included in the
         /// read-back of that order.

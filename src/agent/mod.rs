@@ -14,7 +14,7 @@
 //! | probe | A cheap periodic query that shows whether the daemon is alive and whether it may have changed |
 //! | status query | A query for some or all of the daemon's configuration; see [`query`] |
 //! | resync | A periodic status query for everything, regardless of what the probes show |
-//! | order | Changes that the controller wants applied; see [`Order`] |
+//! | order | Changes that the controller wants applied; see [`ApplyRequest`] |
 //! | read-back | The status query that follows the changes of an order |
 //!
 //! To follow an aggregator that hangs, start at [`Session::on_timeout`]. All agents share one [`Throttle`] and one
@@ -38,7 +38,7 @@ mod throttle;
 pub use connection_limiter::ConnectionLimiter;
 pub use driver::Agent;
 pub use lease::LeaseCheck;
-pub use messages::{DownReason, FailureKind, Message, Order, Outcome, Report, Silence};
+pub use messages::{ApplyRequest, DownReason, FailureKind, Message, Outcome, Report, Silence};
 pub use observed::{Collected, Observed, Scope};
 pub use reconnect_backoff::ReconnectBackoff;
 pub use session::{Batch, ConnectionInfo, LATE_REPLY_AGE, Session};

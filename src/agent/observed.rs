@@ -10,7 +10,7 @@ use crate::ldmsd::observation::{
     StartupSettings,
 };
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory};
-use crate::notation::Name;
+use crate::util::Name;
 
 /// The parts of a daemon to query. The default scope is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use super::{Observed, Scope, Sections};
 use crate::ldmsd::observation::{ObservedProducer, PluginSets, StartupSettings};
 use crate::ldmsd::status::{DaemonVersion, ProducerCounts, SetInfo, SetMemory};
 use crate::ldmsd::{Attribute, Command, Numbering, Observation, Response, Verb};
-use crate::notation::excerpt;
+use crate::util::excerpt;
 
 pub(super) mod metric_sets;
 pub(super) mod probe;

@@ -27,10 +27,10 @@ pub use self::silence::LATE_REPLY_AGE;
 use self::silence::Responsiveness;
 use super::execution::Execution;
 use super::query::{Fingerprint, StatusQuery, full_scope};
-use super::{AgentSettings, DownReason, FailureKind, LeaseCheck, Message, Order, Report, Scope, Sections};
+use super::{AgentSettings, ApplyRequest, DownReason, FailureKind, LeaseCheck, Message, Report, Scope, Sections};
 use crate::ldmsd::Numbering;
 use crate::ldmsd::hazards::HazardContext;
-use crate::notation::{MonoTime, Name};
+use crate::util::{MonoTime, Name};
 
 mod exchange;
 mod requests;
@@ -75,7 +75,7 @@ pub struct Session {
     requested_sets: Vec<String>,
     /// The [`Message::ListSets`] that has not been sent yet.
     requested_listing: Option<SetListing>,
-    queued_orders: VecDeque<QueuedOrder>,
+    queued_orders: VecDeque<QueuedRequest>,
     /// The order that is being carried out.
     execution: Option<Box<Execution>>,
     /// The batch in flight.
@@ -105,8 +105,8 @@ struct SetListing {
 }
 
 #[derive(Debug)]
-struct QueuedOrder {
-    order: Order,
+struct QueuedRequest {
+    order: ApplyRequest,
     lease: LeaseCheck,
     queued_at: MonoTime,
 }
@@ -151,11 +151,11 @@ impl Session {
             Message::ListSets { session, stores, senders } => {
                 self.requested_listing = (session == current).then_some(SetListing { include_stores: stores, senders });
             }
-            Message::Order(order) if order.session == current => {
-                self.queued_orders.push_back(QueuedOrder { order, lease, queued_at: now });
+            Message::ApplyRequest(order) if order.session == current => {
+                self.queued_orders.push_back(QueuedRequest { order, lease, queued_at: now });
             }
             // Meant for a previous connection.
-            Message::QuerySets { .. } | Message::Order(_) => {}
+            Message::QuerySets { .. } | Message::ApplyRequest(_) => {}
         }
     }
 

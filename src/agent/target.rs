@@ -1,7 +1,7 @@
 //! Describes the daemon that an agent connects to.
 
-use crate::cluster::AuthDomain;
-use crate::notation::Name;
+use crate::config::model::AuthDomain;
+use crate::util::Name;
 
 /// A daemon and its control endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,7 +14,7 @@ fn main() -> std::process::ExitCode {
     // Without any delay, the same pages are released and mapped again thousands of times.
     // SAFETY: the function takes any option and any value, and no other thread runs yet.
     unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY, 2) };
-    maestro::programs::maestro()
+    maestro::cli::maestro()
 }
 
 #[cfg(test)]

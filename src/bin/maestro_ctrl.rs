@@ -2,5 +2,5 @@
 //! machine running.
 
 fn main() -> std::process::ExitCode {
-    maestro::programs::maestro_ctrl()
+    maestro::cli::maestro_ctrl()
 }

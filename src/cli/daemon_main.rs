@@ -9,16 +9,20 @@ use tracing::Level;
 
 use super::log;
 use super::log::Logging;
-use crate::facts::catalog::events::service::Panicked;
-use crate::facts::{ClusterEvent, Facts};
+use crate::report::catalog::events::service::Panicked;
+use crate::report::{ClusterEvent, EventRecorder};
 
 /// The standard exit status of a Rust program after a panic.
 const PANICKED: i32 = 101;
 
 /// Runs `daemon` until it returns, and returns the exit status. Logging never blocks, and a panic in any task exits the
-/// process. Log messages are also recorded in `facts`, if given.
-pub fn run_daemon(logging: Logging, facts: Option<Facts>, daemon: impl FnOnce() -> anyhow::Result<()>) -> ExitCode {
-    let outcome = log::log_without_waiting(logging, facts).context("cannot start").and_then(|()| {
+/// process. Log messages are also recorded in `recorder`, if given.
+pub fn run_daemon(
+    logging: Logging,
+    recorder: Option<EventRecorder>,
+    daemon: impl FnOnce() -> anyhow::Result<()>,
+) -> ExitCode {
+    let outcome = log::log_without_waiting(logging, recorder).context("cannot start").and_then(|()| {
         panic::set_hook(Box::new(exit_on_panic));
         daemon()
     });

@@ -9,18 +9,18 @@ use tokio::signal::unix::Signal;
 use tracing::Level;
 
 use super::log::print_message;
-use crate::cluster::Cluster;
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::configuration::{
+use crate::config::model::Cluster;
+use crate::config::parse;
+use crate::config::parse::etcd_file;
+use crate::config::parse::etcd_file::Member;
+use crate::config_store::{EtcdOptions, EtcdStore, LocalCopies, Login, TlsFiles};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::configuration::{
     EtcdSettingsInvalid, EtcdSettingsReloaded, MembersChanged, NoEtcdSettings,
 };
-use crate::notation::input::{self, SizeLimit};
-use crate::notation::printable::shell_quoted;
-use crate::notation::secrets;
-use crate::spec;
-use crate::spec::etcd_file;
-use crate::spec::etcd_file::Member;
-use crate::store::{EtcdOptions, EtcdStore, LocalCopies, Login, TlsFiles};
+use crate::util::input::{self, SizeLimit};
+use crate::util::printable::shell_quoted;
+use crate::util::secrets;
 
 /// The address of etcd if no etcd.yaml is specified.
 const DEFAULT_ETCD: &str = "127.0.0.1:2379";
@@ -39,7 +39,7 @@ pub fn read_cluster(path: &Path) -> anyhow::Result<Cluster> {
 /// See [`read_cluster`].
 pub fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
     let yaml = read(path, SizeLimit::CONFIGURATION)?;
-    let (cluster, diagnostics) = spec::read_cluster(&path.display().to_string(), &yaml);
+    let (cluster, diagnostics) = parse::read_cluster(&path.display().to_string(), &yaml);
     match cluster {
         Some(cluster) => {
             for warning in diagnostics {
@@ -48,7 +48,7 @@ pub fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
             warn_if_secrets_exposed(path);
             Ok((cluster, yaml))
         }
-        None => bail!("{}", spec::report(&diagnostics)),
+        None => bail!("{}", parse::report(&diagnostics)),
     }
 }
 
@@ -63,7 +63,7 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
         return Ok((options, Vec::new()));
     };
     let (config, diagnostics) = etcd_file::read(&path.display().to_string(), &read(path, SizeLimit::SETTINGS)?);
-    let Some(config) = config else { bail!("{}", spec::report(&diagnostics)) };
+    let Some(config) = config else { bail!("{}", parse::report(&diagnostics)) };
     for warning in diagnostics {
         print_message(Level::WARN, warning);
     }
@@ -144,7 +144,7 @@ pub fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
 
 fn read(path: &Path, limit: SizeLimit) -> anyhow::Result<String> {
     let bytes = input::read_file(path, limit).with_context(|| format!("cannot read {}", path.display()))?;
-    spec::decode(&path.display().to_string(), bytes).map_err(|error| anyhow!("{error}"))
+    parse::decode(&path.display().to_string(), bytes).map_err(|error| anyhow!("{error}"))
 }
 
 /// Reloads etcd.yaml on each SIGHUP. The new settings apply to all later connections of `store`. An invalid file

@@ -1,9 +1,9 @@
 //! Identifies this instance of maestro among the `maestro_members` of etcd.yaml.
 
-use crate::local::{ThisHost, local_hosts};
-use crate::notation::Name;
-use crate::peers::find_self;
-use crate::spec::etcd_file::Member;
+use crate::config::parse::etcd_file::Member;
+use crate::ha::find_self;
+use crate::supervisor::{ThisHost, local_hosts};
+use crate::util::Name;
 
 /// Returns the entry of `maestro_members` that identifies this instance, or `None` for a single instance without
 /// members. `named` is the value of `--member`.

@@ -23,8 +23,8 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::{Layer, Registry};
 
 use super::output::errln;
-use crate::facts::catalog::events::service::{LogOverflowed, LogWriteFailed};
-use crate::facts::{ClusterEvent, EventLogLayer, Facts};
+use crate::report::catalog::events::service::{LogOverflowed, LogWriteFailed};
+use crate::report::{ClusterEvent, EventLogLayer, EventRecorder};
 
 /// How much is logged. The names are those of the Python program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -69,16 +69,16 @@ pub fn log_to_stderr(level: LogLevel) {
     install(Logging { level, format: LogFormat::Text }, io::stderr, None);
 }
 
-/// Installs a non-blocking logger for standard error. Messages of level INFO and above are also recorded in `facts`, if
+/// Installs a non-blocking logger for standard error. Messages of level INFO and above are also recorded in `recorder`, if
 /// given, regardless of the log level.
 ///
 /// # Errors
 /// The writer thread cannot be started.
-pub(super) fn log_without_waiting(logging: Logging, facts: Option<Facts>) -> io::Result<()> {
+pub(super) fn log_without_waiting(logging: Logging, recorder: Option<EventRecorder>) -> io::Result<()> {
     thread::Builder::new().name("log".into()).spawn(|| QUEUE.write_to(io::stderr()))?;
     QUEUE.open();
     FORMAT.get_or_init(|| logging.format);
-    install(logging, || &QUEUE, facts);
+    install(logging, || &QUEUE, recorder);
     Ok(())
 }
 
@@ -98,15 +98,19 @@ pub(super) fn finish() {
     QUEUE.finish();
 }
 
-fn install(logging: Logging, writer: impl for<'w> MakeWriter<'w> + Send + Sync + 'static, facts: Option<Facts>) {
+fn install(
+    logging: Logging,
+    writer: impl for<'w> MakeWriter<'w> + Send + Sync + 'static,
+    recorder: Option<EventRecorder>,
+) {
     // Only maestro's own lines are logged: the debug lines of libraries are of no use to an operator. Lost lines are
     // reported at every level.
     let level = LevelFilter::from(logging.level);
     let filter = Targets::new().with_target("maestro", level).with_target(TARGET, level.max(LevelFilter::WARN));
     let lines = lines(logging.format, writer, io::stderr().is_terminal());
     let recorded_targets = Targets::new().with_target("maestro", LevelFilter::INFO);
-    let recorder = facts.map(|facts| EventLogLayer(facts).with_filter(recorded_targets));
-    tracing_subscriber::registry().with(lines.with_filter(filter)).with(recorder).init();
+    let event_log = recorder.map(|recorder| EventLogLayer(recorder).with_filter(recorded_targets));
+    tracing_subscriber::registry().with(lines.with_filter(filter)).with(event_log).init();
 }
 
 /// Returns the layer that writes the log lines.
@@ -381,7 +385,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::notation::Name;
+    use crate::util::Name;
 
     /// Returns what is written in a format while `log` runs.
     fn logged(format: LogFormat, log: impl FnOnce()) -> String {

@@ -1,9 +1,13 @@
 //! Code that `maestro` and `maestro_ctrl` share: argument parsing with clap, input files, logging and the manual.
 
+pub mod commands;
 mod daemon_main;
+mod discovery;
 mod files;
 mod instance;
 mod log;
+mod maestro;
+mod maestro_ctrl;
 mod manual;
 mod operator;
 pub(crate) mod output;
@@ -19,6 +23,8 @@ use clap::{Arg, ArgMatches, Command, Parser};
 use git_version::git_version;
 pub use instance::own_member;
 pub use log::{LogFormat, LogLevel, Logging, log_to_stderr};
+pub use maestro::{maestro, maestro_definition};
+pub use maestro_ctrl::{maestro_ctrl, maestro_ctrl_definition};
 pub use operator::operator;
 use output::errln;
 pub use state_directory::state_directory;
@@ -29,7 +35,7 @@ pub use files::{
     warn_if_secrets_exposed,
 };
 
-use crate::notation::excerpt;
+use crate::util::excerpt;
 
 /// The version of the programs and, where they are built from a clone, the commit.
 pub const VERSION: &str = git_version!(

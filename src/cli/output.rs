@@ -8,7 +8,7 @@ use std::fmt;
 use std::io::{self, Write};
 use std::sync::OnceLock;
 
-use crate::notation::printable::printable_lines;
+use crate::util::printable::printable_lines;
 
 /// The first failure to write to standard output, other than a closed pipe.
 static STDOUT_FAILURE: OnceLock<io::Error> = OnceLock::new();

@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use regex::{Captures, Regex};
 
-use crate::notation::shell::expression;
-use crate::notation::words::LATEST_MS;
+use crate::util::shell::expression;
+use crate::util::words::LATEST_MS;
 
 const DAY: Duration = Duration::from_hours(24);
 

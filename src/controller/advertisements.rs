@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use super::state::ClusterState;
 use super::view::DaemonViews;
-use crate::notation::{Name, NameSet};
+use crate::util::{Name, NameSet};
 
 /// Returns the daemons that have advertised themselves to an aggregator, and to which it has no connection now.
 pub(super) fn disconnected_from(state: &ClusterState, aggregator: &Name) -> NameSet {

@@ -1,7 +1,7 @@
 //! Periodically surveys the metric sets of all aggregators, and reports the sets that do not arrive.
 //!
 //! A survey asks every aggregator to list its sets. Once all have responded, each level is compared with its upstream
-//! level by the rules in [`crate::arrival`].
+//! level by the rules in [`crate::controller::data_health`].
 
 mod comparison;
 mod hidden_sets;
@@ -18,13 +18,15 @@ use super::daemon::Reconciler;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::slowest_ticks;
 use super::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
-use crate::arrival::{Cause, Columns, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
-use crate::cluster::Ticks;
-use crate::facts::catalog::events::daemons::PluginSamplesLost;
-use crate::facts::{ClusterEvent, Condition, ConditionId};
+use crate::config::model::Ticks;
+use crate::controller::data_health::{
+    Cause, Columns, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits,
+};
 use crate::ldmsd::Observation;
-use crate::notation::time::times;
-use crate::notation::{MonoTime, Name, Now};
+use crate::report::catalog::events::daemons::PluginSamplesLost;
+use crate::report::{ClusterEvent, Condition, ConditionId};
+use crate::util::time::times;
+use crate::util::{MonoTime, Name, Now};
 
 /// The time between two surveys, for each metric set in the cluster. Listing 3,000 sets takes an aggregator 5 ms.
 const INTERVAL_PER_SET: Duration = Duration::from_millis(2);

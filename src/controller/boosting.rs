@@ -11,9 +11,9 @@ use super::plan::MovePhase;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
 use super::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, DaemonViews};
-use crate::cluster::AggregatorGroup;
-use crate::facts::Moving;
-use crate::notation::Name;
+use crate::config::model::AggregatorGroup;
+use crate::report::Moving;
+use crate::util::Name;
 
 /// The schemas of some metric sets, by set name.
 type Sets = BTreeMap<String, String>;

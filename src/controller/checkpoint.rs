@@ -22,9 +22,9 @@ pub use self::entries::{CheckpointEntries, CheckpointWrite, DaemonEntry, HomeAss
 use super::daemon::{Activity, Reconciler};
 use super::daemons::Daemons;
 use super::view::{Health, Outage};
-use crate::cluster::{Cluster, Daemon};
+use crate::config::model::{Cluster, Daemon};
 use crate::desired::{DaemonRecord, IndexedCluster, Inventory};
-use crate::notation::{Name, Shared, WallTime};
+use crate::util::{Name, Shared, WallTime};
 
 /// Keeps one part of a group's list below 1 MiB, even with names of the maximum length.
 const MAX_NAMES_PER_PART: usize = 4_096;

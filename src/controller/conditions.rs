@@ -6,14 +6,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::finding::{Extent, Finding};
+use super::finding::{Finding, FindingTotals};
 use super::state::ClusterState;
-use crate::facts::catalog::daemon_settings::ConflictingWriter;
-use crate::facts::catalog::daemons::while_paused;
-use crate::facts::catalog::plugins::PluginIdle;
-use crate::facts::{Condition, ConditionId};
-use crate::notation::time::earlier;
-use crate::notation::{MonoTime, Name, Now};
+use crate::report::catalog::daemon_settings::ConflictingWriter;
+use crate::report::catalog::daemons::while_paused;
+use crate::report::catalog::plugins::PluginIdle;
+use crate::report::{Condition, ConditionId};
+use crate::util::time::earlier;
+use crate::util::{MonoTime, Name, Now};
 
 /// How long a finding must last before it is reported. By then all similar daemons have been checked, so one condition
 /// covers them all.
@@ -162,7 +162,7 @@ fn affects_only(condition: &Condition, predicate: impl Fn(&Name) -> bool) -> boo
 
 /// Builds the condition for the findings with one ID, at all their locations.
 fn merge(entries: &[(&Location, &Entry)]) -> Option<Condition> {
-    let mut extent = Extent::default();
+    let mut extent = FindingTotals::default();
     for (Location::Daemon(place) | Location::Group(place), Entry { finding, .. }) in entries {
         extent.places.insert(place.clone());
         extent.objects.extend(finding.objects.iter().cloned());

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::state::ClusterState;
-use crate::cluster::Cluster;
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::reconfiguration::{
+use crate::config::model::Cluster;
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::reconfiguration::{
     ConfigApplied, DaemonsRemoved, PluginChangesApplied, StandbyDisabled,
 };
-use crate::notation::{MonoTime, Name};
+use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Default)]
 pub(super) struct Configuration {

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use super::state::{ClusterState, Connection};
 use super::view::{CollectionState, DaemonViews};
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::failover::StuckSetsReconnect;
-use crate::notation::{ExponentialBackoff, MonoTime, Name};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::failover::StuckSetsReconnect;
+use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// How long the connections of a daemon are probed after the daemon returns.
 const PROBE_WINDOW: Duration = Duration::from_secs(10);

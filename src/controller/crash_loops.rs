@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use super::state::ClusterState;
 use crate::desired::Change;
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::failover::CrashLoop;
 use crate::ldmsd::Command;
-use crate::notation::{ExponentialBackoff, MonoTime, Name};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::failover::CrashLoop;
+use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// A crash within this time of the first command counts as caused by the configuration. Most updaters tick within it.
 const CRASH_WINDOW: Duration = Duration::from_secs(10);

@@ -6,7 +6,7 @@ use super::daemon::Reconciler;
 use super::view::{DaemonView, DaemonViews, Health, SourceView};
 use crate::desired::{IndexedCluster, record_removed_objects};
 use crate::ldmsd::Observation;
-use crate::notation::Name;
+use crate::util::Name;
 
 #[derive(Debug, Default)]
 pub(super) struct Daemons {

@@ -22,9 +22,9 @@ use super::group::GroupPlanner;
 use super::plan::Disconnection;
 use super::state::ClusterState;
 use super::view::{CollectionState, DaemonViews, Health};
-use crate::facts::catalog::daemon_settings::SetDeletionDeferred;
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::{MonoTime, Name, Now};
+use crate::report::catalog::daemon_settings::SetDeletionDeferred;
+use crate::util::{MonoTime, Name, Now};
 
 /// The first build of 4.5.1 with the defect.
 const FIRST_AFFECTED_BUILD: u32 = 176;
@@ -83,7 +83,7 @@ impl LostReferences {
 }
 
 /// How far the reference counts of the connections to a daemon have run down.
-struct Wear {
+struct RefcountLoss {
     connections: usize,
     /// The number of references that the weakest connection started with.
     capacity: usize,
@@ -218,8 +218,8 @@ impl DeletionGuard {
     }
 
     fn record_deletion(&mut self, state: &ClusterState, daemon: &Name, sets: usize, now: MonoTime) {
-        if let Some(wear) = self.wear(state, daemon) {
-            self.lost_references.entry(daemon.clone()).or_default().add((wear.connections - 1) * sets, now);
+        if let Some(refcount_loss) = self.refcount_loss(state, daemon) {
+            self.lost_references.entry(daemon.clone()).or_default().add((refcount_loss.connections - 1) * sets, now);
         }
     }
 
@@ -228,15 +228,17 @@ impl DeletionGuard {
         if self.disconnections.get(daemon).is_some_and(|disconnection| disconnection.is_complete) {
             return false;
         }
-        self.wear(state, daemon).is_some_and(|wear| sets > wear.capacity.saturating_sub(wear.used) / wear.connections)
+        self.refcount_loss(state, daemon).is_some_and(|refcount_loss| {
+            sets > refcount_loss.capacity.saturating_sub(refcount_loss.used) / refcount_loss.connections
+        })
     }
 
     fn is_worn(&self, state: &ClusterState, daemon: &Name) -> bool {
-        self.wear(state, daemon).is_some_and(|wear| wear.used > wear.capacity / 2)
+        self.refcount_loss(state, daemon).is_some_and(|refcount_loss| refcount_loss.used > refcount_loss.capacity / 2)
     }
 
     /// Returns `None` if any number of sets can safely be deleted on `daemon`.
-    fn wear(&self, state: &ClusterState, daemon: &Name) -> Option<Wear> {
+    fn refcount_loss(&self, state: &ClusterState, daemon: &Name) -> Option<RefcountLoss> {
         if !is_affected(&state.daemons.get(daemon)?.observed().version) {
             return None;
         }
@@ -254,7 +256,7 @@ impl DeletionGuard {
             None => total + capacity / 4,
         };
         let used = fetchers.iter().map(|(aggregator, _)| used_by(aggregator)).max()?;
-        Some(Wear { connections, capacity, used })
+        Some(RefcountLoss { connections, capacity, used })
     }
 }
 
@@ -328,7 +330,7 @@ fn is_disconnected(state: &ClusterState, daemon: &Name) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::{Observed, Order, Scope};
+    use crate::agent::{ApplyRequest, Observed, Scope};
     use crate::controller::fakes::{at, bring_up, bring_up_with, collecting, name, producers};
     use crate::desired::{Change, Subject};
     use crate::ldmsd::{Command, Verb};
@@ -346,7 +348,7 @@ mod tests {
     /// Returns an outcome that deletes the nine sets of the producer `x`.
     fn deletion() -> ReconcileOutcome {
         let change = Change::visible(Subject::ProducerStopped(name("x")), vec![Command::new(Verb::PrdcrStop).into()]);
-        let order = Order { session: 1, changes: [change].into(), scope: Scope::default(), within: None };
+        let order = ApplyRequest { session: 1, changes: [change].into(), scope: Scope::default(), within: None };
         ReconcileOutcome { order: Some(order), ..ReconcileOutcome::default() }
     }
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Exemption, Exemptions};
-use crate::notation::{Name, WallTime};
+use crate::config::model::{Cluster, Exemption, Exemptions};
+use crate::util::{Name, WallTime};
 
 /// The minimum length of a drain after a store failure, because a store that works again may fail again.
 const MIN_STORE_FAILURE_DRAIN: Duration = Duration::from_secs(600);

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use regex::RegexSet;
 
 use super::state::ClusterState;
-use crate::cluster::{AggregatorGroup, Cluster, Updater};
+use crate::config::model::{AggregatorGroup, Cluster, Updater};
 use crate::desired::IndexedCluster;
-use crate::notation::Name;
-use crate::notation::regex::escape;
+use crate::util::Name;
+use crate::util::regex::escape;
 
 #[derive(Debug, PartialEq)]
 pub(super) struct EffectiveCluster {

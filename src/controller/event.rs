@@ -7,9 +7,9 @@ use super::checkpoint::{CheckpointEntries, CheckpointWrite};
 use super::daemons::Shard;
 use super::view::SourceView;
 use crate::agent::{Message, Report, Target};
-use crate::cluster::{Cluster, Exemptions};
-use crate::facts::{ClusterEvent, Condition, ConditionId};
-use crate::notation::{Name, NameSet, Shared};
+use crate::config::model::{Cluster, Exemptions};
+use crate::report::{ClusterEvent, Condition, ConditionId};
+use crate::util::{Name, NameSet, Shared};
 
 #[derive(Debug, Clone)]
 pub enum Event {

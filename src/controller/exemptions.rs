@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use super::daemons::Shard;
 use super::state::ClusterState;
-use crate::cluster::{EVERY_DAEMON, Exemption, Exemptions};
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::drains::{
+use crate::config::model::{EVERY_DAEMON, Exemption, Exemptions};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::drains::{
     ClusterPauseEnded, ClusterPauseStarted, DaemonPauseEnded, DaemonPauseStarted, SamplerDrainEnded,
     SamplerDrainStarted,
 };
-use crate::notation::{Name, NameSet, WallTime};
-use crate::status::Exempted;
-use crate::status::exempted::terms_as_sentences;
+use crate::report::status::Exempted;
+use crate::report::status::exempted::terms_as_sentences;
+use crate::util::{Name, NameSet, WallTime};
 
 /// Returns the shard on which this instance acts. A pause of all daemons suspends the instance.
 pub(super) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {

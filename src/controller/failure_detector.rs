@@ -27,9 +27,9 @@ use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::IndexedCluster;
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::failover::{AggregatorResponding, AggregatorUnresponsive, explain_unresponsive};
-use crate::notation::{MonoTime, Name};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::failover::{AggregatorResponding, AggregatorUnresponsive, explain_unresponsive};
+use crate::util::{MonoTime, Name};
 
 /// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
 const PROBE_INTERVAL: Duration = Duration::from_millis(150);

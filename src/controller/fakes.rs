@@ -13,13 +13,13 @@ use super::targets;
 use super::update_schedule::UpdateSchedule;
 use super::view::Flow;
 use crate::agent::{Collected, DownReason, FailureKind, Observed};
-use crate::cluster::Cluster;
+use crate::config::model::Cluster;
+use crate::config::parse;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ProducerState, SetState};
 use crate::ldmsd::status::{self, CollectedSet};
-use crate::notation::{MonoTime, Name, Now};
-use crate::spec;
+use crate::util::{MonoTime, Name, Now};
 
 pub(super) fn name(text: &str) -> Name {
     Name::from(text)
@@ -83,7 +83,7 @@ aggregators:
     peers: [ {{ endpoints: 's-[1-{samplers}]-ep', reconnect: 1s, updaters: [ {{ interval: 1s }} ] }} ]
 "
     );
-    Arc::new(spec::read_cluster("cluster.yaml", &yaml).0.unwrap())
+    Arc::new(parse::read_cluster("cluster.yaml", &yaml).0.unwrap())
 }
 
 /// Returns a cluster in which the group `first_level` collects from the samplers `s-[1-4]`, and `top` from that group.
@@ -107,7 +107,7 @@ aggregators:
     peers: [ {{ endpoints: '{first_level}-ep', reconnect: 1s, updaters: [ {{ interval: 1s }} ] }} ]
 "
     );
-    Arc::new(spec::read_cluster("cluster.yaml", &yaml).0.unwrap())
+    Arc::new(parse::read_cluster("cluster.yaml", &yaml).0.unwrap())
 }
 
 /// Returns the state of [`two_level_cluster`] with `a-[1-2]`, before any daemon has responded.

@@ -4,8 +4,8 @@
 
 use std::fmt;
 
-use crate::facts::{Condition, ConditionId};
-use crate::notation::NameSet;
+use crate::report::{Condition, ConditionId};
+use crate::util::NameSet;
 
 pub(super) struct Finding {
     pub(super) id: ConditionId,
@@ -13,12 +13,12 @@ pub(super) struct Finding {
     pub(super) objects: NameSet,
     /// The number of metric sets that are not stored because of the problem.
     pub(super) unstored_sets: usize,
-    describe: Box<dyn Fn(Extent) -> Condition + Send + Sync>,
+    describe: Box<dyn Fn(FindingTotals) -> Condition + Send + Sync>,
 }
 
 /// The sum of all findings with the same ID.
 #[derive(Debug, Default)]
-pub(super) struct Extent {
+pub(super) struct FindingTotals {
     /// The daemons or groups that have the problem.
     pub(super) places: NameSet,
     pub(super) objects: NameSet,
@@ -27,9 +27,9 @@ pub(super) struct Extent {
 
 impl Finding {
     /// Creates a finding from a function that returns the catalog entry for any extent.
-    pub(super) fn new<C: Into<Condition>>(entry: impl Fn(Extent) -> C + Send + Sync + 'static) -> Finding {
+    pub(super) fn new<C: Into<Condition>>(entry: impl Fn(FindingTotals) -> C + Send + Sync + 'static) -> Finding {
         let describe = Box::new(move |extent| entry(extent).into());
-        Finding { id: describe(Extent::default()).id(), objects: NameSet::default(), unstored_sets: 0, describe }
+        Finding { id: describe(FindingTotals::default()).id(), objects: NameSet::default(), unstored_sets: 0, describe }
     }
 
     pub(super) fn with_objects(self, objects: NameSet) -> Finding {
@@ -41,7 +41,7 @@ impl Finding {
     }
 
     /// Returns the condition for all findings with this ID. Its other details come from this finding.
-    pub(super) fn condition(&self, extent: Extent) -> Condition {
+    pub(super) fn condition(&self, extent: FindingTotals) -> Condition {
         (self.describe)(extent)
     }
 }

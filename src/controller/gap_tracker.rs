@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use super::state::ClusterState;
 use super::update_schedule::slowest_ticks;
-use crate::arrival::{GapEstimate, SetCopies, SetCopy, newest_arrived};
-use crate::cluster::Ticks;
-use crate::facts::Gap;
-use crate::notation::{MonoTime, Name, Now, WallTime};
+use crate::config::model::Ticks;
+use crate::controller::data_health::{GapEstimate, SetCopies, SetCopy, newest_arrived};
+use crate::report::Gap;
+use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// The time from when maestro sees that a metric set is ready until the set is first fetched.
 ///

@@ -14,12 +14,12 @@ use super::group::GroupPlanner;
 use super::scheduler::DelayQueue;
 use super::state::ClusterState;
 use super::view::DaemonViews;
-use crate::cluster::Collision;
-use crate::facts::catalog::metric_sets::UpdaterOffsetConflict;
-use crate::facts::catalog::storage::RowsUnidentified;
+use crate::config::model::Collision;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ObservedPlugin;
-use crate::notation::{MonoTime, Name};
+use crate::report::catalog::metric_sets::UpdaterOffsetConflict;
+use crate::report::catalog::storage::RowsUnidentified;
+use crate::util::{MonoTime, Name};
 
 /// The time from the arrival of a group's metric sets until its audit. Plugins that have just been loaded may create
 /// more.
@@ -136,10 +136,10 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::cluster::StoragePolicy;
+    use crate::config::model::StoragePolicy;
     use crate::controller::fakes::{at, balanced, name};
-    use crate::facts::ConditionId;
-    use crate::facts::catalog::storage::StoragePolicyMatchesNothing;
+    use crate::report::ConditionId;
+    use crate::report::catalog::storage::StoragePolicyMatchesNothing;
 
     #[test]
     fn policy_for_a_missing_schema_is_found_after_the_delay_and_checked_again() {

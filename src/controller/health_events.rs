@@ -4,12 +4,12 @@ use super::daemon::HealthChange;
 use super::group::GroupPlanner;
 use super::state::ClusterState;
 use crate::agent::{DownReason, FailureKind};
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::daemons::{
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::daemons::{
     AggregatorReachable, AggregatorRestarted, AggregatorUnreachable, PausedAggregatorRestarted, Reconfiguration,
     SamplerRestarted, SamplerReturned, SamplerWentDown,
 };
-use crate::notation::Name;
+use crate::util::Name;
 
 #[derive(Debug, Default)]
 pub(super) struct HealthEvents {
@@ -112,7 +112,7 @@ fn is_reported_by_planner(state: &ClusterState, daemon: &Name) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{Exemption, Exemptions};
+    use crate::config::model::{Exemption, Exemptions};
     use crate::controller::fakes::{collecting, name};
 
     #[test]

@@ -9,11 +9,11 @@ use super::drains::Drains;
 use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonView, DaemonViews, Health};
-use crate::cluster::{AggregatorGroup, Daemon, Share};
+use crate::config::model::{AggregatorGroup, Daemon, Share};
 use crate::desired::{Assignment, IndexedCluster};
-use crate::facts::{ClusterEvent, Moving};
-use crate::notation::time::earlier;
-use crate::notation::{MonoTime, Name, NameSet, Now};
+use crate::report::{ClusterEvent, Moving};
+use crate::util::time::earlier;
+use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// Everything that the planner of one group may read.
 #[derive(Clone, Copy)]
@@ -116,7 +116,7 @@ pub(super) struct PlanOutcome {
     /// The producers whose sets now reach their aggregator, or the downstream levels, by a new path.
     pub(super) moved: Vec<(MovePhase, Moving)>,
     /// Events for operators.
-    pub(super) facts: Vec<ClusterEvent>,
+    pub(super) recorder: Vec<ClusterEvent>,
     pub(super) taken_over: Vec<CompletedTakeover>,
     /// The aggregators from which the downstream level must disconnect while they give up producers.
     pub(super) to_disconnect: BTreeSet<Name>,

@@ -8,7 +8,7 @@ use super::group::GroupPlanner;
 use super::plan::{Disconnection, PlanContext};
 use super::set_weights::is_balanced_by_sets;
 use super::state::ClusterState;
-use crate::notation::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, Now};
 
 /// The longest time for which the handovers of one level delay those of the next.
 const MAX_HANDOVER_BLOCK: Duration = Duration::from_secs(60);

@@ -14,10 +14,10 @@ use super::group::{GroupPlanner, shares_of};
 use super::plan::PlanContext;
 use super::state::ClusterState;
 use super::view::SetsView;
-use crate::cluster::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, parse_share_name};
-use crate::notation::Name;
-use crate::notation::alternation::names_in;
+use crate::config::model::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, parse_share_name};
 use crate::placement::{Aggregator, Weight, cut, lightest_share};
+use crate::util::Name;
+use crate::util::alternation::names_in;
 
 /// The schemas of some metric sets, by set name.
 type Sets = BTreeMap<String, String>;

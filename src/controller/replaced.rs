@@ -11,7 +11,7 @@ use super::group::GroupPlanner;
 use super::state::ClusterState;
 use super::view::Health;
 use crate::agent::DownReason;
-use crate::notation::Name;
+use crate::util::Name;
 
 #[derive(Debug, Default)]
 pub(super) struct ReplacedAggregators {

@@ -1,5 +1,5 @@
 //! Derives from an aggregator's metric sets whether samples still flow from each producer, and chooses the producers to
-//! probe between two surveys. The history is kept in each aggregator's [`SetCopies`](crate::arrival::SetCopies).
+//! probe between two surveys. The history is kept in each aggregator's [`SetCopies`](crate::controller::data_health::SetCopies).
 //!
 //! A producer can be connected, with all sets ready, and still deliver nothing because a plugin or the sampler hangs.
 //! Only the timestamp of the newest sample shows that. The clocks of other hosts may be wrong, so a sample counts as
@@ -11,10 +11,10 @@ use std::time::Duration;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::{fetch_interval, interval_of, slowest_interval};
 use super::view::{DaemonViews, Flow};
-use crate::arrival::{ProducerProgress, SetCopy, is_late};
-use crate::cluster::{AggregatorGroup, UpdaterMode};
+use crate::config::model::{AggregatorGroup, UpdaterMode};
+use crate::controller::data_health::{ProducerProgress, SetCopy, is_late};
 use crate::desired::IndexedCluster;
-use crate::notation::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, Now};
 
 /// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
 const FETCH_MARGIN: Duration = Duration::from_millis(300);
@@ -247,7 +247,7 @@ fn next_flow(
 mod tests {
     use super::*;
     use crate::agent::Collected;
-    use crate::arrival::SetCopies;
+    use crate::controller::data_health::SetCopies;
     use crate::controller::fakes::at;
     use crate::ldmsd::status::{CollectedSet, SetState};
 

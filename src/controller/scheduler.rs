@@ -10,8 +10,8 @@ use tracing::debug;
 pub(super) use self::delay_queue::{DelayQueue, Reason};
 use super::group::GroupPlanner;
 use super::state::ClusterState;
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, earlier, times};
+use crate::util::Name;
+use crate::util::time::{MonoTime, earlier, times};
 
 /// The minimum time between two routine plans of a group, because each of thousands of responses may change a little.
 /// [`Scheduler::plan_now`] bypasses it.

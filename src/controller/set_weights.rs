@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::settings::Rebalance;
 use super::state::ClusterState;
 use super::view::DaemonViews;
-use crate::cluster::AggregatorGroup;
-use crate::notation::Name;
+use crate::config::model::AggregatorGroup;
+use crate::util::Name;
 
 /// Returns whether a group is balanced by metric sets. That is possible only if all its producers are samplers.
 pub(super) fn is_balanced_by_sets(state: &ClusterState, group: &AggregatorGroup) -> bool {

@@ -8,7 +8,7 @@ use super::set_weights::is_weighed;
 use super::state::ClusterState;
 use super::view::SourceView;
 use crate::agent::DownReason;
-use crate::notation::Name;
+use crate::util::Name;
 
 #[derive(Debug, Default)]
 pub(super) struct SourcePublisher {

@@ -11,11 +11,11 @@ use super::group::GroupPlanner;
 use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonViews};
-use crate::arrival::PluginStats;
-use crate::cluster::{AggregatorGroup, StoragePolicy};
+use crate::config::model::{AggregatorGroup, StoragePolicy};
+use crate::controller::data_health::PluginStats;
 use crate::desired::{Assignment, IndexedCluster, Subject};
-use crate::notation::Name;
-use crate::status::Refusal;
+use crate::report::status::Refusal;
+use crate::util::Name;
 
 /// The configuration in effect, the state of the daemons, and the plans of the groups.
 #[derive(Debug, Default)]

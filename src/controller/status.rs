@@ -8,9 +8,9 @@ use super::failure_detector::FailureDetector;
 use super::plan_context::{self, PlanInputs};
 use super::state::ClusterState;
 use super::view::{Health, Outage};
-use crate::facts::TOGETHER_MS;
-use crate::notation::{NameSet, Now};
-use crate::status::{self, Down, Group, Refusal, Samplers, Status};
+use crate::report::TOGETHER_MS;
+use crate::report::status::{self, Down, Group, Refusal, Samplers, Status};
+use crate::util::{NameSet, Now};
 
 pub(super) fn status(
     state: &ClusterState,

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use super::state::ClusterState;
 use super::view::DaemonViews;
-use crate::cluster::AggregatorGroup;
-use crate::notation::{MonoTime, Name, NameSet, Now, WallTime};
+use crate::config::model::AggregatorGroup;
+use crate::util::{MonoTime, Name, NameSet, Now, WallTime};
 
 /// How long an aggregator must have refused a storage policy before the policy counts as failed.
 const REFUSAL_GRACE: Duration = Duration::from_secs(60);
@@ -86,7 +86,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::cluster::StoragePolicy;
+    use crate::config::model::StoragePolicy;
     use crate::controller::fakes::{at, collecting, name};
 
     #[test]

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use super::daemons::collectors;
 use super::state::{ClusterState, Connection};
-use crate::cluster::AggregatorGroup;
-use crate::notation::Name;
+use crate::config::model::AggregatorGroup;
+use crate::util::Name;
 
 /// The time after which an aggregator that is seen to be connected has also subscribed.
 pub(super) const SUBSCRIBE_DELAY: Duration = Duration::from_millis(500);

@@ -12,9 +12,9 @@ use super::sample_flow::longest_arrival_interval;
 use super::state::{ClusterState, Connection};
 use super::view::DaemonViews;
 use crate::desired::Coverage;
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::failover::{FailoverComplete, FailoverUndelivered};
-use crate::notation::{MonoTime, Name, NameSet, Now};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::failover::{FailoverComplete, FailoverUndelivered};
+use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// The downstream levels normally have a set this soon after its first fetch on the new owner.
 const USUAL_DELAY: Duration = Duration::from_secs(1);

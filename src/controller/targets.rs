@@ -6,8 +6,8 @@ use super::checkpoint::Checkpoint;
 use super::set_weights::is_weighed;
 use super::state::ClusterState;
 use crate::agent::{Sections, Target};
-use crate::cluster::AggregatorGroup;
-use crate::notation::{Name, Shared};
+use crate::config::model::AggregatorGroup;
+use crate::util::{Name, Shared};
 
 /// The daemon options that take effect only at startup, and that a running daemon reports.
 const STARTUP_OPTIONS: [&str; 4] = ["memory", "set_memory", "storage_threads", "worker_threads"];

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use super::fakes::{at, producer};
 use super::*;
 use crate::agent::{Message, Observed, Outcome, Report};
+use crate::config::parse;
 use crate::desired::Change;
-use crate::facts::catalog::events::daemons::{ExternalChangeDetected, SettingUnsupported, Unsupported};
 use crate::ldmsd::observation::{ObservedProducer, ProducerState};
 use crate::ldmsd::{Attribute, Numbering, Verb};
-use crate::spec;
+use crate::report::catalog::events::daemons::{ExternalChangeDetected, SettingUnsupported, Unsupported};
 
 /// The cluster of a reference case.
 fn reference_cluster(case: &str) -> Cluster {
     let path = format!("{}/tests/fixtures/reference/{case}/input.yaml", env!("CARGO_MANIFEST_DIR"));
-    spec::read_cluster(&path, &std::fs::read_to_string(&path).unwrap()).0.unwrap()
+    parse::read_cluster(&path, &std::fs::read_to_string(&path).unwrap()).0.unwrap()
 }
 
 fn up(daemon: Name, session: u64, observed: Observed) -> Event {
@@ -37,7 +37,7 @@ fn done(daemon: Name, session: u64, outcomes: Vec<Outcome>, observed: Observed) 
 
 fn changes(action: &Action) -> &[Change] {
     match action {
-        Action::Send { message: Message::Order(order), .. } => &order.changes,
+        Action::Send { message: Message::ApplyRequest(order), .. } => &order.changes,
         _ => &[],
     }
 }
@@ -67,7 +67,7 @@ fn report_from_a_previous_connection_is_ignored() {
 fn push_updater_pulls_on_the_development_branch() {
     let path = format!("{}/tests/fixtures/reference/basic-current/input.yaml", env!("CARGO_MANIFEST_DIR"));
     let yaml = std::fs::read_to_string(&path).unwrap().replace("mode     : pull", "mode     : push");
-    let cluster = Arc::new(spec::read_cluster(&path, &yaml).0.unwrap());
+    let cluster = Arc::new(parse::read_cluster(&path, &yaml).0.unwrap());
     for (is_development_branch, pushes, told) in [(true, false, 1), (false, true, 0)] {
         let mut controller = Controller::new(Settings::default());
         let now = at(1);
@@ -139,7 +139,7 @@ fn permanently_rejected_advertiser_is_restarted_with_backoff() {
     while now < at(300).mono {
         let event = events.pop().unwrap_or(Event::Wake);
         for action in controller.handle(event, Now::from_micros(now.as_micros(), now.as_micros())) {
-            let Action::Send { message: Message::Order(order), .. } = action else { continue };
+            let Action::Send { message: Message::ApplyRequest(order), .. } = action else { continue };
             for command in order.changes.iter().flat_map(|change| &change.steps).map(|step| &step.command) {
                 let state = match command.verb {
                     Verb::AdvertiserStart => ProducerState::Connected,

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
-use crate::notation::time::fraction;
-use crate::notation::{Interval, Name, WallTime};
+use crate::util::time::fraction;
+use crate::util::{Interval, Name, WallTime};
 
 /// The minimum distance between a deletion and a tick, unless a quarter of the interval is less. A fetch can be
 /// outstanding for about 45 ms.
@@ -162,7 +162,7 @@ pub(super) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>) -> Du
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::notation::time::micros;
+    use crate::util::time::micros;
     use proptest::prelude::*;
 
     fn safe_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {

@@ -2,9 +2,9 @@
 
 use regex::RegexSet;
 
-use crate::cluster::{MatchField, Updater, parse_share_name};
+use crate::config::model::{MatchField, Updater, parse_share_name};
 use crate::ldmsd::observation::{ObservedProducerSet, ObservedUpdater};
-use crate::notation::Name;
+use crate::util::Name;
 
 /// The compiled producer and set expressions of an updater.
 #[derive(Debug)]

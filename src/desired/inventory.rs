@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Numbering, Observation};
-use crate::notation::Name;
+use crate::util::Name;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

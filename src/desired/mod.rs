@@ -14,7 +14,9 @@ mod change;
 mod config;
 mod coverage;
 mod daemon_config;
+mod indexed_cluster;
 mod inventory;
+mod last_applied;
 mod plugin_config;
 mod plugins;
 mod policies;
@@ -23,16 +25,14 @@ mod pruning;
 mod renamed;
 mod review;
 mod second_cluster;
-mod sent;
 mod services;
-mod site;
 pub mod startup;
 mod store_plugins;
-mod strangers;
 #[cfg(test)]
 mod tests;
-mod unshown;
+mod unmanaged;
 mod updaters;
+mod write_only;
 
 pub use advertising::advertisers_to_all;
 pub use change::{AppliedEntry, Change, Step, Subject};
@@ -41,6 +41,7 @@ pub use config::{
     ProducerDefinition, ProducerWanted, Roles, Run, Schedule, UpdaterWanted,
 };
 pub use coverage::Coverage;
+pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};
 pub use plugins::{SamplerPlugin, restart_plugin, samplers};
 pub use producers::{invalidate_message_subscriptions, undeletable};
@@ -49,14 +50,13 @@ pub use renamed::Renamed;
 pub use review::{needing_restart, review};
 pub use second_cluster::is_shared;
 pub use services::{failed_to_listen, has_per_log_levels, is_enabled, no_log_file};
-pub use site::IndexedCluster;
 pub use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
-pub use strangers::UnmanagedObjects;
+pub use unmanaged::UnmanagedObjects;
 pub use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 pub(crate) use updaters::{belongs_to, is_made_by_maestro};
 
 use crate::ldmsd::{Numbering, Observation};
-pub use sent::{DaemonRecord, LastApplied};
+pub use last_applied::{DaemonRecord, LastApplied};
 
 /// Returns the changes that bring a daemon to the state `config`.
 ///

@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::config::{PluginWanted, Schedule};
-use crate::cluster::{Cluster, DEFAULT_COMPONENT_ID, Plugin, PluginConfig, StoreProperty};
-use crate::notation::spread::{Spread, spread};
-use crate::notation::{Name, hostlist};
+use crate::config::model::{Cluster, DEFAULT_COMPONENT_ID, Plugin, PluginConfig, StoreProperty};
+use crate::util::spread::{Spread, spread};
+use crate::util::{Name, hostlist};
 
 /// For a store that needs a `config` command and has no options. ldmsd rejects an empty command, and the plugin ignores
 /// an unknown option.
@@ -157,8 +157,8 @@ fn in_hostlist_order(group: &Name, daemons: &[Name]) -> Vec<Name> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{Plugin, SamplerGroup};
-    use crate::notation::Interval;
+    use crate::config::model::{Plugin, SamplerGroup};
+    use crate::util::Interval;
 
     /// Returns the configurations that a plugin with these options gets on `node-1`.
     fn configs_of(library: &str, interval: Option<i64>, config: impl IntoIterator<Item = PluginConfig>) -> Vec<String> {

@@ -14,14 +14,14 @@ use std::collections::BTreeSet;
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{DaemonConfig, PluginWanted, Schedule};
 use super::inventory::{instance_name, observed_name};
+use super::last_applied::LastApplied;
 use super::policies;
-use super::sent::LastApplied;
 use super::store_plugins::{self, Restriction};
-use crate::cluster::Ticks;
+use crate::config::model::Ticks;
 use crate::ldmsd::observation::{ObservedPlugin, UpdateHint};
 use crate::ldmsd::{Attribute, Command, Numbering, Observation, Verb};
-use crate::notation::alternation::alternations;
-use crate::notation::{Interval, Name};
+use crate::util::alternation::alternations;
+use crate::util::{Interval, Name};
 
 /// EEXIST: the instance already exists.
 const LOADED: &[i32] = &[17];

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::indexed_cluster::IndexedCluster;
 use super::inventory::{Inventory, ManagedPlugin};
-use super::site::IndexedCluster;
-use crate::notation::Name;
+use crate::util::Name;
 
 impl Inventory {
     /// Returns the objects that a configuration specifies for a daemon, apart from producers.

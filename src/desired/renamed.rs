@@ -4,11 +4,11 @@
 //! its daemon restarts or its configuration changes.
 
 use super::config::{DaemonConfig, PluginWanted};
+use super::indexed_cluster::IndexedCluster;
 use super::inventory::{instance_name, observed_name};
 use super::plugins::is_event_driven;
-use super::site::IndexedCluster;
 use crate::ldmsd::{Numbering, Observation};
-use crate::notation::Name;
+use crate::util::Name;
 
 /// A plugin whose metric sets would be renamed.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use super::change::Change;
 use super::config::DaemonConfig;
-use super::sent::LastApplied;
-use super::unshown::{Limits, WriteOnlyAttributes};
+use super::last_applied::LastApplied;
 use super::updaters::belongs_to;
+use super::write_only::{Limits, WriteOnlyAttributes};
 use super::{advertising, plugins, policies, producers, services};
 use crate::ldmsd::{Numbering, Observation};
-use crate::notation::Name;
+use crate::util::Name;
 
 /// Updates `last_applied` from an observation and the desired state. An existing object without a record is assumed to
 /// be configured as desired, so that later configuration changes are detected.

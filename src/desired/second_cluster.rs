@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::config::DaemonConfig;
-use super::site::IndexedCluster;
+use super::indexed_cluster::IndexedCluster;
 use super::updaters::is_permanent;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
-use crate::notation::Name;
-use crate::notation::alternation::distinguishing_patterns;
+use crate::util::Name;
+use crate::util::alternation::distinguishing_patterns;
 
 /// On a shared daemon, the names of the second cluster's permanent updaters contain this text.
 const SECOND_CLUSTER_MARKER: &str = "_updtr_";

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use super::change::{AppliedEntry, Change, Step, Subject, with_keys};
 use super::config::{DaemonConfig, ListenWanted};
-use super::sent::LastApplied;
-use crate::cluster::{Endpoint, Service};
+use super::last_applied::LastApplied;
+use crate::config::model::{Endpoint, Service};
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 
 /// EEXIST: the object already exists, which counts as success.

@@ -11,11 +11,11 @@
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{DaemonConfig, PluginWanted};
 use super::inventory::instance_name;
+use super::last_applied::LastApplied;
 use super::policies::stores_with;
-use super::sent::LastApplied;
-use crate::cluster::{StoreLibrary, StoreProperty};
+use crate::config::model::{StoreLibrary, StoreProperty};
 use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
-use crate::notation::Name;
+use crate::util::Name;
 
 const EINVAL: i32 = 22;
 

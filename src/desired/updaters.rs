@@ -26,13 +26,13 @@ pub use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{Assignment, BoostConfig, DaemonConfig, UpdaterWanted};
 use super::coverage::{Coverage, ProducerCoverage};
-use super::sent::LastApplied;
-use super::unshown::WriteOnlyAttributes;
-use crate::cluster::{AggregatorGroup, MatchField, SetMatch, Share, Updater, UpdaterMode};
+use super::last_applied::LastApplied;
+use super::write_only::WriteOnlyAttributes;
+use crate::config::model::{AggregatorGroup, MatchField, SetMatch, Share, Updater, UpdaterMode};
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
-use crate::notation::alternation::alternations;
-use crate::notation::{Interval, Name};
+use crate::util::alternation::alternations;
+use crate::util::{Interval, Name};
 
 const ALL: &str = ".*";
 /// An expression that matches no set, since no set has an empty name.
@@ -191,13 +191,13 @@ fn free_names<'a>(name: &'a Name, observed: &'a Observation) -> impl Iterator<It
 }
 
 /// Returns whether the expressions of an updater match a producer name; `None` if maestro cannot compile them.
-type IsFor<'a> = &'a dyn Fn(&Name) -> Option<bool>;
+type ProducerMatcher<'a> = &'a dyn Fn(&Name) -> Option<bool>;
 
 /// Returns the producers that an updater covers but none of its `pieces` lists. If the expressions cannot be compiled,
 /// no producer counts as missing.
 fn missing_producers<'a>(
     wanted: &'a UpdaterWanted,
-    is_for: IsFor<'_>,
+    is_for: ProducerMatcher<'_>,
     pieces: &[(&Name, &ObservedUpdater)],
     (config, observed): (&'a DaemonConfig, &Observation),
     to_delete: &BTreeSet<&Name>,
@@ -219,7 +219,7 @@ fn missing_producers<'a>(
 /// Returns whether an updater has the desired schedule, mode and match list, and no producer that it must not have.
 fn matches_desired(
     wanted: &UpdaterWanted,
-    is_for: IsFor<'_>,
+    is_for: ProducerMatcher<'_>,
     found: &ObservedUpdater,
     to_delete: &BTreeSet<&Name>,
 ) -> bool {
@@ -355,8 +355,8 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::config::parse;
     use crate::ldmsd::observation::ObservedProducer;
-    use crate::spec;
 
     fn names(names: &[&str]) -> BTreeSet<Name> {
         names.iter().map(|name| Name::from(*name)).collect()
@@ -478,7 +478,7 @@ aggregators:
     peers: [ {{ endpoints: 's-[1-2]-ep', reconnect: 1s, type: active, updaters: [ {{ mode: pull, interval: 1s, sets: [ {sets} ] }} ] }} ]
 "
         );
-        let mut cluster = spec::parse_valid(&yaml);
+        let mut cluster = parse::parse_valid(&yaml);
         let group = cluster.groups.get_mut(&Name::from("a")).unwrap();
         let whole = group.producers[&Name::from("s-1-ep")].clone();
         let sets = [("n-1/mem", "mem"), ("n-1/net", "net")].map(|(set, schema)| (set.to_owned(), schema.to_owned()));

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::{CLUSTER_HEADER, WAITING_HEADER};
-use crate::notation::excerpt;
+use crate::util::excerpt;
 
 /// The maximum size of a response. For 30,000 nodes whose names do not compress into hostlists, it takes a few MB.
 const MAX_RESPONSE_BYTES: usize = 256 << 20;

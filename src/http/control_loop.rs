@@ -8,10 +8,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::cache::TtlCache;
-use crate::cluster::Cluster;
-use crate::notation::Name;
+use crate::config::model::Cluster;
 use crate::placement::PlacementInput;
-use crate::status::Status;
+use crate::report::status::Status;
+use crate::util::Name;
 
 /// How long the control loop may take to respond.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);

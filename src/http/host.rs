@@ -24,8 +24,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use crate::local::ThisHost;
-use crate::notation::address::{host_and_port, ip};
+use crate::supervisor::ThisHost;
+use crate::util::address::{host_and_port, ip};
 
 /// The accepted host names, in lowercase.
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::cluster::{Cluster, Daemon};
-use crate::notation::address;
+use crate::config::model::{Cluster, Daemon};
+use crate::util::address;
 
 /// The timeout of one reverse DNS lookup.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -48,12 +48,13 @@ async fn reverse_lookup(address: IpAddr) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec;
+    use crate::config::parse;
 
     #[tokio::test]
     async fn unconfigured_address_is_replaced_by_its_host_name() {
         let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml");
-        let named = async |yaml: &str| resolve_addresses("127.0.0.1,n[1,2]".to_owned(), &spec::parse_valid(yaml)).await;
+        let named =
+            async |yaml: &str| resolve_addresses("127.0.0.1,n[1,2]".to_owned(), &parse::parse_valid(yaml)).await;
         assert_eq!(named(&yaml.replace("NETWORK", "10.0.0")).await, "localhost,n[1,2]");
         assert_eq!(named(&yaml.replace("NETWORK", "127.0.0")).await, "127.0.0.1,n[1,2]");
     }

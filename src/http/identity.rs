@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::store::{EtcdStore, machine_id, process_id};
+use crate::config_store::{EtcdStore, machine_id, process_id};
 
 /// Where a maestro instance reads its configuration.
 #[derive(Debug, Clone)]

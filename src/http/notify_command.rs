@@ -17,13 +17,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::control_loop::ControlLoop;
 use super::other_instances::merged_status;
-use crate::facts::catalog::events::notifier::NotificationsEnabled;
-use crate::facts::catalog::notifier::{NotificationFailed, NotifierError};
-use crate::facts::{Facts, now_ms};
-use crate::local::find_program;
-use crate::notation::Name;
-use crate::status::Status;
-use crate::status::notifications::{Notification, NotificationState, Snapshot};
+use crate::report::catalog::events::notifier::NotificationsEnabled;
+use crate::report::catalog::notifier::{NotificationFailed, NotifierError};
+use crate::report::status::Status;
+use crate::report::status::notifications::{Notification, NotificationState, Snapshot};
+use crate::report::{EventRecorder, now_ms};
+use crate::supervisor::find_program;
+use crate::util::Name;
 
 /// How long the program may run.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(20);
@@ -52,10 +52,16 @@ struct Input<'n> {
 }
 
 /// Sends notifications. Never returns.
-pub(super) async fn run(options: Notify, control_loop: ControlLoop, facts: Facts) {
+pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: EventRecorder) {
     let interval = MAX_POLL_INTERVAL.min(options.after / 3);
-    let mut notifier =
-        Notifier { options, facts, state: None, is_program_missing: false, ready_since: None, unsettled_since: None };
+    let mut notifier = Notifier {
+        options,
+        recorder,
+        state: None,
+        is_program_missing: false,
+        ready_since: None,
+        unsettled_since: None,
+    };
     loop {
         sleep(interval).await;
         let Ok(overview) = control_loop.overview().await else { continue };
@@ -76,7 +82,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, facts: Facts
 
 struct Notifier {
     options: Notify,
-    facts: Facts,
+    recorder: EventRecorder,
     /// `None` until this instance sends the notifications.
     state: Option<NotificationState>,
     is_program_missing: bool,
@@ -90,7 +96,7 @@ impl Notifier {
         if is_missing {
             self.report_failure(me, NotifierError::NotFound);
         } else if self.is_program_missing {
-            self.facts.clear(NotificationFailed::CODE);
+            self.recorder.clear(NotificationFailed::CODE);
         }
         self.is_program_missing = is_missing;
     }
@@ -115,7 +121,7 @@ impl Notifier {
             // The leader changes the stored state, so this copy becomes outdated.
             self.state = None;
             if !self.is_program_missing {
-                self.facts.withdraw(NotificationFailed::CODE);
+                self.recorder.withdraw(NotificationFailed::CODE);
             }
         }
         leader.name == *me
@@ -132,7 +138,7 @@ impl Notifier {
             due.clear();
         }
         for pending in due {
-            let _in_progress = self.facts.lock_notifications().await;
+            let _in_progress = self.recorder.lock_notifications().await;
             let input = Input { cluster: &status.cluster, notification: &pending.notification };
             if let Err(error) = self.options.run(&input).await {
                 state.record_failure(&pending, now_ms());
@@ -141,7 +147,7 @@ impl Notifier {
                 break;
             }
             state.record_delivery(pending, status.at_ms);
-            self.facts.clear(NotificationFailed::CODE);
+            self.recorder.clear(NotificationFailed::CODE);
             self.save(&state);
         }
         self.save(&state);
@@ -149,20 +155,20 @@ impl Notifier {
     }
 
     async fn load_state(&self, snapshot: &Snapshot<'_>) -> NotificationState {
-        self.facts.refresh_peer_events().await;
-        let stored = self.facts.notification_state().and_then(|json| serde_json::from_str(&json).ok());
-        self.facts.emit(NotificationsEnabled { program: self.options.command.clone() });
+        self.recorder.refresh_peer_events().await;
+        let stored = self.recorder.notification_state().and_then(|json| serde_json::from_str(&json).ok());
+        self.recorder.emit(NotificationsEnabled { program: self.options.command.clone() });
         stored.unwrap_or_else(|| NotificationState::assuming_notified(snapshot))
     }
 
     fn save(&self, state: &NotificationState) {
         if let Ok(json) = serde_json::to_string(state) {
-            self.facts.set_notification_state(json);
+            self.recorder.set_notification_state(json);
         }
     }
 
     fn report_failure(&self, me: &Name, error: NotifierError) {
-        self.facts.raise(NotificationFailed { instance: me.clone(), program: self.options.command.clone(), error });
+        self.recorder.raise(NotificationFailed { instance: me.clone(), program: self.options.command.clone(), error });
     }
 }
 

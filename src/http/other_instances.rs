@@ -9,9 +9,9 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 use super::client;
 use super::control_loop::{ControlLoopUnavailable, Overview};
-use crate::notation::Name;
 use crate::placement::PlacementInput;
-use crate::status::{PeerStatus, Status};
+use crate::report::status::{PeerStatus, Status};
+use crate::util::Name;
 
 /// The query string that requests only an instance's own data. It keeps instances from querying each other in a loop.
 pub(super) const OWN_QUERY: &str = "own";

@@ -22,10 +22,10 @@ use super::control_loop::{ControlLoop, ControlLoopUnavailable, ControlQuery, Ove
 use super::host::AllowedHosts;
 use super::other_instances::{OWN_QUERY, all_groups, merged_status};
 use super::{CLUSTER_HEADER, ConfigSource, Identity, Metrics, WAITING_HEADER, host, page, resolve_addresses};
-use crate::cluster::{Cluster, Relations, UnknownNames};
-use crate::facts::{Code, EventFilter, Facts};
-use crate::status::text::overview;
-use crate::status::{NodeFilter, Status, alike, daemon_details};
+use crate::config::model::{Cluster, Relations, UnknownNames};
+use crate::report::status::text::overview;
+use crate::report::status::{NodeFilter, Status, alike, daemon_details};
+use crate::report::{Code, EventFilter, EventRecorder};
 
 /// The response to an unknown path or an unsupported method.
 const USAGE: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
@@ -36,7 +36,7 @@ struct Sources {
     config: ConfigSource,
     control_loop: ControlLoop,
     metrics: Metrics,
-    facts: Facts,
+    recorder: EventRecorder,
     /// The status of this instance alone, as JSON.
     own_json: TtlCache<Bytes>,
     /// The status merged from all instances.
@@ -68,13 +68,13 @@ pub(super) fn router(
     config: ConfigSource,
     queries: mpsc::Sender<ControlQuery>,
     metrics: Metrics,
-    facts: Facts,
+    recorder: EventRecorder,
 ) -> Router {
     let sources = Sources {
         config,
         control_loop: ControlLoop::new(queries),
         metrics,
-        facts,
+        recorder,
         own_json: TtlCache::default(),
         merged: TtlCache::default(),
         merged_json: TtlCache::default(),
@@ -170,7 +170,7 @@ async fn nodes(State(sources): Shared, Query(query): Query<NodesQuery>) -> Resul
     let NodesQuery { name, down, late, drained, alike: is_summary } = query;
     let name = resolve_names(name, &cluster).await;
     let listing = move |relations: &mut RelationsCache| {
-        let mut nodes = crate::status::nodes(&cluster, relations.of(&cluster), &status, name.as_deref())?;
+        let mut nodes = crate::report::status::nodes(&cluster, relations.of(&cluster), &status, name.as_deref())?;
         nodes.retain(|node| NodeFilter { down, late, drained }.has(node));
         Ok::<_, UnknownNames>(if is_summary { (Vec::new(), alike(&nodes)) } else { (nodes, Vec::new()) })
     };
@@ -189,11 +189,14 @@ async fn resolve_names(names: Option<String>, cluster: &Cluster) -> Option<Strin
 }
 
 #[derive(Deserialize)]
-struct StoryQuery {
+struct DaemonDetailQuery {
     name: String,
 }
 
-async fn story(State(sources): Shared, Query(query): Query<StoryQuery>) -> Result<Response, ControlLoopUnavailable> {
+async fn story(
+    State(sources): Shared,
+    Query(query): Query<DaemonDetailQuery>,
+) -> Result<Response, ControlLoopUnavailable> {
     let (overview, status) = sources.cluster_status().await?;
     let cluster = Arc::clone(&overview.cluster);
     let name = resolve_addresses(query.name, &cluster).await;
@@ -218,18 +221,18 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
     let overview = sources.control_loop.overview().await?;
     if !overview.others.is_empty() {
         let refresh = async {
-            sources.facts.refresh_peer_events().await;
+            sources.recorder.refresh_peer_events().await;
             Ok::<_, Infallible>(())
         };
         let Ok(()) = sources.events_refresh.get(refresh).await;
     }
     let since = since_s.map_or(Duration::MAX, Duration::from_secs);
-    let facts = sources.facts.clone();
+    let recorder = sources.recorder.clone();
     let cluster = Arc::clone(&overview.cluster);
     let name = resolve_names(name, &cluster).await;
     let search = move |_: &mut RelationsCache| {
         let filter = name.map(|name| EventFilter::of(&cluster, &[name])).transpose()?;
-        let mut events = facts.since(since, filter.as_ref());
+        let mut events = recorder.since(since, filter.as_ref());
         events.retain(|event| event.matches_codes(&codes));
         Ok::<_, UnknownNames>(events)
     };

@@ -11,11 +11,11 @@ use tokio::time::sleep;
 use super::connections::serve;
 use super::control_loop::{ControlLoop, ControlQuery, Overview};
 use super::{ConfigSource, Metrics, Notify, notify_command, paths, systemd};
-use crate::facts::Facts;
-use crate::facts::catalog::events::service::HttpListening;
-use crate::facts::catalog::host::{ListenFailed, ListenLoopbackOnly};
-use crate::notation::Name;
-use crate::notation::address::is_loopback;
+use crate::report::EventRecorder;
+use crate::report::catalog::events::service::HttpListening;
+use crate::report::catalog::host::{ListenFailed, ListenLoopbackOnly};
+use crate::util::Name;
+use crate::util::address::is_loopback;
 
 /// The capacity of the query channel to the control loop. When it is full, further clients wait.
 const QUERY_QUEUE_CAPACITY: usize = 8;
@@ -37,12 +37,12 @@ impl HttpServer {
     ///
     /// Without an address, nothing listens, but systemd and the notification program are still notified. `me` is the
     /// name of this instance in `maestro_members`, whose host is also accepted as a `Host` header. Events are served
-    /// from `facts`.
+    /// from `recorder`.
     pub fn open(
         address: Option<String>,
         me: Option<&Name>,
         source: ConfigSource,
-        facts: Facts,
+        recorder: EventRecorder,
         notify: Option<Notify>,
     ) -> HttpServer {
         let (sender, queries) = mpsc::channel(QUERY_QUEUE_CAPACITY);
@@ -53,15 +53,15 @@ impl HttpServer {
             tasks.spawn(systemd::run(ControlLoop::new(sender.clone())));
         }
         if let Some(notify) = notify {
-            tasks.spawn(notify_command::run(notify, ControlLoop::new(sender.clone()), facts.clone()));
+            tasks.spawn(notify_command::run(notify, ControlLoop::new(sender.clone()), recorder.clone()));
         }
         if let Some(address) = address {
             let metrics = metrics.clone();
             tasks.spawn(async move {
-                let router = paths::router(&[&address, &me], source, sender, metrics, facts.clone());
-                let listener = listen(&address, &facts).await;
-                facts.clear(ListenFailed::CODE);
-                facts.emit(HttpListening { address });
+                let router = paths::router(&[&address, &me], source, sender, metrics, recorder.clone());
+                let listener = listen(&address, &recorder).await;
+                recorder.clear(ListenFailed::CODE);
+                recorder.emit(HttpListening { address });
                 serve(listener, router).await;
             });
         }
@@ -94,17 +94,17 @@ impl HttpServer {
 }
 
 /// Binds the address, retrying until it succeeds. The rest of maestro keeps running in the meantime.
-async fn listen(address: &str, facts: &Facts) -> TcpListener {
+async fn listen(address: &str, recorder: &EventRecorder) -> TcpListener {
     loop {
         match TcpListener::bind(address).await {
             Ok(listener) => {
                 let is_bound_to_loopback = listener.local_addr().is_ok_and(|bound| bound.ip().is_loopback());
                 if is_bound_to_loopback && !is_loopback(address) {
-                    facts.raise(ListenLoopbackOnly { address: address.to_owned() });
+                    recorder.raise(ListenLoopbackOnly { address: address.to_owned() });
                 }
                 return listener;
             }
-            Err(error) => facts.raise(ListenFailed { address: address.to_owned(), error: error.to_string() }),
+            Err(error) => recorder.raise(ListenFailed { address: address.to_owned(), error: error.to_string() }),
         }
         sleep(BIND_RETRY_DELAY).await;
     }
@@ -119,7 +119,7 @@ mod tests {
     use tokio::net::TcpStream;
 
     use super::*;
-    use crate::status::Status;
+    use crate::report::status::Status;
 
     /// Starts a server for the cluster `orion`. Returns its port, and a counter of the overviews that were computed.
     async fn port() -> (u16, Arc<AtomicUsize>) {
@@ -133,7 +133,7 @@ mod tests {
                 ConfigSource::File { copy: None },
                 sender,
                 Metrics::default(),
-                Facts::default(),
+                EventRecorder::default(),
             ),
         ));
         let times = Arc::new(AtomicUsize::new(0));

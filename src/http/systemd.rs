@@ -32,19 +32,19 @@ pub(super) async fn run(control_loop: ControlLoop) {
     loop {
         if let Ok(overview) = control_loop.overview().await {
             is_ready |= overview.unready.is_none();
-            say("WATCHDOG=1".to_owned()).await;
+            notify("WATCHDOG=1".to_owned()).await;
             if is_ready {
                 // Repeating this notification is harmless.
-                say("READY=1".to_owned()).await;
+                notify("READY=1".to_owned()).await;
             }
-            say(format!("STATUS={}", status_line(overview).await)).await;
+            notify(format!("STATUS={}", status_line(overview).await)).await;
         }
         sleep(if is_ready { interval } else { STARTUP_INTERVAL }).await;
     }
 }
 
 /// Sends one notification. The call blocks until systemd has read earlier ones, so it runs on a blocking thread.
-async fn say(state: String) {
+async fn notify(state: String) {
     let result = spawn_blocking(move || sd_notify::notify(&[NotifyState::Custom(&state)])).await;
     if let Ok(Err(error)) = result {
         debug!("cannot notify systemd: {error}");

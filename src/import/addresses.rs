@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use super::DEFAULT_PORT;
 use super::parsed::{ParsedDaemon, ParsedProducer, as_name};
 use super::remark::Remarks;
-use crate::cluster::{AuthDomain, Daemon, Endpoint, Producer, Service};
-use crate::notation::{Name, address, hostlist};
+use crate::config::model::{AuthDomain, Daemon, Endpoint, Producer, Service};
+use crate::util::{Name, address, hostlist};
 
 /// The daemons of the cluster, each with its parsed configuration.
 pub(super) struct Addresses {

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::addresses::{Addresses, Node};
 use super::parsed::ParsedDaemon;
 use super::remark::Remarks;
-use crate::cluster::{
+use crate::config::model::{
     AggregatorGroup, Plugin, PluginConfig, Producer, ProducerListener, StoragePolicy, Subscription, Updater, levels,
 };
-use crate::notation::{Name, hostlist};
-use crate::spec::plugins::PluginTable;
+use crate::config::parse::plugins::PluginTable;
+use crate::util::{Name, hostlist};
 
 /// A regular expression that matches all producers.
 const ALL: &str = ".*";

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::parsed::ParsedDaemon;
-use crate::notation::Name;
+use crate::util::Name;
 
 /// Strips the host from each object name, provided that several daemons end up with the same name.
 pub(super) fn strip(parsed: &mut [ParsedDaemon]) {

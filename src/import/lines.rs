@@ -6,7 +6,7 @@ use super::limits::{Budget, LimitExceeded};
 use super::remark::Remarks;
 use super::{ConfigurationFile, Included, Location};
 use crate::ldmsd::Verb;
-use crate::notation::shell::{without_comment, words};
+use crate::util::shell::{without_comment, words};
 
 /// The maximum nesting depth of includes.
 const MAX_INCLUDE_DEPTH: usize = 8;

@@ -32,11 +32,11 @@ pub use limits::{Limit, LimitExceeded, MAX_DAEMONS};
 pub use observed::render_running_daemon;
 pub use remark::{Location, Remark, RemarkKind};
 
-use crate::cluster::Cluster;
-use crate::notation::input::with_line_feeds;
-use crate::notation::{Name, hostlist};
-use crate::spec;
-use crate::spec::plugins::PluginTable;
+use crate::config::model::Cluster;
+use crate::config::parse;
+use crate::config::parse::plugins::PluginTable;
+use crate::util::input::with_line_feeds;
+use crate::util::{Name, hostlist};
 use addresses::Addresses;
 use parsed::{Expander, ParsedDaemon};
 use remark::Remarks;
@@ -57,7 +57,7 @@ impl ConfigurationFile {
     pub fn decode(path: String, bytes: Vec<u8>) -> ConfigurationFile {
         let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let mut text = if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
-            spec::decode(&path, bytes.clone()).unwrap_or_else(|_| lossy(&bytes))
+            parse::decode(&path, bytes.clone()).unwrap_or_else(|_| lossy(&bytes))
         } else {
             String::from_utf8(bytes).unwrap_or_else(|error| lossy(error.as_bytes()))
         };

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::parsed::{ParsedPlugin, PluginOption};
-use crate::cluster::{Plugin, PluginConfig};
-use crate::notation::spread::series;
-use crate::notation::{Interval, Name};
+use crate::config::model::{Plugin, PluginConfig};
+use crate::util::spread::series;
+use crate::util::{Interval, Name};
 
 /// The variable that maestro passes to every sampler as its `component_id`.
 const COMPONENT_ID: &str = "LDMS_COMPONENT_ID";

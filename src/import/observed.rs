@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use super::ConfigurationFile;
-use crate::cluster::AuthDomain;
+use crate::config::model::AuthDomain;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater};
-use crate::notation::{Name, UpdaterMode, regex};
+use crate::util::{Name, UpdaterMode, regex};
 
 /// The authentication domain that a daemon reports if none was configured.
 const DEFAULT_DOMAIN: &str = "DEFAULT";

@@ -5,20 +5,20 @@ use std::collections::HashMap;
 use super::DEFAULT_PORT;
 use super::parsed::{ParsedDaemon, ParsedProducer};
 use super::remark::Remarks;
-use crate::notation::address;
+use crate::util::address;
 
 /// The transport and port of each address on which the daemons of a host listen.
-type Listens = Vec<(String, u16)>;
+type ListenPorts = Vec<(String, u16)>;
 
 /// Gives each producer without a port the port that the daemon on its host listens on.
 pub(super) fn fill_ports(daemons: &mut [ParsedDaemon], remarks: &mut Remarks) {
     if daemons.iter().flat_map(|daemon| &daemon.producers).all(|producer| producer.has_port) {
         return;
     }
-    let listens_of = |daemon: &ParsedDaemon| -> Listens {
+    let listens_of = |daemon: &ParsedDaemon| -> ListenPorts {
         daemon.listens.iter().map(|listen| (listen.xprt.clone(), listen.port)).collect()
     };
-    let mut by_host: HashMap<String, Vec<(usize, Listens)>> = HashMap::new();
+    let mut by_host: HashMap<String, Vec<(usize, ListenPorts)>> = HashMap::new();
     for (index, daemon) in daemons.iter().enumerate() {
         let hosts = daemon.listens.iter().filter_map(|listen| listen.host.as_deref()).chain(daemon.host.as_deref());
         for host in hosts.chain([daemon.name.as_str(), daemon.identity()]) {
@@ -29,7 +29,7 @@ pub(super) fn fill_ports(daemons: &mut [ParsedDaemon], remarks: &mut Remarks) {
     let mut hostless = daemons.iter().filter(|daemon| daemon.own_host().is_none() && !daemon.plugins.is_empty());
     let shared = match (hostless.next(), hostless.next()) {
         (Some(daemon), None) => listens_of(daemon),
-        _ => Listens::new(),
+        _ => ListenPorts::new(),
     };
     for (own, daemon) in daemons.iter_mut().enumerate() {
         for ParsedProducer { host, port, xprt, location, .. } in daemon.producers.iter_mut().filter(|one| !one.has_port)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use crate::notation::{excerpt, hostlist, printable};
+use crate::util::{excerpt, hostlist, printable};
 
 /// A position in an input file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]

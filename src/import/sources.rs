@@ -11,9 +11,9 @@ use super::lines::{Line, LineReader, is_ldmsd_command, lines_of};
 use super::remark::Remarks;
 use super::script::{self, Invocation, Script};
 use super::{ConfigurationFile, Included, Location, processes};
+use crate::config::parse::{self, DiagnosticLevel};
 use crate::desired::startup::StartupFiles;
-use crate::notation::Name;
-use crate::spec::{self, Severity};
+use crate::util::Name;
 
 /// The commands of one daemon.
 #[derive(Debug)]
@@ -189,9 +189,9 @@ fn invocation_source(
 /// Generates the configuration file for one daemon of a YAML file, as for `ldmsd -y`.
 fn generate_from_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<ConfigurationFile, String> {
     let name = Name::from(name.ok_or("`-y` requires `-n NAME` to select a daemon")?);
-    let (cluster, diagnostics) = spec::read_cluster_with(&yaml.path, &yaml.text, &|_| true);
+    let (cluster, diagnostics) = parse::read_cluster_with(&yaml.path, &yaml.text, &|_| true);
     let Some(cluster) = cluster.map(Arc::new) else {
-        let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == Severity::Error);
+        let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
         let first = error.map_or_else(String::new, |error| {
             format!("; the first is on line {}: {}", error.position.line, error.message)
         });

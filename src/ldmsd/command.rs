@@ -7,7 +7,7 @@ use std::fmt;
 
 use super::attribute::Attribute;
 use super::verb::Verb;
-use crate::notation::secrets;
+use crate::util::secrets;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Command {

@@ -29,7 +29,7 @@
 //! can never be deleted; `prdcr_start_regex` avoids that. Stopping a producer during the tick of a downstream
 //! aggregator can crash that aggregator. The caller also avoids commands that would wait for a hung plugin
 //! ([`crate::ldmsd::operations::blocking`]), and those that crash only with certain store plugins, because a command
-//! does not show its plugin's library ([`crate::cluster::StoreProperty`]).
+//! does not show its plugin's library ([`crate::config::model::StoreProperty`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ use super::codec::Response;
 use super::command::Command;
 use super::observation::ObservedPolicy;
 use super::verb::{Numbering, Verb};
-use crate::notation::Interval;
+use crate::util::Interval;
 
 /// The maximum number of alternatives in a regular expression. 5,000 take 387 MB and 0.9 s; 1,000 are negligible.
 pub const MAX_ALTERNATIVES: usize = 2_000;

@@ -12,8 +12,8 @@ use serde::{Deserialize, Deserializer};
 use super::status::field::{flag, is_running, number, number_or_zero, optional_text};
 pub use super::status::{SetAccess, SetState, UpdateHint};
 use super::status::{SetInfo, SetOrigin};
-use crate::notation::shared::Dense;
-use crate::notation::{Name, UpdaterMode};
+use crate::util::shared::ShrinkToFit;
+use crate::util::{Name, UpdaterMode};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observation {

@@ -15,7 +15,7 @@ use super::codec::{
     Response, TransportError, ZapError,
 };
 use super::verb::Numbering;
-use crate::notation::excerpt;
+use crate::util::excerpt;
 
 /// The memory limit for the incomplete answers of one daemon: ten times the status of 30,000 producers.
 const MAX_UNFINISHED_BYTES: usize = 64 << 20;

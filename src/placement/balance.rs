@@ -5,12 +5,12 @@
 //! its recovery restores exactly the previous placement. While its home is down, a unit is a *guest* on another
 //! aggregator.
 //!
-//! Homes and guests are placed by the same algorithm, [`super::settling`]. Placement is a pure function: the same input
+//! Homes and guests are placed by the same algorithm, [`super::sticky`]. Placement is a pure function: the same input
 //! gives the same placement, and a second call moves nothing.
 
 mod memory;
 
-use super::settling::{self, Bin, Item, Purpose, settle};
+use super::sticky::{self, Bin, Item, Purpose, settle};
 use super::{Tolerance, Weight};
 
 /// A producer, or a share of one: collected by exactly one aggregator.
@@ -108,7 +108,7 @@ pub fn standbys(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> 
 pub(super) fn heaviest_from_scratch(weights: impl Iterator<Item = Weight>, aggregators: &[Aggregator]) -> Weight {
     let items: Vec<Item> = weights.map(|weight| Item { weight: weight.0, at: None, preferred: None }).collect();
     let bins: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
-    Weight((settling::heaviest_from_scratch(&items, &bins) * 100.0).round() as u64)
+    Weight((sticky::heaviest_from_scratch(&items, &bins) * 100.0).round() as u64)
 }
 
 /// Returns whether a producer stays with `owner` whatever the balance.

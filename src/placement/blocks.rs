@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Aggregator, Tolerance, Unit, Weight, place};
-use crate::notation::Name;
+use crate::util::Name;
 
 /// Returns the holder of each item. Holders get contiguous blocks in the order given, and earlier holders get the
 /// remainder (8 over 3 → {1,2,3} {4,5,6} {7,8}). Without holders, nothing is placed.

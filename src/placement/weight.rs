@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::notation::words::{pluralize, rate};
+use crate::util::words::{pluralize, rate};
 
 /// The cost of collecting a set, in millionths of a byte per second. In this unit, even a set that is small and
 /// rarely collected counts, and the weights of sets with different intervals can be added.

@@ -9,8 +9,8 @@ use tokio::task::spawn_blocking;
 
 use super::checkpoint_writer::ActiveConfigRecorder;
 use super::config_copy::ConfigCopy;
-use crate::cluster::Cluster;
-use crate::store::{EtcdStore, LocalCopies, Snapshot, StateKind, StoreError, Tree, digest, layout};
+use crate::config::model::Cluster;
+use crate::config_store::{EtcdStore, LocalCopies, Snapshot, StateKind, StoreError, Tree, digest, layout};
 
 /// The record in etcd that identifies the last active configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

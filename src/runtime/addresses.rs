@@ -10,13 +10,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::task::Task;
-use crate::cluster::{Cluster, Daemon, Endpoint};
+use crate::config::model::{Cluster, Daemon, Endpoint};
 use crate::controller::CheckpointEntries;
-use crate::facts::Facts;
-use crate::facts::catalog::configuration::AddressChangePending;
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions};
-use crate::notation::Name;
+use crate::report::EventRecorder;
+use crate::report::catalog::configuration::AddressChangePending;
+use crate::util::Name;
 
 /// How long a daemon may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ const MAX_CONCURRENT_PROBES: usize = 250;
 
 #[derive(Debug, Default)]
 pub(super) struct AddressChanges {
-    facts: Facts,
+    recorder: EventRecorder,
     /// The `host:port` of each daemon according to the checkpoint. Used only for the first configuration.
     checkpointed: BTreeMap<Name, String>,
     configured: Arc<Cluster>,
@@ -41,8 +41,8 @@ pub(super) struct AddressChanges {
 }
 
 impl AddressChanges {
-    pub(super) fn new(facts: Facts) -> AddressChanges {
-        AddressChanges { facts, ..AddressChanges::default() }
+    pub(super) fn new(recorder: EventRecorder) -> AddressChanges {
+        AddressChanges { recorder, ..AddressChanges::default() }
     }
 
     pub(super) fn load_checkpoint(&mut self, entries: &CheckpointEntries) {
@@ -127,11 +127,11 @@ impl AddressChanges {
     fn report_pending(&self) {
         let names = || self.previous.keys();
         let Some((host, port, _)) = names().find_map(|name| self.configured.daemons.get(name)?.address()) else {
-            return self.facts.clear(AddressChangePending::CODE);
+            return self.recorder.clear(AddressChangePending::CODE);
         };
         // Each change of the affected daemons is logged.
-        self.facts.withdraw(AddressChangePending::CODE);
-        self.facts
+        self.recorder.withdraw(AddressChangePending::CODE);
+        self.recorder
             .raise(AddressChangePending { daemons: names().cloned().collect(), address: format!("{host}:{port}") });
     }
 }

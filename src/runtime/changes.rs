@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::cluster::Cluster;
-use crate::facts::Facts;
-use crate::facts::catalog::events::configuration::{ConfigChangeEffect, ConfigChangesOmitted};
-use crate::forecast::consequences::{Loss, consequences};
-use crate::notation::Name;
+use crate::config::model::Cluster;
+use crate::dry_run::impact::{Loss, consequences};
 use crate::placement::PlacementInput;
+use crate::report::EventRecorder;
+use crate::report::catalog::events::configuration::{ConfigChangeEffect, ConfigChangesOmitted};
+use crate::util::Name;
 
 /// Operators would not read a longer list. The most severe effects come first.
 const MAX_REPORTED_EFFECTS: usize = 20;
@@ -19,17 +19,17 @@ pub(super) fn report_effects(
     before: Arc<Cluster>,
     after: Arc<Cluster>,
     placement: BTreeMap<Name, PlacementInput>,
-    facts: Facts,
+    recorder: EventRecorder,
 ) {
     tokio::task::spawn_blocking(move || {
         let mut effects = consequences((*before).clone(), (*after).clone(), Some(&placement));
         let omitted = effects.len().saturating_sub(MAX_REPORTED_EFFECTS);
         effects.truncate(MAX_REPORTED_EFFECTS);
         for (loss, line) in effects {
-            facts.emit(ConfigChangeEffect { description: line, loses_data: loss == Loss::Data });
+            recorder.emit(ConfigChangeEffect { description: line, loses_data: loss == Loss::Data });
         }
         if omitted > 0 {
-            facts.emit(ConfigChangesOmitted { count: omitted });
+            recorder.emit(ConfigChangesOmitted { count: omitted });
         }
     });
 }

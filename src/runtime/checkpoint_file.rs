@@ -10,13 +10,13 @@ use tokio::time::sleep;
 use super::checkpoint_writer::{BATCH_DELAY, WriteQueue, parse_entries};
 use super::event_log_writer::take_notification_entry;
 use super::{CheckpointWriter, ExemptionStore, Update};
-use crate::cluster::ExemptionMap;
+use crate::config::model::ExemptionMap;
+use crate::config_store::{LocalCopies, StateKey, StateKind};
 use crate::controller::CheckpointEntries;
-use crate::facts::Facts;
-use crate::facts::catalog::events::configuration::CheckpointDamaged;
-use crate::facts::catalog::host::CheckpointWriteFailed;
-use crate::notation::Name;
-use crate::store::{LocalCopies, StateKey, StateKind};
+use crate::report::EventRecorder;
+use crate::report::catalog::events::configuration::CheckpointDamaged;
+use crate::report::catalog::host::CheckpointWriteFailed;
+use crate::util::Name;
 
 /// The additional batching delay per entry in the file. Each write replaces the whole file, at about 400 bytes per
 /// daemon, so this limits writes to 2 MB/s.
@@ -26,19 +26,19 @@ const BATCH_DELAY_PER_ENTRY: Duration = Duration::from_micros(200);
 pub(super) fn open(
     copies: Option<LocalCopies>,
     cluster: String,
-    facts: Facts,
+    recorder: EventRecorder,
 ) -> (CheckpointEntries, CheckpointWriter) {
     let Some(copies) = copies else { return (CheckpointEntries::default(), CheckpointWriter::none()) };
-    report_damage(&copies, &cluster, &facts);
+    report_damage(&copies, &cluster, &recorder);
     let mut written = copies.read_checkpoint(&cluster);
     let entries = parse_entries(&mut written);
-    (entries, CheckpointWriter::spawn(|queue| write_behind(copies, cluster, written, queue, facts)))
+    (entries, CheckpointWriter::spawn(|queue| write_behind(copies, cluster, written, queue, recorder)))
 }
 
-fn report_damage(copies: &LocalCopies, cluster: &str, facts: &Facts) {
+fn report_damage(copies: &LocalCopies, cluster: &str, recorder: &EventRecorder) {
     let Some(backup) = copies.preserve_damaged_checkpoint(cluster).transpose() else { return };
     let backup = backup.map_err(|error| error.to_string());
-    facts.emit(CheckpointDamaged { directory: copies.directory().to_owned(), backup });
+    recorder.emit(CheckpointDamaged { directory: copies.directory().to_owned(), backup });
 }
 
 /// Ends the `--until-up` drains of samplers that are up again. Returns whether that is stored.
@@ -55,7 +55,7 @@ async fn write_behind(
     cluster: String,
     written: BTreeMap<StateKey, String>,
     queue: Arc<WriteQueue>,
-    facts: Facts,
+    recorder: EventRecorder,
 ) {
     let mut entries = Arc::new(written);
     let mut is_closing = false;
@@ -67,12 +67,12 @@ async fn write_behind(
         tokio::select! {
             () = queue.closing.notified() => is_closing = true,
             () = async {
-                tokio::select! { () = queue.added.notified() => {}, () = facts.changed() => {} }
+                tokio::select! { () = queue.added.notified() => {}, () = recorder.changed() => {} }
                 sleep(batch_delay).await;
             } => {}
         }
         let current = Arc::make_mut(&mut entries);
-        let notification_entry = take_notification_entry(&facts);
+        let notification_entry = take_notification_entry(&recorder);
         if is_written && ended.is_empty() && notification_entry.is_none() && queue.is_empty() && !is_closing {
             continue;
         }
@@ -99,10 +99,10 @@ async fn write_behind(
             queue.added.notify_one();
         }
         match outcome {
-            Ok(()) => facts.clear(CheckpointWriteFailed::CODE),
+            Ok(()) => recorder.clear(CheckpointWriteFailed::CODE),
             Err(error) => {
                 let directory = Some(copies.directory().to_owned());
-                facts.raise(CheckpointWriteFailed { directory, error: error.to_string() });
+                recorder.raise(CheckpointWriteFailed { directory, error: error.to_string() });
             }
         }
     }

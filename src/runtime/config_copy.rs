@@ -7,10 +7,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 
 use super::task::result_of;
-use crate::facts::Facts;
-use crate::facts::catalog::host::ConfigCopyFailed;
-use crate::notation::{ExponentialBackoff, Name};
-use crate::store::{LocalCopies, Tree};
+use crate::config_store::{LocalCopies, Tree};
+use crate::report::EventRecorder;
+use crate::report::catalog::host::ConfigCopyFailed;
+use crate::util::{ExponentialBackoff, Name};
 
 const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(10) };
@@ -20,7 +20,7 @@ pub(super) struct ConfigCopy {
     copies: Option<LocalCopies>,
     cluster: String,
     host: Name,
-    facts: Facts,
+    recorder: EventRecorder,
     /// Determines what fails while the copy is out of date.
     uses_etcd: bool,
     /// The configuration that could not be written, and when to retry.
@@ -33,10 +33,10 @@ impl ConfigCopy {
         copies: Option<LocalCopies>,
         cluster: String,
         host: Name,
-        facts: Facts,
+        recorder: EventRecorder,
         uses_etcd: bool,
     ) -> ConfigCopy {
-        ConfigCopy { copies, cluster, host, facts, uses_etcd, pending: None, failures: 0 }
+        ConfigCopy { copies, cluster, host, recorder, uses_etcd, pending: None, failures: 0 }
     }
 
     /// Replaces the copy. A failure is reported until a later write succeeds.
@@ -50,13 +50,13 @@ impl ConfigCopy {
         match outcome {
             Ok(()) => {
                 self.failures = 0;
-                self.facts.clear(ConfigCopyFailed::CODE);
+                self.recorder.clear(ConfigCopyFailed::CODE);
             }
             Err(error) => {
                 self.failures = self.failures.saturating_add(1);
                 self.pending = Some((tree, Instant::now() + BACKOFF.delay(self.failures)));
                 let host = self.host.clone();
-                self.facts.raise(ConfigCopyFailed {
+                self.recorder.raise(ConfigCopyFailed {
                     directory,
                     host,
                     error: error.to_string(),

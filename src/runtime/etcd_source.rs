@@ -14,17 +14,17 @@ use super::large_removals::RemovalGuard;
 use super::source::{NoCluster, SourceConditions, load};
 use super::space::report_full_etcd;
 use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, active_config};
-use crate::cluster::{Cluster, Exemptions};
-use crate::controller::CheckpointEntries;
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::configuration::{ConfigOrigin, StoredConfigInvalid, StoredConfigUnreadable};
-use crate::facts::catalog::etcd::{EtcdUnreachable, Fallback};
-use crate::facts::catalog::events::configuration::{CheckpointUnreadable, ConfigSourceRestored, DrainsUnreadable};
-use crate::notation::Name;
-use crate::store::layout::LayoutError;
-use crate::store::{
+use crate::config::model::{Cluster, Exemptions};
+use crate::config_store::layout::LayoutError;
+use crate::config_store::{
     EtcdStore, LocalCopies, Lost, Snapshot, StateKind, StoreError, WatchEvent, layout, read_exemptions,
 };
+use crate::controller::CheckpointEntries;
+use crate::report::ClusterEvent;
+use crate::report::catalog::configuration::{ConfigOrigin, StoredConfigInvalid, StoredConfigUnreadable};
+use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
+use crate::report::catalog::events::configuration::{CheckpointUnreadable, ConfigSourceRestored, DrainsUnreadable};
+use crate::util::Name;
 
 /// The delay between two attempts to reach etcd.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -95,21 +95,21 @@ impl EtcdSource {
         let previous = running_copy.clone().or_else(|| last_active.clone());
         let guard = RemovalGuard::new(origin, self.max_removed, last_active.unwrap_or_else(|| Arc::clone(&current)));
         let record = checkpoint_writer.active_config_recorder();
-        let facts = &self.event_log.facts;
-        let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), facts.clone(), true);
-        let recorder = active_config::spawn_recorder(copy, record);
+        let recorder = &self.event_log.recorder;
+        let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), recorder.clone(), true);
+        let snapshots = active_config::spawn_recorder(copy, record);
         let mut follower = ConfigFollower {
             store: self.store.clone(),
             prefix: prefix.clone(),
             guard,
             reader,
             is_unusable: false,
-            recorder,
+            snapshots,
         };
         let mut watch = self.store.watch(&prefix, Some(snapshot.clone()))?;
-        tokio::spawn(report_full_etcd(self.store.clone(), facts.clone()));
+        tokio::spawn(report_full_etcd(self.store.clone(), recorder.clone()));
         let (events, configurations) = mpsc::channel(1);
-        let exemptions = ExemptionWatcher::of_etcd(exemption_store, exemptions, self.copies.clone(), facts.clone());
+        let exemptions = ExemptionWatcher::of_etcd(exemption_store, exemptions, self.copies.clone(), recorder.clone());
         let configurations = exemptions.attach(previous, configurations);
         tokio::spawn(async move {
             let revision = snapshot.revision;
@@ -166,7 +166,7 @@ impl EtcdSource {
         let first = [ConfigEvent::Changed { cluster, revision: None }, trouble];
         let (sender, configurations) = mpsc::channel(first.len());
         first.into_iter().try_for_each(|event| sender.try_send(event).ok())?;
-        let exemptions = ExemptionWatcher::of_files(copies, prefix.clone(), self.event_log.facts.clone());
+        let exemptions = ExemptionWatcher::of_files(copies, prefix.clone(), self.event_log.recorder.clone());
         let configurations = exemptions.attach(None, configurations);
         Some(Source { cluster: prefix, configurations, checkpoint_writer: CheckpointWriter::none() })
     }
@@ -177,7 +177,7 @@ impl EtcdSource {
     /// # Errors
     /// Without a local copy, any error of [`EtcdSource::follow`] other than an outage of etcd.
     pub async fn follow_with_retries(&self) -> anyhow::Result<Source> {
-        let source_conditions = SourceConditions(self.event_log.facts.clone());
+        let source_conditions = SourceConditions(self.event_log.recorder.clone());
         let mut delay = RETRY_DELAY;
         loop {
             sleep(delay).await;
@@ -228,7 +228,7 @@ struct ConfigFollower {
     /// Whether the configuration was last reported as unusable.
     is_unusable: bool,
     /// Receives each configuration that becomes active, and records it for the next run.
-    recorder: mpsc::UnboundedSender<Snapshot>,
+    snapshots: mpsc::UnboundedSender<Snapshot>,
 }
 
 impl ConfigFollower {
@@ -274,7 +274,7 @@ impl ConfigFollower {
         }
         let revision = snapshot.revision;
         // The channel is closed only while maestro exits.
-        let _ = self.recorder.send(snapshot);
+        let _ = self.snapshots.send(snapshot);
         self.guard.activate(cluster, Some(revision))
     }
 

@@ -9,8 +9,8 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::source::cluster_name;
-use crate::facts::{Facts, LoggedEvent};
-use crate::store::{EtcdStore, State, StateChanges, StateKey, StateKind, StateStore, StoreError};
+use crate::config_store::{EtcdStore, State, StateChanges, StateKey, StateKind, StateStore, StoreError};
+use crate::report::{EventRecorder, LoggedEvent};
 
 /// The maximum size of an event in etcd. A larger event, whose names do not fold into a hostlist, is stored without
 /// names.
@@ -23,14 +23,14 @@ const READ_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone)]
 pub struct EventLogWriter {
     /// The source of the events.
-    pub(super) facts: Facts,
+    pub(super) recorder: EventRecorder,
     instance: String,
 }
 
 impl EventLogWriter {
     /// Creates the writer for the member `me`, or for an instance without peers if `me` is `None`.
-    pub fn of(facts: Facts, me: Option<&str>) -> EventLogWriter {
-        EventLogWriter { facts, instance: me.unwrap_or("alone").to_owned() }
+    pub fn of(recorder: EventRecorder, me: Option<&str>) -> EventLogWriter {
+        EventLogWriter { recorder, instance: me.unwrap_or("alone").to_owned() }
     }
 
     /// Reads the events of the other instances, and the notification state.
@@ -41,21 +41,21 @@ impl EventLogWriter {
         notifications
             .into_iter()
             .flat_map(|state| state.entries.into_values())
-            .for_each(|text| self.facts.load_notification_state(text));
-        self.facts.set_peer_events(read.map(|read| parse_events(read).filter_map(of_peer).collect()));
+            .for_each(|text| self.recorder.load_notification_state(text));
+        self.recorder.set_peer_events(read.map(|read| parse_events(read).filter_map(of_peer).collect()));
     }
 
     /// Loads the events that are stored under the name of this instance.
     pub(super) async fn load(&self, state: &mut StateStore) -> Result<(), StoreError> {
         let own = parse_events(state.read(StateKind::EventLog).await?).filter(|(key, _)| key.name == self.instance);
-        self.facts.load_events(own.filter_map(|(key, event)| Some((key.part?, event))).collect());
+        self.recorder.load_events(own.filter_map(|(key, event)| Some((key.part?, event))).collect());
         Ok(())
     }
 
     /// Adds the unwritten events and notification state to `changes`.
     pub(super) fn add_unwritten(&self, changes: &mut StateChanges) {
-        changes.extend(take_notification_entry(&self.facts));
-        for (number, event) in self.facts.take_unwritten() {
+        changes.extend(take_notification_entry(&self.recorder));
+        for (number, event) in self.recorder.take_unwritten() {
             let text = serde_json::to_string(&event).ok().filter(|text| text.len() <= MAX_EVENT_BYTES);
             let short = || {
                 let LoggedEvent { at_ms, code, is_warning, is_resolved, text, group, .. } = event;
@@ -70,14 +70,14 @@ impl EventLogWriter {
     /// Removes the events from `changes` after a failed write, and marks them as unwritten.
     pub(super) fn mark_unwritten(&self, changes: &mut StateChanges) {
         let own = changes.extract_if(.., |key, _| key.kind == StateKind::EventLog);
-        self.facts.mark_unwritten(&own.filter_map(|(key, _)| key.part).collect());
+        self.recorder.mark_unwritten(&own.filter_map(|(key, _)| key.part).collect());
     }
 }
 
 /// Returns the entry for the notification state, if that state has changed since the last call.
-pub(super) fn take_notification_entry(facts: &Facts) -> Option<(StateKey, Option<String>)> {
+pub(super) fn take_notification_entry(recorder: &EventRecorder) -> Option<(StateKey, Option<String>)> {
     let key = StateKey { kind: StateKind::Told, name: "people".to_owned(), part: None };
-    Some((key, Some(facts.take_unwritten_notification_state()?)))
+    Some((key, Some(recorder.take_unwritten_notification_state()?)))
 }
 
 /// Reads the events of all instances from etcd, oldest first. Without a `prefix`, uses the only cluster in etcd.

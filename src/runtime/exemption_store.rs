@@ -8,12 +8,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
-use crate::cluster::ExemptionMap;
-use crate::notation::ExponentialBackoff;
-use crate::store::{
+use crate::config::model::ExemptionMap;
+use crate::config_store::{
     EtcdStore, ExemptionChanges, ExemptionFile, LocalCopies, StateChanges, StateKey, StateKind, StateStore, StoreError,
     read_exemptions, write_exemptions,
 };
+use crate::util::ExponentialBackoff;
 
 /// How many commands `history` keeps: enough for one command per node of several racks.
 const HISTORY_LENGTH: usize = 1_000;
@@ -62,7 +62,7 @@ impl ExemptionStore {
     /// Returns all drains or all pauses, including expired ones.
     ///
     /// # Errors
-    /// [`StoreError`] or [`UnreadableFile`](crate::store::UnreadableFile).
+    /// [`StoreError`] or [`UnreadableFile`](crate::config_store::UnreadableFile).
     pub async fn read(&self, kind: StateKind) -> anyhow::Result<ExemptionMap> {
         match self {
             ExemptionStore::Etcd { store, prefix } => Ok(read_exemptions(&store.state(prefix)?.read(kind).await?)),
@@ -77,7 +77,7 @@ impl ExemptionStore {
     /// entries in between. After a conflict, `decide` is called again with the newer entries.
     ///
     /// # Errors
-    /// The error of `decide`, [`UnreadableFile`](crate::store::UnreadableFile), or etcd or the state directory rejects
+    /// The error of `decide`, [`UnreadableFile`](crate::config_store::UnreadableFile), or etcd or the state directory rejects
     /// the write.
     pub async fn update(
         &self,

@@ -14,12 +14,12 @@ use tracing::debug;
 
 use super::task::{Task, result_of};
 use super::{ConfigEvent, ExemptionStore, Update};
-use crate::cluster::{Cluster, EVERY_DAEMON, ExemptionMap, Exemptions};
-use crate::facts::catalog::events::configuration::{DrainAddressChanged, DrainOrphaned};
-use crate::facts::catalog::host::{ExemptionKind, StateFileUnreadable};
-use crate::facts::{ConditionId, Facts, now_ms};
-use crate::notation::{Name, NameSet};
-use crate::store::{ExemptionChanges, ExemptionFile, LocalCopies, StateKind, UnreadableFile, read_exemptions};
+use crate::config::model::{Cluster, EVERY_DAEMON, ExemptionMap, Exemptions};
+use crate::config_store::{ExemptionChanges, ExemptionFile, LocalCopies, StateKind, UnreadableFile, read_exemptions};
+use crate::report::catalog::events::configuration::{DrainAddressChanged, DrainOrphaned};
+use crate::report::catalog::host::{ExemptionKind, StateFileUnreadable};
+use crate::report::{ConditionId, EventRecorder, now_ms};
+use crate::util::{Name, NameSet};
 
 const KINDS: [StateKind; 2] = [StateKind::Drained, StateKind::Paused];
 
@@ -39,7 +39,7 @@ type Reading = (StateKind, Result<ExemptionMap, UnreadableFile>);
 
 pub(super) struct ExemptionWatcher {
     store: ExemptionStore,
-    facts: Facts,
+    recorder: EventRecorder,
     /// With etcd, where a copy is kept for a start while etcd is down.
     mirror: Option<LocalCopies>,
     /// The latest entries of the store. While a file is unreadable, its earlier entries stay.
@@ -57,16 +57,16 @@ impl ExemptionWatcher {
         store: ExemptionStore,
         stored: Exemptions,
         mirror: Option<LocalCopies>,
-        facts: Facts,
+        recorder: EventRecorder,
     ) -> ExemptionWatcher {
-        ExemptionWatcher { store, facts, mirror, stored, cluster: None, renames: Renames::new(), sent: None }
+        ExemptionWatcher { store, recorder, mirror, stored, cluster: None, renames: Renames::new(), sent: None }
     }
 
     /// Reads the files of the state directory.
-    pub(super) fn of_files(copies: LocalCopies, cluster: String, facts: Facts) -> ExemptionWatcher {
+    pub(super) fn of_files(copies: LocalCopies, cluster: String, recorder: EventRecorder) -> ExemptionWatcher {
         let readings = read_files(&copies, &cluster);
         let store = ExemptionStore::Files { copies, cluster };
-        let mut watcher = ExemptionWatcher::of_etcd(store, Exemptions::default(), None, facts);
+        let mut watcher = ExemptionWatcher::of_etcd(store, Exemptions::default(), None, recorder);
         for reading in readings {
             watcher.record(reading);
         }
@@ -92,7 +92,7 @@ impl ExemptionWatcher {
                 _ = self.run(source, &events) => {}
             }
             for kind in KINDS {
-                self.facts.withdraw(unreadable_id(kind));
+                self.recorder.withdraw(unreadable_id(kind));
             }
         });
         receiver
@@ -166,11 +166,11 @@ impl ExemptionWatcher {
         match reading {
             Ok(read) => {
                 *entries = read;
-                self.facts.clear(unreadable_id(kind));
+                self.recorder.clear(unreadable_id(kind));
             }
             Err(UnreadableFile { path, cause, salvaged }) => {
                 entries.extend(salvaged);
-                self.facts.raise(StateFileUnreadable { kind: exemption_kind(kind), path, cause: cause.to_string() });
+                self.recorder.raise(StateFileUnreadable { kind: exemption_kind(kind), path, cause: cause.to_string() });
             }
         }
         self.forget_stored_renames();
@@ -200,7 +200,7 @@ impl ExemptionWatcher {
         let mut absent = names_outside(&self.current(), cluster);
         absent.retain(|name| !already_absent.contains(name));
         if !absent.is_empty() {
-            self.facts.emit(DrainOrphaned { daemons: absent });
+            self.recorder.emit(DrainOrphaned { daemons: absent });
         }
     }
 
@@ -209,7 +209,7 @@ impl ExemptionWatcher {
         let Exemptions { drained, paused } = self.current();
         let renumbered = cluster.renumbered_since(previous, drained.keys().chain(paused.keys()));
         if !renumbered.is_empty() {
-            self.facts.emit(DrainAddressChanged { daemons: renumbered });
+            self.recorder.emit(DrainAddressChanged { daemons: renumbered });
         }
     }
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::instances::{FileClaimFailed, FileInUse};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::instances::{FileClaimFailed, FileInUse};
 
 /// The delay between two attempts to claim a file.
 const RETRY_DELAY: Duration = Duration::from_millis(500);

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use super::ConfigEvent;
-use crate::cluster::{Cluster, Removal};
-use crate::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
+use crate::config::model::{Cluster, Removal};
+use crate::report::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
 
 /// Decides whether a new configuration replaces the active one.
 #[derive(Debug)]

@@ -6,14 +6,20 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::FileClaim;
-use crate::cluster::Cluster;
-use crate::facts::Facts;
-use crate::facts::catalog::events::configuration::{DrainsCarriedOver, DrainsNotCarriedOver};
-use crate::facts::catalog::host::ExemptionKind;
-use crate::store::{ExemptionFile, LocalCopies, StateKind, layout};
+use crate::config::model::Cluster;
+use crate::config_store::{ExemptionFile, LocalCopies, StateKind, layout};
+use crate::report::EventRecorder;
+use crate::report::catalog::events::configuration::{DrainsCarriedOver, DrainsNotCarriedOver};
+use crate::report::catalog::host::ExemptionKind;
 
 /// If the cluster last ran from another path, moves its drains and pauses to `path`, whose files are called `name`.
-pub(super) fn adopt_exemptions(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster, facts: &Facts) {
+pub(super) fn adopt_exemptions(
+    copies: &LocalCopies,
+    name: &str,
+    path: &Path,
+    cluster: &Cluster,
+    recorder: &EventRecorder,
+) {
     let Some(previous_name) = previous_run(copies, name, path, cluster) else { return };
     for (state_kind, kind) in [(StateKind::Drained, ExemptionKind::Drains), (StateKind::Paused, ExemptionKind::Pauses)]
     {
@@ -26,11 +32,11 @@ pub(super) fn adopt_exemptions(copies: &LocalCopies, name: &str, path: &Path, cl
         let from = path_of(&previous_name);
         let to = path.to_owned();
         if !is_empty(&own) {
-            facts.emit(DrainsNotCarriedOver { kind, from, to, error: None });
+            recorder.emit(DrainsNotCarriedOver { kind, from, to, error: None });
         } else if let Err(error) = fs::rename(previous.path(), own.path()) {
-            facts.emit(DrainsNotCarriedOver { kind, from, to, error: Some(error.to_string()) });
+            recorder.emit(DrainsNotCarriedOver { kind, from, to, error: Some(error.to_string()) });
         } else {
-            facts.emit(DrainsCarriedOver { kind, from, to });
+            recorder.emit(DrainsCarriedOver { kind, from, to });
         }
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use crate::agent::ConnectionLimiter;
-use crate::facts::Facts;
-use crate::facts::catalog::host::ConnectionLimitReached;
-use crate::notation::Name;
+use crate::report::EventRecorder;
+use crate::report::catalog::host::ConnectionLimitReached;
+use crate::util::Name;
 
 /// The file descriptors reserved for everything except daemon connections: etcd, the HTTP server, munged and files.
 pub(super) const RESERVE: usize = 128;
@@ -29,7 +29,12 @@ pub(super) fn raise_limit() -> usize {
 
 /// Raises a condition while daemons stay unconnected because this `host` has reached its connection limit. Never
 /// returns.
-pub(super) async fn report_shortages(limiter: Arc<ConnectionLimiter>, limit: usize, host: Name, facts: Facts) {
+pub(super) async fn report_shortages(
+    limiter: Arc<ConnectionLimiter>,
+    limit: usize,
+    host: Name,
+    recorder: EventRecorder,
+) {
     let mut shortage = Shortage::default();
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -37,9 +42,9 @@ pub(super) async fn report_shortages(limiter: Arc<ConnectionLimiter>, limit: usi
         match shortage.record(waiting > 0) {
             Some(true) => {
                 let error = limiter.shortage().map(|error| error.to_string());
-                facts.raise(ConnectionLimitReached { host: host.clone(), waiting, open_file_limit: limit, error });
+                recorder.raise(ConnectionLimitReached { host: host.clone(), waiting, open_file_limit: limit, error });
             }
-            Some(false) => facts.clear(ConnectionLimitReached::CODE),
+            Some(false) => recorder.clear(ConnectionLimitReached::CODE),
             None => {}
         }
     }

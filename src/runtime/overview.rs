@@ -6,11 +6,11 @@ use std::time::Duration;
 use super::source::SourceConditions;
 use super::{Peers, RunOptions, SingleMaestro};
 use crate::controller::{Controller, Now};
-use crate::facts::now_ms;
+use crate::ha::ClaimState;
 use crate::http::Overview;
-use crate::notation::Name;
-use crate::peers::ClaimState;
-use crate::status::{Configuration, Gaps, Maestro, Status};
+use crate::report::now_ms;
+use crate::report::status::{Configuration, Gaps, Maestro, Status};
+use crate::util::Name;
 
 const GAP_WINDOW: Duration = Duration::from_secs(86_400);
 

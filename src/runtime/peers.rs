@@ -13,13 +13,13 @@ use tokio::time::{sleep, timeout};
 use super::checkpoint_writer::{CheckpointReader, WriteFence};
 use super::task::{Task, result_of};
 use crate::agent::LeaseCheck;
+use crate::config_store::{Absence, EtcdStore, Membership, Presence, Publication, StoreError, Topic};
 use crate::controller::{CheckpointEntries, Event, SourceView};
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::instances::{ReportNotEncoded, ReportUnreadable, SamplerReportTooLarge};
-use crate::notation::Name;
-use crate::peers::{Coordinator, CoordinatorActions, Liveness, MemberRecord, NO_RESPONSE, PROBE_INTERVAL, Role};
-use crate::status::Maestro;
-use crate::store::{Absence, EtcdStore, Membership, Presence, Publication, StoreError, Topic};
+use crate::ha::{Coordinator, CoordinatorActions, Liveness, MemberRecord, NO_RESPONSE, PROBE_INTERVAL, Role};
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::instances::{ReportNotEncoded, ReportUnreadable, SamplerReportTooLarge};
+use crate::report::status::Maestro;
+use crate::util::Name;
 
 /// How long an attempt to reach a daemon may take.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -100,7 +100,7 @@ impl Peers {
             Ok(()) = self.presence.changed() => {}
             () = result_of(valid_until.map(|time| sleep(time.from_now()))) => {}
             is_reached = self.probe.result() => self.coordinator.on_probe_result(is_reached),
-            entries = self.checkpoint_read.result() => events.extend(self.coordinator.recall(entries)),
+            entries = self.checkpoint_read.result() => events.extend(self.coordinator.adopt_checkpoint(entries)),
             Some(publication) = self.membership.next_publication() => events.extend(self.on_publication(publication)),
         }
         events.extend(self.poll());

@@ -8,10 +8,10 @@ use tokio::time::{Instant, sleep_until};
 
 use super::checkpoint_writer::{CheckpointReader, WriteFence};
 use super::task::Task;
+use crate::config_store::{Absence, EtcdStore, LiveKey, Presence, StoreError};
 use crate::controller::{CheckpointEntries, Event, Shard};
-use crate::facts::Facts;
-use crate::peers::{Claim, ClaimState};
-use crate::store::{Absence, EtcdStore, LiveKey, Presence, StoreError};
+use crate::ha::{Claim, ClaimState};
+use crate::report::EventRecorder;
 
 /// How long the start waits for etcd to report whether another instance manages the cluster.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -34,10 +34,15 @@ impl SingleMaestro {
     ///
     /// # Errors
     /// `prefix` is invalid.
-    pub fn claim(store: &EtcdStore, prefix: &str, lease: Duration, facts: &Facts) -> Result<SingleMaestro, StoreError> {
+    pub fn claim(
+        store: &EtcdStore,
+        prefix: &str,
+        lease: Duration,
+        recorder: &EventRecorder,
+    ) -> Result<SingleMaestro, StoreError> {
         let key = store.claim(prefix, lease)?;
         Ok(SingleMaestro {
-            claim: Claim::on(prefix, facts.clone()),
+            claim: Claim::on(prefix, recorder.clone()),
             presence: key.presence(),
             key,
             start_deadline: Instant::now() + START_TIMEOUT,

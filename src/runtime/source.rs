@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 
-use crate::cluster::{Cluster, Exemptions};
+use crate::config::model::{Cluster, Exemptions};
+use crate::config_store::{EtcdStore, Snapshot, StoreError, layout};
 use crate::controller::CheckpointEntries;
-use crate::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin, FileInvalid, FileUnreadable};
-use crate::facts::catalog::etcd::{EtcdUnreachable, TOLERATED_OUTAGE};
-use crate::facts::catalog::events::configuration::ConfigUnchanged;
-use crate::facts::{Code, Condition, Facts, in_ms};
-use crate::notation::printable::shell_quoted;
-use crate::status::Configuration;
-use crate::store::{EtcdStore, Snapshot, StoreError, layout};
+use crate::report::catalog::configuration::{ConfigHeldBack, ConfigOrigin, FileInvalid, FileUnreadable};
+use crate::report::catalog::etcd::{EtcdUnreachable, TOLERATED_OUTAGE};
+use crate::report::catalog::events::configuration::ConfigUnchanged;
+use crate::report::status::Configuration;
+use crate::report::{Code, Condition, EventRecorder, in_ms};
+use crate::util::printable::shell_quoted;
 
 /// An event from a configuration source.
 #[derive(Debug)]
@@ -121,7 +121,7 @@ const SOURCE_CODES: [Code; 4] = [FileInvalid::CODE, ConfigHeldBack::CODE, FileUn
 
 /// Raises and clears the conditions about the source of the configuration.
 #[derive(Debug, Clone)]
-pub(super) struct SourceConditions(pub(super) Facts);
+pub(super) struct SourceConditions(pub(super) EventRecorder);
 
 impl SourceConditions {
     /// Reports a new configuration that is invalid or held back. The source calls this once for each configuration.
@@ -188,11 +188,11 @@ impl SourceConditions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Removal;
-    use crate::facts::catalog::configuration::{AddressChangePending, StoredConfigUnreadable};
-    use crate::facts::catalog::etcd::Fallback;
-    use crate::facts::now_ms;
-    use crate::status::{Group, Maestro, Status, Verdict};
+    use crate::config::model::Removal;
+    use crate::report::catalog::configuration::{AddressChangePending, StoredConfigUnreadable};
+    use crate::report::catalog::etcd::Fallback;
+    use crate::report::now_ms;
+    use crate::report::status::{Group, Maestro, Status, Verdict};
 
     fn origin() -> ConfigOrigin {
         ConfigOrigin::Etcd { prefix: "orion".into() }
@@ -232,7 +232,7 @@ mod tests {
 
     #[test]
     fn held_back_change_stays_a_warning_through_an_outage_of_etcd() {
-        let source = SourceConditions(Facts::default());
+        let source = SourceConditions(EventRecorder::default());
         assert_eq!(code(&source), None);
         source.not_applied(held_back());
         source.etcd_unreachable(outage("refused"));
@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn outage_of_etcd_becomes_a_warning_after_a_minute_even_if_its_reason_changes() {
-        let source = SourceConditions(Facts::default());
+        let source = SourceConditions(EventRecorder::default());
         source.etcd_unreachable(outage("refused"));
         let since_ms = source.0.condition(EtcdUnreachable::CODE).unwrap().since_ms.unwrap();
         std::thread::sleep(std::time::Duration::from_millis(5));
@@ -261,7 +261,7 @@ mod tests {
 
     #[test]
     fn invalid_or_unreadable_configuration_is_a_warning_until_one_is_applied() {
-        let source = SourceConditions(Facts::default());
+        let source = SourceConditions(EventRecorder::default());
         source.unreadable(unreadable());
         source.etcd_unreachable(outage("refused"));
         assert_eq!((code(&source), verdict(&source, now_ms())), (Some(FileUnreadable::CODE), Verdict::Warning));
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn pending_address_change_is_a_warning() {
-        let source = SourceConditions(Facts::default());
+        let source = SourceConditions(EventRecorder::default());
         let daemons = ["top".into()].into_iter().collect();
         source.0.raise(AddressChangePending { daemons, address: "h:1".into() });
         assert_eq!(verdict(&source, now_ms()), Verdict::Warning);

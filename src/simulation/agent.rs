@@ -15,8 +15,8 @@ use crate::agent::{
 use crate::ldmsd::Response;
 use crate::ldmsd::codec::WireAttribute;
 use crate::ldmsd::status::SetInfo;
-use crate::notation::time::micros;
-use crate::notation::{MonoTime, Shared};
+use crate::util::time::micros;
+use crate::util::{MonoTime, Shared};
 
 /// The reports that one call produces for the controller.
 pub type Reports = Flatten<array::IntoIter<Option<Report>, 2>>;

@@ -8,10 +8,10 @@ use anyhow::{Context, bail, ensure};
 use super::daemon::LdmsVersion;
 use super::journal::Journal;
 use super::net::{Fault, ListenAddress, Node, NodeConfig, Overview, now_us};
-use crate::cluster::Relations;
+use crate::config::model::Relations;
+use crate::config::parse::read_cluster;
 use crate::ldmsd::auth::AuthMethod;
-use crate::notation::{Name, hostlist};
-use crate::spec::read_cluster;
+use crate::util::{Name, hostlist};
 
 /// The simulated process ID of the first daemon. Each start uses the next ID, so a restart changes the ID.
 const FIRST_PID: u32 = 10_000;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::daemon::last_multiple_us;
-use crate::cluster::levels;
-use crate::notation::Name;
+use crate::config::model::levels;
+use crate::util::Name;
 
 /// The number of samples retained per set and collecting daemon: several hours at one sample per second.
 const SAMPLES_MAX: usize = 20_000;

@@ -9,8 +9,8 @@ use super::cluster::SimulatedCluster;
 use super::daemon::ProducerView;
 use super::journal::SetGaps;
 use super::net::now_us;
-use crate::notation::Name;
-use crate::notation::hostlist::fold;
+use crate::util::Name;
+use crate::util::hostlist::fold;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct DaemonReport {

@@ -5,7 +5,7 @@
 //! - `silence`: hosts that lose network or power, and the effect on their connections.
 
 mod links;
-mod mail;
+mod packets;
 mod silence;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ use super::daemon::{
 };
 use crate::ldmsd::{Attribute, Command, Verb};
 use links::Link;
-use mail::Mail;
+use packets::Packet;
 use silence::Silence;
 
 /// The result code of a `listen` that cannot open its address.
@@ -59,10 +59,10 @@ pub struct VirtualCluster {
     links_up: BTreeMap<String, BTreeSet<u64>>,
     next_link: u64,
     /// The messages in transit, by arrival time.
-    mail: BTreeMap<(u64, u64), Mail>,
+    mail: BTreeMap<(u64, u64), Packet>,
     next_mail: u64,
     /// The hung daemons, with the messages queued for them.
-    hung: BTreeMap<String, Vec<Mail>>,
+    hung: BTreeMap<String, Vec<Packet>>,
     /// When each hung daemon last resumed.
     woken_us: BTreeMap<String, u64>,
     silence: Silence,
@@ -202,8 +202,8 @@ impl VirtualCluster {
         self.reschedule(name);
         self.forget(name);
         for mail in self.hung.remove(name).unwrap_or_default() {
-            if let Mail::Connect { caller, producer, .. } = mail {
-                self.post(Mail::Refused { caller, producer });
+            if let Packet::Connect { caller, producer, .. } = mail {
+                self.post(Packet::Refused { caller, producer });
             }
         }
         for id in self.links_of(name) {
@@ -344,7 +344,7 @@ impl VirtualCluster {
         for action in actions {
             match action {
                 Action::Connect { producer, host, .. } if self.is_connect_blocked(name, &producer, &host) => {
-                    self.post(Mail::Refused { caller: name.to_owned(), producer });
+                    self.post(Packet::Refused { caller: name.to_owned(), producer });
                 }
                 Action::Connect { producer, host, advertise, .. } => {
                     let has_address =
@@ -352,7 +352,7 @@ impl VirtualCluster {
                     if self.name_servers_down && !has_address {
                         self.hang(name);
                     }
-                    self.post(Mail::Connect { caller: name.to_owned(), producer, host, advertise, retries: 0 });
+                    self.post(Packet::Connect { caller: name.to_owned(), producer, host, advertise, retries: 0 });
                 }
                 Action::Disconnect { producer } => {
                     if by_command && self.imitation == LdmsVersion::Main && self.has_just_woken(name) {
@@ -369,12 +369,12 @@ impl VirtualCluster {
                 }
                 Action::ReadDirectory { producer, ticket } => {
                     if let Some(link) = self.link(name, &producer) {
-                        self.post(Mail::ReadDirectory { link, ticket });
+                        self.post(Packet::ReadDirectory { link, ticket });
                     }
                 }
                 Action::Announce { set, .. } => {
                     for link in self.links_from(name) {
-                        self.post(Mail::Listing { link, listing: Listing::Update(read(std::slice::from_ref(&set))) });
+                        self.post(Packet::Listing { link, listing: Listing::Update(read(std::slice::from_ref(&set))) });
                     }
                 }
                 Action::Withdraw { instance } => {
@@ -383,7 +383,7 @@ impl VirtualCluster {
                         return self.kill(name);
                     }
                     for link in self.links_from(name) {
-                        self.post(Mail::SetDeleted { link, instance: instance.clone(), by_command });
+                        self.post(Packet::SetDeleted { link, instance: instance.clone(), by_command });
                     }
                 }
                 Action::Collected { producer, instance, sampled_us } => {

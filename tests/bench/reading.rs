@@ -10,9 +10,9 @@ use std::process::{Command, ExitCode};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use maestro::notation::hostlist;
-use maestro::spec;
-use maestro::store::layout;
+use maestro::config::parse;
+use maestro::config_store::layout;
+use maestro::util::hostlist;
 
 /// A way to write the same cluster down.
 type Dialect = fn(samplers: usize, aggregators: usize) -> String;
@@ -56,10 +56,10 @@ fn run(case: &str, samplers: usize, aggregators: usize) -> ExitCode {
     let Some((name, dialect)) = CASES.iter().find(|(name, _)| *name == case) else { return ExitCode::FAILURE };
     let text = dialect(samplers, aggregators);
     let begin = time();
-    let (cluster, diagnostics) = spec::read_cluster_with("cluster.yaml", &text, &|_| true);
+    let (cluster, diagnostics) = parse::read_cluster_with("cluster.yaml", &text, &|_| true);
     let read = time() - begin;
     let Some(cluster) = cluster.filter(|cluster| cluster.daemons.len() == samplers + aggregators) else {
-        eprintln!("{}", spec::report(&diagnostics));
+        eprintln!("{}", parse::report(&diagnostics));
         return ExitCode::FAILURE;
     };
     let memory = peak_memory_mb();

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use maestro::desired::startup::{OptionError, StartupError};
-use maestro::facts::catalog::events::supervision::{
+use maestro::report::catalog::events::supervision::{
     LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, LdmsdStartedElsewhere, SigtermIgnored, SupervisionStarted,
     VariablesIgnored,
 };

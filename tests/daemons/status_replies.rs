@@ -6,7 +6,7 @@ use maestro::ldmsd::observation::{
 };
 use maestro::ldmsd::status::{CollectedSet, DaemonVersion, SetInfo, SetOrigin, SetState, UpdateHint};
 use maestro::ldmsd::{Response, Verb};
-use maestro::notation::{Name, UpdaterMode};
+use maestro::util::{Name, UpdaterMode};
 use serde::de::DeserializeOwned;
 
 use crate::recordings::{Exchange, Recording};

@@ -1,7 +1,7 @@
 //! Tests the configuration history: each save that changes what readers see creates one edition.
 
-use maestro::cluster::Cluster;
-use maestro::store::{Edition, EditionDraft, Origin};
+use maestro::config::model::Cluster;
+use maestro::config_store::{Edition, EditionDraft, Origin};
 
 use super::*;
 

@@ -20,10 +20,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use etcd_client::{Client, CompactionOptions, DeleteOptions, GetOptions, PutOptions};
-use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
-use maestro::store::{
+use maestro::config_store::{
     Cause, EtcdOptions, EtcdStore, Lost, Progress, SaveOptions, SaveReport, Snapshot, StoreError, Tree, WatchEvent,
 };
+use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;

@@ -1,6 +1,6 @@
 //! Tests the state that maestro stores in etcd next to the configurations.
 
-use maestro::store::{StateChanges, StateKey, StateKind};
+use maestro::config_store::{StateChanges, StateKey, StateKind};
 
 use super::*;
 

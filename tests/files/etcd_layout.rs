@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use maestro::cluster::Cluster;
-use maestro::store::{Tree, layout};
+use maestro::config::model::Cluster;
+use maestro::config_store::{Tree, layout};
 use proptest::prelude::*;
 
 use crate::{read, reference, text_of, users_example};
@@ -77,7 +77,7 @@ fn states_of_aggregators(tree: Tree) -> Tree {
 
 fn daemons_below_hostlists(tree: Tree) -> Tree {
     let groups = ["sampler-[1-8]", "sampler-[1-4]", "l1-agg-[1-3]", "l1-agg-[1-2]", "l2-agg"];
-    let members = |group: &str| maestro::notation::hostlist::expand(group).unwrap();
+    let members = |group: &str| maestro::util::hostlist::expand(group).unwrap();
     let used = |group: &&&str| tree.keys().any(|key| key.split('/').nth(1) == Some(**group));
     let used: Vec<&str> = groups.iter().filter(used).copied().collect();
     let step_deeper = |key: &str| {

@@ -26,8 +26,8 @@ mod yaml_round_trip;
 use std::fs;
 use std::path::Path;
 
-use maestro::cluster::Cluster;
-use maestro::spec::{self, read_cluster_with};
+use maestro::config::model::Cluster;
+use maestro::config::parse::{self, read_cluster_with};
 
 /// The text of a file of the repository.
 fn text_of(path: &str) -> String {
@@ -39,7 +39,7 @@ fn text_of(path: &str) -> String {
 #[track_caller]
 fn read(name: &str, yaml: &str) -> Cluster {
     let (cluster, diagnostics) = read_cluster_with(name, yaml, &|_| true);
-    cluster.unwrap_or_else(|| panic!("{}\n{yaml}", spec::report(&diagnostics)))
+    cluster.unwrap_or_else(|| panic!("{}\n{yaml}", parse::report(&diagnostics)))
 }
 
 /// The cluster of a configuration that a user has sent.

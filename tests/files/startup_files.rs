@@ -7,7 +7,7 @@ use std::fs;
 
 use maestro::desired::startup::StartupFiles;
 use maestro::ldmsd::{Attribute, Numbering};
-use maestro::notation::{Interval, Name, hostlist};
+use maestro::util::{Interval, Name, hostlist};
 
 use crate::{reference, references};
 

@@ -1,9 +1,9 @@
 //! Checks that a cluster written as YAML parses to the same cluster and the same etcd keys, and that the YAML is
 //! idiomatic.
 
-use maestro::cluster::Cluster;
-use maestro::spec::{self, read_cluster_with};
-use maestro::store::layout;
+use maestro::config::model::Cluster;
+use maestro::config::parse::{self, read_cluster_with};
+use maestro::config_store::layout;
 use proptest::prelude::*;
 
 use crate::{etcd_layout, generated, read, references, text_of, yaml_keys};
@@ -11,7 +11,7 @@ use crate::{etcd_layout, generated, read, references, text_of, yaml_keys};
 /// Writes the cluster as YAML and as keys in etcd, and reads it again.
 #[track_caller]
 fn assert_kept(cluster: &Cluster, name: &str) {
-    let (written, keys) = (spec::write(cluster), layout::write(cluster));
+    let (written, keys) = (parse::write(cluster), layout::write(cluster));
     let again = read(name, &written);
     // By parts, since a difference in the whole is hard to see.
     assert_eq!(again.plugins, cluster.plugins, "{name}\n{written}");
@@ -56,7 +56,7 @@ fn cluster_from_etcd_reloads_with_same_keys() {
     for (name, yaml) in files() {
         let keys = layout::write(&read(&name, &yaml));
         let from_etcd = layout::read(&keys).unwrap();
-        assert_eq!(layout::write(&read(&name, &spec::write(&from_etcd))), keys, "{name}");
+        assert_eq!(layout::write(&read(&name, &parse::write(&from_etcd))), keys, "{name}");
     }
 }
 
@@ -72,7 +72,7 @@ aggregators:
   - { daemons: node-2, updaters: [ { interval: 10s, offset: 200ms } ] }
 ";
     let from_etcd = layout::read(&layout::write(&read("alike.yaml", yaml))).unwrap();
-    let written = spec::write(&from_etcd);
+    let written = parse::write(&from_etcd);
     assert_eq!(written.matches("interval: 10s\n").count(), 2, "{written}");
 }
 
@@ -110,7 +110,7 @@ fn values_that_yaml_would_reinterpret_are_preserved() {
     let cluster = read("unusual.yaml", UNUSUAL);
     assert_kept(&cluster, "unusual.yaml");
     // Also for readers that go by YAML 1.1.
-    let written = spec::write(&cluster);
+    let written = parse::write(&cluster);
     for line in ["WORD: \"on\"", "NUMBER: '0777'", "VERSION: '1.10'", "NOTHING: '~'", "TIME: \"12:30\""] {
         assert!(written.contains(line), "{line}\n{written}");
     }
@@ -129,7 +129,7 @@ daemons:
 fn sequentially_numbered_variables_stay_in_one_entry() {
     let cluster = read("by_node.yaml", BY_NODE);
     assert_kept(&cluster, "by_node.yaml");
-    let written = spec::write(&cluster);
+    let written = parse::write(&cluster);
     for line in ["ID: '[1-4]'", "RACK: rack-[1-2]", "ODD: x[7],x5,x7,x9", "SAME: x"] {
         assert!(written.contains(line), "{line}\n{written}");
     }
@@ -138,7 +138,7 @@ fn sequentially_numbered_variables_stay_in_one_entry() {
 #[test]
 fn output_is_idiomatic_yaml() {
     let orion = text_of("config/orion.yaml");
-    let written = spec::write(&read("orion.yaml", &orion));
+    let written = parse::write(&read("orion.yaml", &orion));
     let expected = "daemons:
 - names: &orion orion-[1-8]
   hosts: 127.10.0.[1-8]

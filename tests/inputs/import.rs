@@ -1,7 +1,7 @@
 //! `maestro_ctrl import`: encodings, the exit status when something is omitted, and limits on expansion.
 
+use maestro::config::parse;
 use maestro::import::{Limit, RemarkKind};
-use maestro::spec;
 
 use crate::{Outcome, Sandbox, assert_no_control_characters};
 
@@ -69,7 +69,7 @@ fn bridge_needs_no_updater() {
 #[track_caller]
 fn assert_omits(outcome: &Outcome, place: &str) {
     outcome.assert(1, &[&format!("{place}: {}", RemarkKind::Omitted.prefix())]);
-    assert!(spec::read_cluster("imported.yaml", &outcome.stdout).0.is_some(), "{}", outcome.stderr);
+    assert!(parse::read_cluster("imported.yaml", &outcome.stdout).0.is_some(), "{}", outcome.stderr);
 }
 
 #[test]

@@ -51,8 +51,8 @@ fn endless_and_huge_settings_are_rejected() {
 async fn reload_rejects_huge_file() {
     let sandbox = Sandbox::new();
     File::create(sandbox.path("c.yaml")).unwrap().set_len((256 << 20) + 1).unwrap();
-    let event = maestro::store::read_file(&sandbox.path("c.yaml")).await;
-    assert!(matches!(event, maestro::store::FileEvent::Unreadable(reason) if reason.contains("256 MiB")));
+    let event = maestro::config_store::read_file(&sandbox.path("c.yaml")).await;
+    assert!(matches!(event, maestro::config_store::FileEvent::Unreadable(reason) if reason.contains("256 MiB")));
 }
 
 #[test]

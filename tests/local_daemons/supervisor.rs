@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use maestro::facts::{ClusterEvent, Code};
+use maestro::report::{ClusterEvent, Code};
 use maestro::simulation::site::{Process, eventually};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;

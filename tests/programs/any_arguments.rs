@@ -5,7 +5,7 @@
 use std::process::{Command, Stdio};
 
 use clap::Arg;
-use maestro::programs::{maestro_ctrl_definition, maestro_definition};
+use maestro::cli::{maestro_ctrl_definition, maestro_definition};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 use proptest::strategy::ValueTree;

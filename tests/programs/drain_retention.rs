@@ -3,10 +3,10 @@
 use std::fs;
 use std::time::{Duration, UNIX_EPOCH};
 
-use maestro::cluster::Exemption;
+use maestro::config::model::Exemption;
+use maestro::config_store::{StateKey, StateKind};
+use maestro::report::status::Status;
 use maestro::simulation::site::eventually;
-use maestro::status::Status;
-use maestro::store::{StateKey, StateKind};
 use serde_json::Value;
 
 use crate::site::{Maestro, PATIENCE, Site, WITH_ETCD, WITH_FILE, condition, has_line_with, store};

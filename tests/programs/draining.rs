@@ -1,7 +1,7 @@
 //! Tests draining daemons, ending drains, and pausing.
 
 use maestro::cli::operator;
-use maestro::status::Verdict;
+use maestro::report::status::Verdict;
 
 use crate::site::{
     AGGREGATORS, Finished, HOME, Maestro, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with,

@@ -2,7 +2,7 @@
 
 use std::fs::{File, read_to_string};
 
-use maestro::facts::LoggedEvent;
+use maestro::report::LoggedEvent;
 use maestro::simulation::site::{Process, eventually};
 use serde::de::DeserializeOwned;
 use serde_json::Value;

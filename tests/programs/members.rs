@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use maestro::report::status::Status;
 use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
-use maestro::status::Status;
 
 use crate::http::get;
 use crate::notifying::NOTED;

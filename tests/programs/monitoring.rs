@@ -3,8 +3,8 @@
 use std::process::{Command, Stdio};
 
 use maestro::http::get_json;
+use maestro::report::status::Status;
 use maestro::simulation::site::{FreePort, Process, eventually};
-use maestro::status::Status;
 use regex::Regex;
 use serde_json::Value;
 

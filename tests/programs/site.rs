@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use maestro::facts::{Condition, LoggedEvent};
+use maestro::config_store::{EtcdOptions, EtcdStore};
 use maestro::http::{self, QueryError};
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::client::{Client, ClientError, ConnectOptions};
 use maestro::ldmsd::{self, Verb};
+use maestro::report::status::{Status, Verdict};
+use maestro::report::{Condition, LoggedEvent};
 use maestro::simulation::site::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
-use maestro::status::{Status, Verdict};
-use maestro::store::{EtcdOptions, EtcdStore};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -227,8 +227,8 @@ impl Site {
 
     /// Writes the cluster with some texts replaced to etcd, as a program does that checks nothing.
     pub(crate) async fn save_unchecked(&self, etcd: &Etcd, replacements: &[(&str, &str)]) {
-        let (cluster, _) = maestro::spec::read_cluster("cluster.yaml", &self.yaml(replacements));
-        let tree = maestro::store::layout::write(&cluster.unwrap());
+        let (cluster, _) = maestro::config::parse::read_cluster("cluster.yaml", &self.yaml(replacements));
+        let tree = maestro::config_store::layout::write(&cluster.unwrap());
         store(etcd).save("cluster", &tree, |_| {}).await.unwrap();
     }
 

@@ -1,7 +1,7 @@
 //! A change of the YAML file that is not in effect makes the status a `WARNING`, although all data is being collected.
 
+use maestro::report::status::Status;
 use maestro::simulation::site::eventually;
-use maestro::status::Status;
 
 use crate::site::{Finished, MISTYPED, PATIENCE, Site, condition};
 

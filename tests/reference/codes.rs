@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use maestro::facts::Code;
-use maestro::facts::catalog::{condition_codes, event_codes};
+use maestro::report::Code;
+use maestro::report::catalog::{condition_codes, event_codes};
 
 use crate::page::read;
 

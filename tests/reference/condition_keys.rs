@@ -6,20 +6,20 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use maestro::cluster::{Cluster, Removal};
-use maestro::facts::catalog::collection::*;
-use maestro::facts::catalog::configuration::*;
-use maestro::facts::catalog::daemon_settings::*;
-use maestro::facts::catalog::daemons::*;
-use maestro::facts::catalog::etcd::*;
-use maestro::facts::catalog::host::*;
-use maestro::facts::catalog::instances::*;
-use maestro::facts::catalog::metric_sets::*;
-use maestro::facts::catalog::notifier::*;
-use maestro::facts::catalog::plugins::*;
-use maestro::facts::catalog::storage::*;
-use maestro::facts::{Cases, Condition, Tone};
-use maestro::notation::{Name, NameSet};
+use maestro::config::model::{Cluster, Removal};
+use maestro::report::catalog::collection::*;
+use maestro::report::catalog::configuration::*;
+use maestro::report::catalog::daemon_settings::*;
+use maestro::report::catalog::daemons::*;
+use maestro::report::catalog::etcd::*;
+use maestro::report::catalog::host::*;
+use maestro::report::catalog::instances::*;
+use maestro::report::catalog::metric_sets::*;
+use maestro::report::catalog::notifier::*;
+use maestro::report::catalog::plugins::*;
+use maestro::report::catalog::storage::*;
+use maestro::report::{Cases, Condition, Severity};
+use maestro::util::{Name, NameSet};
 
 const REFUSED: &str = "cannot be reached: cannot connect: Connection refused (os error 111)";
 
@@ -117,22 +117,25 @@ impl Examples {
 
     fn collection(&mut self) {
         for (obstacle, cause) in [
-            (Obstacle::Connecting, "Their aggregators are connecting. That takes a second or two."),
-            (Obstacle::NotConnected, "The aggregator has no connection. It keeps trying."),
-            (Obstacle::NotReady, "The aggregator has not prepared the metric sets yet. It keeps trying."),
+            (CollectionObstacle::Connecting, "Their aggregators are connecting. That takes a second or two."),
+            (CollectionObstacle::NotConnected, "The aggregator has no connection. It keeps trying."),
+            (CollectionObstacle::NotReady, "The aggregator has not prepared the metric sets yet. It keeps trying."),
             (
-                Obstacle::NoSets,
+                CollectionObstacle::NoSets,
                 "Connected, but no metric sets are offered. The plugins do not run, or refuse their configuration.",
             ),
             (
-                Obstacle::Stale,
+                CollectionObstacle::Stale,
                 "Connected, but no new samples arrive. Either the plugins hang, or the aggregator is overloaded.",
             ),
-            (Obstacle::FailoverPaused, "Their aggregator is down, and nobody takes over while all is paused."),
+            (
+                CollectionObstacle::FailoverPaused,
+                "Their aggregator is down, and nobody takes over while all is paused.",
+            ),
         ] {
             let producers = vec![(1_000, nodes())];
             self.add(
-                ProducersNotCollected { group: group(), producers, obstacle, severity: Tone::Alarm, now_ms: 2_000 },
+                ProducersNotCollected { group: group(), producers, obstacle, severity: Severity::Alarm, now_ms: 2_000 },
                 &format!("agg-[1-3]: {cause}"),
             );
         }
@@ -140,8 +143,8 @@ impl Examples {
             CollectionUnknown {
                 group: group(),
                 producers: nodes(),
-                obstacle: Obstacle::Unmanaged,
-                severity: Tone::Warning,
+                obstacle: CollectionObstacle::Unmanaged,
+                severity: Severity::Warning,
             },
             "agg-[1-3]: No maestro that answers looks after the group. The daemons go on as they are.",
         );
@@ -356,7 +359,7 @@ impl Examples {
         let prefix = || "orion".to_owned();
         let reason = || "why".to_owned();
         let cluster: Cluster =
-            maestro::spec::read_cluster("c.yaml", include_str!("../../config/small.yaml")).0.unwrap();
+            maestro::config::parse::read_cluster("c.yaml", include_str!("../../config/small.yaml")).0.unwrap();
         let removal = Removal::between(&cluster, &Cluster::default());
         self.add(ConfigMissing {}, "configuration");
         self.add(FileInvalid { path: path(), errors: 2, first_line: 7 }, "configuration");
@@ -448,7 +451,7 @@ fn conditions_keep_their_keys() {
 
 #[test]
 fn every_condition_has_an_example() {
-    let mut missing = maestro::facts::catalog::condition_codes();
+    let mut missing = maestro::report::catalog::condition_codes();
     // This code keeps the key of whichever condition an older instance reports.
     missing.remove(&Unclassified::CODE);
     for (condition, _) in examples() {

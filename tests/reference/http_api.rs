@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use maestro::facts::Condition;
-use maestro::facts::catalog::daemons::SamplerDown;
 use maestro::http::Identity;
-use maestro::notation::Name;
+use maestro::report::Condition;
+use maestro::report::catalog::daemons::SamplerDown;
+use maestro::report::status::Status;
+use maestro::report::status::notifications::{NotificationState, Snapshot};
 use maestro::simulation::site::Etcd;
-use maestro::status::Status;
-use maestro::status::notifications::{NotificationState, Snapshot};
+use maestro::util::Name;
 use regex::Regex;
 use serde_json::{Value, json};
 use tokio::process::Command;

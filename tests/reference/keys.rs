@@ -1,10 +1,10 @@
 //! The types, defaults and required keys in `yaml_keys.md` and `etcd_yaml.md` are those of the parsers.
 //!
-//! `src/spec/keys_of_the_guide.rs` checks that the pages list every key.
+//! `src/config/parse/documented_keys.rs` checks that the pages list every key.
 
 use std::sync::Arc;
 
-use maestro::spec::{etcd_file, read_cluster};
+use maestro::config::parse::{etcd_file, read_cluster};
 use serde_yaml::{Mapping, Value};
 
 use crate::page::{code_block, code_spans, tables};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use maestro::facts::{ClusterEvent, MetricUpdate};
+use maestro::report::{ClusterEvent, MetricUpdate};
 use regex::Regex;
 
 use crate::page::{assert_generated, code_spans, rows};

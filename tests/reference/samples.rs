@@ -5,17 +5,17 @@
 
 use std::collections::BTreeMap;
 
-use maestro::cluster::Exemption;
-use maestro::facts::catalog::daemons::SamplerDown;
-use maestro::facts::{Condition, Gap, LoggedEvent, Moving, Tone};
-use maestro::forecast::{self, AggregatorForecast, Collected, Forecast, Move, State};
-use maestro::notation::NameSet;
+use maestro::config::model::Exemption;
+use maestro::dry_run::{self, AggregatorForecast, Collected, Forecast, Move, State};
 use maestro::placement::{Advertised, Candidate, PlacementInput, Tolerance, Unit, Weight};
-use maestro::status::{
+use maestro::report::catalog::daemons::SamplerDown;
+use maestro::report::status::{
     AgeBucket, Aggregator, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail, DaemonState,
     DataPath, Down, Drained, Exempted, Gaps, Group, Maestro, Newest, Node, NodeRun, Refusal, Samplers, Status,
     StatusText, Uncollected, UncollectedReason,
 };
+use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
+use maestro::util::NameSet;
 use serde_json::{Value, json};
 
 /// One value of each variant of an enum.
@@ -53,7 +53,7 @@ fn condition() -> Condition {
     Condition {
         code: SamplerDown::CODE,
         key: text(),
-        tone: Tone::Warning,
+        tone: Severity::Warning,
         what: text(),
         since_ms: Some(1),
         doing: text(),
@@ -73,9 +73,10 @@ fn condition() -> Condition {
 }
 
 fn assessment() -> Assessment {
-    let summary = CodeSummary { code: SamplerDown::CODE, tone: Tone::Warning, count: 1, what: text(), names: names() };
+    let summary =
+        CodeSummary { code: SamplerDown::CODE, tone: Severity::Warning, count: 1, what: text(), names: names() };
     Assessment {
-        tone: Tone::Well,
+        tone: Severity::Well,
         sentence: text(),
         matters: vec![condition()],
         by_code: vec![summary],
@@ -176,7 +177,7 @@ fn node() -> Node {
         host: text(),
         state: DaemonState::Up,
         since_ms: Some(1),
-        tone: Tone::Drained,
+        tone: Severity::Drained,
         out_of_service: Some(terms()),
         paused: Some(terms()),
         aggregator: Some("agg-1".into()),
@@ -211,7 +212,7 @@ fn story() -> DaemonDetail {
         refusals: vec![refusal()],
         conditions: vec![DaemonCondition {
             code: SamplerDown::CODE,
-            tone: Tone::Warning,
+            tone: Severity::Warning,
             what: text(),
             since_ms: Some(1),
             doing: text(),
@@ -265,7 +266,7 @@ fn forecast() -> Forecast {
         producers: 1,
         is_weighed: false,
         aggregators: vec![AggregatorForecast { name: "agg-1".into(), state: State::Up, before: load, after: load }],
-        moves: vec![Move { from: None, to: "agg-1".into(), why: forecast::MoveReason::New, producers: names() }],
+        moves: vec![Move { from: None, to: "agg-1".into(), why: dry_run::MoveReason::New, producers: names() }],
         dropped: names(),
         uncollected: names(),
         above_best_percent: 0,
@@ -281,15 +282,15 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
     vec![
         ("Status", json!(status())),
         ("Node", json!(node())),
-        ("Node range", json!(NodeRun { tone: Tone::Well, nodes: names() })),
+        ("Node range", json!(NodeRun { tone: Severity::Well, nodes: names() })),
         ("Story", json!(story())),
         ("Event", json!(event())),
         ("Placement", json!(situation())),
         ("Plan", json!(forecast())),
         ("array of Why", json!(causes)),
-        ("array of Severity", json!(variants!(Tone: Alarm, Warning, Moving, Drained, Well, Unknown))),
+        ("array of Severity", json!(variants!(Severity: Alarm, Warning, Moving, Drained, Well, Unknown))),
         ("array of Planned state", json!(variants!(State: Up, Returning, New, Drained, Paused, Down, Gone))),
-        ("array of Move reason", json!(variants!(forecast::MoveReason: Down, Drained, Gone, Home, Balance, New))),
+        ("array of Move reason", json!(variants!(dry_run::MoveReason: Down, Drained, Gone, Home, Balance, New))),
         // Empty values show which fields can be null or omitted.
         ("Status", json!(Status::default())),
         ("Group", json!(Group::default())),

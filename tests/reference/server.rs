@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use maestro::facts::Facts;
-use maestro::facts::catalog::events::daemons::SamplerReturned;
+use maestro::config::parse::read_cluster;
 use maestro::http::{ConfigSource, HttpServer, Metrics, Overview};
+use maestro::report::EventRecorder;
+use maestro::report::catalog::events::daemons::SamplerReturned;
 use maestro::simulation::site::{FreePort, eventually};
-use maestro::spec::read_cluster;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -37,13 +37,13 @@ impl Server {
             is_waiting: waiting,
             others: Vec::new(),
         };
-        let (free, facts) = (FreePort::reserve(), Facts::default());
-        facts.emit(SamplerReturned { sampler: "node-1".into() });
+        let (free, recorder) = (FreePort::reserve(), EventRecorder::default());
+        recorder.emit(SamplerReturned { sampler: "node-1".into() });
         let mut port = HttpServer::open(
             Some(free.endpoint()),
             None,
             ConfigSource::File { copy: Some(std::env::temp_dir().join("small.json")) },
-            facts,
+            recorder,
             None,
         );
         let server = Server { address: free.endpoint(), metrics: port.metrics(), _port: free };

@@ -1,9 +1,9 @@
 //! Tests daemons that keep their name but move to another host or IP address.
 
-use maestro::cluster::Cluster;
-use maestro::facts::catalog::collection::Obstacle;
-use maestro::facts::catalog::events::reconfiguration::DaemonsRemoved;
+use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::collection::CollectionObstacle;
+use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{TREE, generated, read};
@@ -169,8 +169,9 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
     world.readdress(&name("sampler-1"));
     world.run_for(320 * SECOND_US);
     let missing: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
-    let is_told =
-        missing.iter().all(|these| these.cause_key == Obstacle::AggregatorCannotConnect { uses_munge: false }.key());
+    let is_told = missing
+        .iter()
+        .all(|these| these.cause_key == CollectionObstacle::AggregatorCannotConnect { uses_munge: false }.key());
     assert!(missing.len() == 1 && is_told, "{missing:?}");
     world.run_for(3_700 * SECOND_US);
     assert_eq!(additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");

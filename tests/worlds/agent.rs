@@ -8,9 +8,9 @@ use maestro::agent::{AgentSettings, ConnectionInfo, DownReason, LeaseCheck, Mess
 use maestro::controller;
 use maestro::desired::{Change, Subject};
 use maestro::ldmsd::Numbering;
-use maestro::notation::{Name, Shared};
 use maestro::simulation::VirtualAgent;
 use maestro::simulation::daemon::Reply;
+use maestro::util::{Name, Shared};
 
 use super::world::{Happening, World};
 
@@ -40,7 +40,7 @@ impl Agent {
         let takes_time = |change: &Change| {
             matches!(change.subject, Subject::Plugin(_) | Subject::StoragePolicy(_) | Subject::Listener(_))
         };
-        if let Message::Order(order) = &message {
+        if let Message::ApplyRequest(order) = &message {
             self.takes_time = order.changes.iter().any(takes_time);
         }
         let may_send = Arc::clone(&self.may_send);

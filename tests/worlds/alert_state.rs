@@ -1,13 +1,13 @@
 //! The state behind alerts survives a restart of maestro and a change of leader.
 
-use maestro::cluster::Cluster;
-use maestro::facts::TOGETHER_MS;
-use maestro::facts::catalog::daemons::SamplerDown;
-use maestro::facts::catalog::events::daemons::{Reconfiguration, SamplerRestarted};
-use maestro::notation::Name;
-use maestro::peers::Role;
+use maestro::config::model::Cluster;
+use maestro::ha::Role;
+use maestro::report::TOGETHER_MS;
+use maestro::report::catalog::daemons::SamplerDown;
+use maestro::report::catalog::events::daemons::{Reconfiguration, SamplerRestarted};
+use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
+use maestro::util::Name;
 
 use super::clusters::{fixture, generated};
 use super::scenarios::{calm, name};

@@ -3,9 +3,9 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::AggregatorGroup;
+use maestro::config::model::AggregatorGroup;
 use maestro::ldmsd::Verb;
-use maestro::notation::Name;
+use maestro::util::Name;
 
 use super::history::{Sent, Trouble, Wrong};
 use super::world::{MS_US, SECOND_US, World};

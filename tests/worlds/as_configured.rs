@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::{MatchField, Service, UpdaterMode};
+use maestro::config::model::{MatchField, Service, UpdaterMode};
 use maestro::desired::{DaemonConfig, Run};
 use maestro::ldmsd::{Attribute, Command, Numbering, Verb};
-use maestro::notation::{Interval, Name};
 use maestro::simulation::daemon::MetricSet;
+use maestro::util::{Interval, Name};
 use regex::Regex;
 use serde_json::Value;
 

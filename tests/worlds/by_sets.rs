@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::{AggregatorGroup, Cluster};
+use maestro::config::model::{AggregatorGroup, Cluster};
 use maestro::controller::{CheckpointEntries, HomeAssignment, Rebalance};
-use maestro::facts::catalog::events::balancing::{AggregatorLoad, GroupBalanced, HandoverStarted};
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::notation::Name;
-use maestro::notation::hostlist::expand;
 use maestro::placement::Weight;
+use maestro::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced, HandoverStarted};
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+use maestro::util::hostlist::expand;
 
 use super::clusters::{TREE, fixture, read, uneven};
 use super::world::{SECOND_US, World};

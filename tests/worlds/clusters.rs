@@ -1,7 +1,7 @@
 //! The simulated cluster configurations: the fixtures, and larger generated clusters.
 
-use maestro::cluster::Cluster;
-use maestro::spec::read_cluster;
+use maestro::config::model::Cluster;
+use maestro::config::parse::read_cluster;
 
 /// Six samplers, three aggregators, and one above them that stores. Each takes or fetches a sample each second.
 pub(crate) const TREE: &str = r#"

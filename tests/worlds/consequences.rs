@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use maestro::cluster::Cluster;
-use maestro::facts::catalog::events::reconfiguration::DaemonsRemoved;
-use maestro::forecast::consequences::{Change, Consequence, Loss, predict_changes};
+use maestro::config::model::Cluster;
+use maestro::config::parse::read_cluster;
+use maestro::dry_run::impact::{Change, Consequence, Loss, predict_changes};
+use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::spec::read_cluster;
 
 use super::clusters::TREE as YAML;
 use super::world::{SECOND_US, World};

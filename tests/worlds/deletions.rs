@@ -2,10 +2,10 @@
 //!
 //! Such a daemon hangs if too many of its sets are deleted, which fails the test with a panic.
 
-use maestro::cluster::{Cluster, PluginConfig};
+use maestro::config::model::{Cluster, PluginConfig};
 use maestro::ldmsd::Verb;
-use maestro::notation::Name;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 
 use super::clusters::{TREE, read};
 use super::scenarios::{calm, name};

@@ -11,8 +11,8 @@ use std::path::PathBuf;
 
 use maestro::agent::{Batch, Message};
 use maestro::controller::{Action, CheckpointWrite, Controller, Now};
-use maestro::facts::ClusterEvent;
-use maestro::notation::{MonoTime, Name};
+use maestro::report::ClusterEvent;
+use maestro::util::{MonoTime, Name};
 use serde::Serialize;
 
 /// The environment variable that names the output file. Without it, nothing is hashed.
@@ -78,8 +78,8 @@ impl Digest {
             Message::SetSections(_) => self.text("sections"),
             Message::QuerySets { sets, is_urgent, .. } => self.json(&("some sets", sets, is_urgent)),
             Message::ListSets { stores, .. } => self.json(&("all sets", stores)),
-            Message::Order(order) => {
-                self.json(&("commands", order.within.map(maestro::notation::time::micros)));
+            Message::ApplyRequest(order) => {
+                self.json(&("commands", order.within.map(maestro::util::time::micros)));
                 for step in order.changes.iter().flat_map(|change| &change.steps) {
                     self.text(&step.command);
                 }

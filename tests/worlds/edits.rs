@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use maestro::cluster::PluginConfig;
-use maestro::facts::catalog::daemon_settings::CommandRejected;
+use maestro::config::model::PluginConfig;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::notation::Interval;
+use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::util::Interval;
 
 use super::clusters::fixture;
 use super::scenarios::{calm, name, sent};

@@ -4,10 +4,10 @@
 //! A test first asserts its own claim, with its own deadline. It then ends its world with [`World::assert_converges`],
 //! [`World::end`] or [`World::skip_convergence_check`].
 
+use maestro::ha::Role;
 use maestro::ldmsd::{Numbering, Verb};
-use maestro::notation::Name;
-use maestro::peers::Role;
-use maestro::status::{Maestro, PeerStatus, Status, Verdict};
+use maestro::report::status::{Maestro, PeerStatus, Status, Verdict};
+use maestro::util::Name;
 
 use super::world::{SECOND_US, World};
 
@@ -109,7 +109,7 @@ impl World {
         let size = self.controller_size();
         self.run_for(us);
         let mut failed = self.sent_since(begin_us);
-        let told = self.history.facts.iter().filter(|(at_us, _)| *at_us >= begin_us);
+        let told = self.history.recorder.iter().filter(|(at_us, _)| *at_us >= begin_us);
         failed.extend(told.map(|(_, fact)| fact.line()));
         let grown = self.controller_size();
         if grown > size + size / 10 {

@@ -1,11 +1,11 @@
 //! Tests daemons that an operator has drained or paused.
 
-use maestro::cluster::Exemption;
-use maestro::facts::catalog::collection::{Obstacle, ProducersNotCollected};
-use maestro::facts::catalog::daemons::ClusterPaused;
-use maestro::facts::catalog::events::daemons::ExternalChangeReverted;
+use maestro::config::model::Exemption;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::status::{Maestro, Status, Verdict};
+use maestro::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
+use maestro::report::catalog::daemons::ClusterPaused;
+use maestro::report::catalog::events::daemons::ExternalChangeReverted;
+use maestro::report::status::{Maestro, Status, Verdict};
 
 use super::clusters::{fixture, generated};
 use super::scenarios::{calm, name, running};
@@ -117,7 +117,7 @@ fn global_pause_prevents_failover_and_is_shown_in_the_status() {
     assert!(conditions.iter().any(|condition| condition.code == ClusterPaused::CODE), "{conditions:#?}");
     let uncollected = conditions.iter().filter_map(|condition| condition.details.get::<ProducersNotCollected>());
     let obstacles: Vec<String> = uncollected.map(|uncollected| uncollected.obstacle.key()).collect();
-    assert!(obstacles.contains(&Obstacle::FailoverPaused.key()), "{conditions:#?}");
+    assert!(obstacles.contains(&CollectionObstacle::FailoverPaused.key()), "{conditions:#?}");
     world.restart(&name("l1-agg-2"));
     world.stop_maestro();
     world.start_maestro();

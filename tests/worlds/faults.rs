@@ -1,8 +1,8 @@
 //! Defines the faults that can be injected into a world, and generates random fault schedules from its seed.
 
-use maestro::cluster::{Cluster, Producer};
+use maestro::config::model::{Cluster, Producer};
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::notation::{Interval, Name};
+use maestro::util::{Interval, Name};
 
 use super::peers::faults::PeerFault;
 use super::world::{Happening, SECOND_US, World};

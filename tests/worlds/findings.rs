@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use maestro::cluster::Cluster;
-use maestro::facts::Code;
-use maestro::facts::catalog::daemon_settings::{DuplicateProducers, DuplicateUpdaters, SetNamesWillChange};
-use maestro::facts::catalog::events::balancing::GroupBalanced;
-use maestro::facts::catalog::events::daemons::{LogRotationIneffective, SettingUnsupported, Unsupported};
-use maestro::facts::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
-use maestro::facts::catalog::storage::StoragePolicyMatchesNothing;
+use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::Code;
+use maestro::report::catalog::daemon_settings::{DuplicateProducers, DuplicateUpdaters, SetNamesWillChange};
+use maestro::report::catalog::events::balancing::GroupBalanced;
+use maestro::report::catalog::events::daemons::{LogRotationIneffective, SettingUnsupported, Unsupported};
+use maestro::report::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
+use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::simulation::daemon::LdmsVersion;
 
 use super::clusters::{fixture, generated, read, written};
@@ -25,7 +25,7 @@ fn found(world: &mut World) -> Vec<Code> {
     for code in &FINDINGS {
         world.history.excuse_findings(code);
     }
-    let started = world.history.facts.iter().filter(|(_, event)| !event.is_resolved);
+    let started = world.history.recorder.iter().filter(|(_, event)| !event.is_resolved);
     started.map(|(_, event)| event.code.clone()).filter(|code| FINDINGS.contains(code)).collect()
 }
 

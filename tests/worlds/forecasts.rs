@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use maestro::forecast::{Scenario, configured};
-use maestro::notation::Name;
+use maestro::dry_run::{Scenario, configured};
 use maestro::placement::PlacementInput;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 
 use super::clusters::generated;
 use super::faults::FaultKind;

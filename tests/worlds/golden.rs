@@ -4,18 +4,18 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use maestro::cluster::{Cluster, Relations, Removal};
+use maestro::cli::commands::format_daemon_details;
+use maestro::config::model::{Cluster, Relations, Removal};
+use maestro::config::parse::read_cluster;
 use maestro::controller::Rebalance;
-use maestro::ctrl::format_daemon_details;
-use maestro::facts::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
-use maestro::facts::{ClusterEvent, Condition, LoggedEvent};
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::notation::Interval;
+use maestro::report::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
+use maestro::report::status::text::overview;
+use maestro::report::status::{Maestro, PeerStatus, Status, Uncollected, UncollectedReason, daemon_details};
+use maestro::report::{ClusterEvent, Condition, LoggedEvent};
 use maestro::runtime::unconfigured_overview;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
-use maestro::spec::read_cluster;
-use maestro::status::text::overview;
-use maestro::status::{Maestro, PeerStatus, Status, Uncollected, UncollectedReason, daemon_details};
+use maestro::util::Interval;
 use serde_json::Value;
 
 use super::clusters::{TREE, fixture, uneven};
@@ -70,7 +70,7 @@ impl Scene {
         let mut scene = Scene::new(LdmsVersion::Main, cluster);
         scene.world.start_maestro();
         scene.world.run_for(30 * SECOND_US);
-        scene.written = scene.world.history.facts.len();
+        scene.written = scene.world.history.recorder.len();
         scene
     }
 
@@ -80,10 +80,10 @@ impl Scene {
         writeln!(self.seen, "\n=== {} s: {what}", second(self.world.now_us())).unwrap();
         happen(&mut self.world);
         self.world.run_for(seconds * SECOND_US);
-        for (at_us, fact) in &self.world.history.facts[self.written..] {
+        for (at_us, fact) in &self.world.history.recorder[self.written..] {
             writeln!(self.seen, "{:4} s  {}", second(*at_us), line(fact)).unwrap();
         }
-        self.written = self.world.history.facts.len();
+        self.written = self.world.history.recorder.len();
     }
 
     /// The status that the only maestro of the cluster tells.

@@ -2,12 +2,12 @@
 //!
 //! A simulated daemon that receives such a command exits, which fails the test.
 
-use maestro::facts::catalog::daemon_settings::PluginChangeDeferred;
-use maestro::facts::catalog::events::daemons::PluginSamplesLost;
-use maestro::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginStopped};
 use maestro::ldmsd::Verb;
+use maestro::report::catalog::daemon_settings::PluginChangeDeferred;
+use maestro::report::catalog::events::daemons::PluginSamplesLost;
+use maestro::report::catalog::plugins::{PluginBlocked, PluginHung, PluginStopped};
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, Hang, LdmsVersion};
-use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
 use super::plugins::{Problem, problem, problems, recoveries};

@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::{AggregatorGroup, parse_share_name};
+use maestro::config::model::{AggregatorGroup, parse_share_name};
 use maestro::desired::{Change, Subject};
-use maestro::facts::catalog::events::balancing::HandoverStarted;
-use maestro::facts::catalog::events::daemons::CommandAccepted;
-use maestro::facts::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
-use maestro::facts::{ClusterEvent, Code, Condition};
 use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::ProducerState;
-use maestro::notation::Name;
+use maestro::report::catalog::events::balancing::HandoverStarted;
+use maestro::report::catalog::events::daemons::CommandAccepted;
+use maestro::report::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
+use maestro::report::{ClusterEvent, Code, Condition};
+use maestro::util::Name;
 
 use super::agent::PROBE_DEADLINE_US;
 use super::history::Wrong;

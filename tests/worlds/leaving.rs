@@ -1,8 +1,8 @@
 //! Tests advertised nodes that leave the cluster. Aggregators keep their producers, but maestro stops reporting the
 //! nodes that were removed from the configuration.
 
-use maestro::cluster::Cluster;
-use maestro::notation::Name;
+use maestro::config::model::Cluster;
+use maestro::util::Name;
 
 use super::clusters::fixture;
 use super::faults::without;

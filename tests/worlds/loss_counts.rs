@@ -1,12 +1,12 @@
 //! Tests how maestro uses the samples that arrive downstream to detect a failed aggregator and to count lost samples.
 
-use maestro::facts::catalog::collection::Obstacle;
-use maestro::facts::catalog::events::balancing::HandoverStarted;
-use maestro::facts::catalog::events::failover::{
+use maestro::report::catalog::collection::CollectionObstacle;
+use maestro::report::catalog::events::balancing::HandoverStarted;
+use maestro::report::catalog::events::failover::{
     AggregatorFailed, AggregatorUnresponsive, FailoverComplete, FailoverIncomplete,
 };
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
 
 use super::clusters::{TREE, generated, read};
 use super::faults::FaultKind;
@@ -15,7 +15,7 @@ use super::world::{MS_US, SECOND_US, World};
 
 /// Returns the number of lost samples that maestro has reported.
 fn reported_loss(world: &World) -> u64 {
-    world.history.facts.iter().filter_map(|(_, event)| event.gap.as_ref()).map(|gap| gap.samples).sum()
+    world.history.recorder.iter().filter_map(|(_, event)| event.gap.as_ref()).map(|gap| gap.samples).sum()
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
             world.run_for(5 * MS_US);
             for entry in &world.status().groups[0].uncollected {
                 assert!(entry.since_ms >= failed_us / MS_US, "{ailment:?}: {entry:?}");
-                assert_ne!(entry.cause_key, Obstacle::MustAdvertiseAgain.key(), "{ailment:?}");
+                assert_ne!(entry.cause_key, CollectionObstacle::MustAdvertiseAgain.key(), "{ailment:?}");
             }
             let (verdict, sentence) = world.verdict();
             assert_ne!(verdict, Verdict::Critical, "{ailment:?}: {sentence}");

@@ -1,11 +1,11 @@
 //! Tests changes that another client makes to a daemon and that the daemon's status does not show.
 
-use maestro::facts::catalog::daemon_settings::ConflictingWriter;
-use maestro::facts::catalog::events::daemons::WriterConflictEnded;
-use maestro::facts::catalog::events::failover::StuckSetsReconnect;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::notation::Name;
+use maestro::report::catalog::daemon_settings::ConflictingWriter;
+use maestro::report::catalog::events::daemons::WriterConflictEnded;
+use maestro::report::catalog::events::failover::StuckSetsReconnect;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 
 use super::clusters::fixture;
 use super::scenarios::{calm, name};

@@ -1,6 +1,6 @@
 //! Available set memory affects which aggregator gets a producer, but never leaves a producer unassigned.
 
-use maestro::facts::catalog::events::balancing::GroupBalanced;
+use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::simulation::daemon::Conditions;
 
 use super::clusters::{TREE, read};

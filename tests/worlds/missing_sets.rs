@@ -1,10 +1,10 @@
 //! A metric set that exists on a sampler but is not collected is reported with the cause.
 
-use maestro::facts::catalog::metric_sets::SetsNotPermitted;
-use maestro::facts::catalog::plugins::PluginTooSlow;
 use maestro::ldmsd::observation::ProducerState;
+use maestro::report::catalog::metric_sets::SetsNotPermitted;
+use maestro::report::catalog::plugins::PluginTooSlow;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
-use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
 use super::plugins::{problem, problems};

@@ -1,12 +1,12 @@
 //! Tests which aggregator each producer is assigned to, and when.
 
-use maestro::facts::catalog::daemon_settings::CommandRejected;
-use maestro::facts::catalog::events::daemons::CommandAccepted;
-use maestro::facts::catalog::events::failover::FailoverComplete;
 use maestro::ldmsd::Verb;
-use maestro::notation::{Interval, RelativeWeight};
+use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::report::catalog::events::daemons::CommandAccepted;
+use maestro::report::catalog::events::failover::FailoverComplete;
+use maestro::report::status::{DaemonState, UncollectedReason};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
-use maestro::status::{DaemonState, UncollectedReason};
+use maestro::util::{Interval, RelativeWeight};
 
 use super::clusters::{TREE, fixture, generated, read};
 use super::scenarios::{calm, name, running};

@@ -1,12 +1,12 @@
 //! The status of plugins and stores is accurate, and maestro restarts plugins that ldmsd has stopped.
 
-use maestro::facts::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
-use maestro::facts::catalog::storage::SchemaMismatch;
-use maestro::facts::{ClusterEvent, Code};
 use maestro::ldmsd::Verb;
-use maestro::notation::Name;
+use maestro::report::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
+use maestro::report::catalog::storage::SchemaMismatch;
+use maestro::report::status::Verdict;
+use maestro::report::{ClusterEvent, Code};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
-use maestro::status::Verdict;
+use maestro::util::Name;
 
 use super::clusters::{TREE, read};
 use super::scenarios::{calm, name};
@@ -34,7 +34,7 @@ pub(super) fn problems(world: &World) -> Vec<Problem> {
 /// Returns the events which report that a plugin is sampling again.
 pub(super) fn recoveries(world: &World) -> Vec<&ClusterEvent> {
     let codes = [PluginBlocked::CODE, PluginHung::CODE, PluginIdle::CODE, PluginNoSamples::CODE, PluginStopped::CODE];
-    let events = world.history.facts.iter().map(|(_, event)| event);
+    let events = world.history.recorder.iter().map(|(_, event)| event);
     events.filter(|event| event.is_resolved && codes.contains(&event.code)).collect()
 }
 

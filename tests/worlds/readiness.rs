@@ -1,10 +1,10 @@
 //! Producers are assigned only to aggregators that are ready for them, and a change of readiness alone moves nothing.
 
-use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
-use maestro::forecast::Scenario;
-use maestro::notation::Name;
+use maestro::dry_run::Scenario;
+use maestro::report::catalog::events::balancing::{HandoverComplete, HandoverStarted};
+use maestro::report::status::{Maestro, Status, Verdict};
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::{Maestro, Status, Verdict};
+use maestro::util::Name;
 
 use super::clusters::{TREE, read};
 use super::scenarios::{calm, name};

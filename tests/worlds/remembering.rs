@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::{Cluster, PluginConfig};
+use maestro::config::model::{Cluster, PluginConfig};
 use maestro::controller::{CheckpointEntries, DaemonEntry};
 use maestro::desired::DaemonRecord;
-use maestro::facts::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::ldmsd::{Attribute, Verb};
-use maestro::notation::{Name, Permission};
+use maestro::report::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::{Name, Permission};
 
 use super::clusters::{fixture, generated, read};
 use super::faults::without;

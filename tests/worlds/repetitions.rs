@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use maestro::ldmsd::{Attribute, Command};
-use maestro::notation::Name;
+use maestro::util::Name;
 
 use super::world::SECOND_US;
 

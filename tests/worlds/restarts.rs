@@ -1,8 +1,8 @@
 //! Restarts whole levels repeatedly, together and one daemon at a time. The last restart must cost no more than the
 //! first.
 
-use maestro::facts::catalog::events::failover::CrashLoop;
-use maestro::notation::Name;
+use maestro::report::catalog::events::failover::CrashLoop;
+use maestro::util::Name;
 
 use super::clusters::{TREE, read};
 use super::deletions::with_two_tops;

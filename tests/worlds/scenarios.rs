@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::{Cluster, Endpoint};
-use maestro::facts::catalog::daemon_settings::CommandRejected;
-use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
-use maestro::facts::catalog::events::daemons::CommandAccepted;
-use maestro::facts::catalog::events::failover::CrashLoop;
+use maestro::config::model::{Cluster, Endpoint};
 use maestro::ldmsd::{Attribute, Verb};
-use maestro::notation::{Interval, Name};
+use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::report::catalog::events::balancing::{HandoverComplete, HandoverStarted};
+use maestro::report::catalog::events::daemons::CommandAccepted;
+use maestro::report::catalog::events::failover::CrashLoop;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
+use maestro::util::{Interval, Name};
 
 use super::clusters::{TREE, fixture, generated, read};
 use super::history::Sent;

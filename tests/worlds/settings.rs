@@ -1,9 +1,9 @@
 //! Settings have the effect that their author intends: variables, services, and ldmsd's own sampler policies.
 
-use maestro::forecast::consequences::{Consequence, predict_changes};
+use maestro::dry_run::impact::{Consequence, predict_changes};
 use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
 
 use super::clusters::{TREE, read};
 use super::plugins::problems;

@@ -4,10 +4,10 @@
 //! aggregator keeps its copies of the sets and rejects those of the new owners until maestro stops its producer for the
 //! failed aggregator.
 
-use maestro::cluster::Cluster;
-use maestro::facts::MetricUpdate;
-use maestro::notation::{Interval, Name};
+use maestro::config::model::Cluster;
+use maestro::report::MetricUpdate;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
+use maestro::util::{Interval, Name};
 
 use super::clusters::{fixture, generated, uneven};
 use super::faults::FaultKind;
@@ -261,7 +261,7 @@ fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
         let mut world = World::new(seed, LdmsVersion::Main, in_step("basic-current"));
         world.start_instances(3);
         world.run_for(30 * SECOND_US);
-        let leader = (1..=3).find(|instance| world.role_of(*instance) == Some(maestro::peers::Role::Leader)).unwrap();
+        let leader = (1..=3).find(|instance| world.role_of(*instance) == Some(maestro::ha::Role::Leader)).unwrap();
         let aggregator = name("l1-agg-1");
         world.power_off(&aggregator);
         world.stop_instance(leader, false);
@@ -340,8 +340,8 @@ fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
         world.slow.insert(name("l1-agg-1"), slow_us);
         let begin_us = world.now_us();
         world.run_for(60 * SECOND_US);
-        let facts = world.history.facts.iter().map(|(_, fact)| fact);
-        let failovers: Vec<_> = facts.filter(|fact| fact.measured == Some(MetricUpdate::Moves("loss"))).collect();
+        let recorder = world.history.recorder.iter().map(|(_, fact)| fact);
+        let failovers: Vec<_> = recorder.filter(|fact| fact.measured == Some(MetricUpdate::Moves("loss"))).collect();
         assert!(failovers.is_empty(), "slow by {slow_us} us after {after_s} s: {failovers:?}");
         world.slow.clear();
         world.run_for(20 * SECOND_US);

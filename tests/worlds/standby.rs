@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use maestro::cluster::{AggregatorGroup, Cluster, Producer};
+use maestro::config::model::{AggregatorGroup, Cluster, Producer};
 use maestro::ldmsd::observation::ProducerState;
 use maestro::ldmsd::{Numbering, Verb};
-use maestro::notation::Name;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 
 use super::clusters::{fixture, generated};
 use super::ending::REST_US;

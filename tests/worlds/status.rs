@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use maestro::facts::catalog::collection::Obstacle;
-use maestro::facts::catalog::metric_sets::SetsNotReady;
-use maestro::notation::Name;
+use maestro::report::catalog::collection::CollectionObstacle;
+use maestro::report::catalog::metric_sets::SetsNotReady;
+use maestro::report::status::{DaemonState, Uncollected, UncollectedReason};
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::{DaemonState, Uncollected, UncollectedReason};
+use maestro::util::Name;
 
 use super::clusters::{fixture, generated, read};
 use super::scenarios::{calm, name};
@@ -278,7 +278,7 @@ fn unaccepted_daemons_are_reported_with_the_cause() {
     let mut world = advertising("regex: \"compute.*\", ", "to: \"agg-[1-2]\"");
     world.skip_convergence_check();
     let filters = vec!["`regex: compute.*`".to_owned()];
-    let obstacle = Obstacle::NoAdvertisement { group: name("agg-[1-2]"), filters };
+    let obstacle = CollectionObstacle::NoAdvertisement { group: name("agg-[1-2]"), filters };
     assert_eq!(uncollected(&world)[0].cause_key, obstacle.key());
 }
 
@@ -288,7 +288,7 @@ fn daemons_that_know_only_the_failed_aggregator_are_reported() {
     assert_eq!(uncollected(&world), []);
     world.kill(&name("agg-1"));
     world.run_for(30 * SECOND_US);
-    assert_eq!(uncollected(&world)[0].cause_key, Obstacle::NotAdvertisedToLiveAggregator.key());
+    assert_eq!(uncollected(&world)[0].cause_key, CollectionObstacle::NotAdvertisedToLiveAggregator.key());
     world.skip_convergence_check();
 }
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use maestro::cluster::Cluster;
-use maestro::facts::catalog::events::daemons::RemovalNeedsRestart;
+use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::notation::Name;
+use maestro::report::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 
 use super::clusters::fixture;
 use super::scenarios::{calm, name, sent};

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::cluster::AggregatorGroup;
+use maestro::config::model::AggregatorGroup;
 use maestro::ldmsd::observation::{ObservedPlugin, ObservedProducer, ObservedUpdater};
 use maestro::ldmsd::status::{CollectedSet, SetState};
 use maestro::ldmsd::{Attribute, Observation, Verb, status};
-use maestro::notation::Name;
+use maestro::util::Name;
 
 use super::history::Sent;
 use super::world::{SECOND_US, World};

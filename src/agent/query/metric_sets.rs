@@ -4,7 +4,7 @@ use super::{parse_json, set_memory_command};
 use crate::agent::Collected;
 use crate::ldmsd::status::CollectedSet;
 use crate::ldmsd::{Attribute, Command, Response, Verb};
-use crate::notation::Name;
+use crate::util::Name;
 
 /// Returns the query for one metric set. The command does not name the producer, because ldmsd can never delete a
 /// producer that this command has named.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::agent::query::StatusQuery;
 use crate::ldmsd::status::SetInfo;
 use crate::ldmsd::{Command, Response};
-use crate::notation::MonoTime;
+use crate::util::MonoTime;
 
 /// Commands to send without waiting for responses in between.
 #[derive(Debug, Clone)]

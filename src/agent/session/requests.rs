@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::exchange::{Batch, Exchange, Purpose};
-use super::{QueuedOrder, Session, SetListing, Stage};
+use super::{QueuedRequest, Session, SetListing, Stage};
 use crate::agent::Scope;
 use crate::agent::execution::Execution;
 use crate::agent::query::{full_scope, metric_sets, probe};
 use crate::ldmsd::{Command, Verb};
-use crate::notation::MonoTime;
+use crate::util::MonoTime;
 
 /// A batch that has been chosen but not sent.
 struct Request {
@@ -64,7 +64,7 @@ impl Session {
     }
 
     fn start_next_order(&mut self, now: MonoTime) {
-        let Some(QueuedOrder { mut order, lease, queued_at }) = self.queued_orders.pop_front() else { return };
+        let Some(QueuedRequest { mut order, lease, queued_at }) = self.queued_orders.pop_front() else { return };
         let is_expired = order.within.is_some_and(|within| now > queued_at + within);
         if is_expired {
             // The changes count as not attempted, so the controller orders them again.

@@ -9,7 +9,7 @@ use crate::agent::query::{StatusQuery, full_scope, metric_sets, probe};
 use crate::agent::{Observed, Report};
 use crate::ldmsd::Response;
 use crate::ldmsd::status::SetInfo;
-use crate::notation::MonoTime;
+use crate::util::MonoTime;
 
 impl Session {
     /// Handles the response to the next command of the batch in flight.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::agent::{AgentSettings, Sections};
-use crate::notation::MonoTime;
-use crate::notation::time::micros;
+use crate::util::MonoTime;
+use crate::util::time::micros;
 
 /// The number of initial queries of a daemon's plugins that use [`AgentSettings::first_resync_interval`].
 const INITIAL_PLUGIN_QUERIES: u32 = 6;

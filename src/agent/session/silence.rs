@@ -10,7 +10,7 @@ use super::{Session, Stage};
 use crate::agent::execution::is_slow;
 use crate::agent::query::lists_all_objects;
 use crate::agent::{DownReason, Report, Silence};
-use crate::notation::MonoTime;
+use crate::util::MonoTime;
 
 /// The last part of each timeout, which must pass while this process is running. If the process was suspended or got no
 /// CPU time, the response may have arrived without being read.

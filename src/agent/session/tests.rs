@@ -5,7 +5,7 @@ use crate::agent::{Observed, Outcome, Silence};
 use crate::desired::{Change, Step, Subject};
 use crate::ldmsd::codec::WireAttribute;
 use crate::ldmsd::{Attribute, Command, Response, Verb};
-use crate::notation::Name;
+use crate::util::Name;
 
 const SECOND: Duration = Duration::from_secs(1);
 const AGGREGATES: Sections =
@@ -98,8 +98,8 @@ impl Fixture {
         }
     }
 
-    fn order(&mut self, order: Order) {
-        self.session.on_message(Message::Order(order), LeaseCheck::unlimited(), self.now);
+    fn order(&mut self, order: ApplyRequest) {
+        self.session.on_message(Message::ApplyRequest(order), LeaseCheck::unlimited(), self.now);
     }
 }
 
@@ -107,11 +107,11 @@ fn producers(count: usize) -> Vec<Name> {
     (0..count).map(|number| Name::from(format!("n{number}"))).collect()
 }
 
-fn start(producer: &str) -> Order {
+fn start(producer: &str) -> ApplyRequest {
     let command = Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, producer);
     let change = Change::visible(Subject::ProducersStarted(producer.into()), vec![Step::from(command)]);
     let scope = Scope { producers: vec![producer.into()], ..Scope::default() };
-    Order { session: SESSION, changes: [change].into(), scope, within: None }
+    ApplyRequest { session: SESSION, changes: [change].into(), scope, within: None }
 }
 
 fn done(report: Report) -> (Vec<Outcome>, Observed) {
@@ -140,7 +140,7 @@ fn status_query_covers_only_what_may_have_changed() {
     assert_eq!(queried_parts(fixture.until_report()), (true, true), "a command during the query is noticed");
 
     fixture.cfg_cntr += 1;
-    let query_only = Order { changes: Arc::default(), ..start("n1") };
+    let query_only = ApplyRequest { changes: Arc::default(), ..start("n1") };
     fixture.order(query_only);
     assert_eq!(done(fixture.until_report()).1.cfg_cntr, None, "a query does not hide another client's command");
     assert_eq!(queried_parts(fixture.until_report()), (true, true));
@@ -156,7 +156,7 @@ fn status_query_covers_only_what_may_have_changed() {
 #[test]
 fn slow_but_steady_daemon_does_not_time_out() {
     let mut fixture = Fixture::up();
-    fixture.order(Order { scope: Scope { producers: producers(8), ..Scope::default() }, ..start("n1") });
+    fixture.order(ApplyRequest { scope: Scope { producers: producers(8), ..Scope::default() }, ..start("n1") });
     let began = fixture.now;
     let report = loop {
         fixture.send_batch();
@@ -271,7 +271,7 @@ fn plugin_load_may_take_longer_than_a_probe() {
     let mut fixture = Fixture::up();
     let load = Command::new(Verb::Load).with(Attribute::Name, "meminfo");
     let change = Change::visible(Subject::Plugin("meminfo".into()), vec![Step::from(load)]);
-    fixture.order(Order { changes: [change].into(), ..start("n1") });
+    fixture.order(ApplyRequest { changes: [change].into(), ..start("n1") });
     fixture.send_batch();
     assert!(is_awaited_for_14_s(&mut fixture));
 }
@@ -280,7 +280,7 @@ fn plugin_load_may_take_longer_than_a_probe() {
 fn long_read_back_yields_to_the_next_order() {
     let mut fixture = Fixture::up();
     let scope = Scope { producers: producers(1_000), ..Scope::default() };
-    fixture.order(Order { changes: Arc::default(), scope, ..start("n1") });
+    fixture.order(ApplyRequest { changes: Arc::default(), scope, ..start("n1") });
     fixture.send_batch();
     fixture.order(start("n5000"));
     let (outcomes, observed) = done(fixture.until_report());
@@ -305,7 +305,7 @@ fn long_order_yields_between_two_changes() {
         let stop = Step::from(Command::new(Verb::PrdcrStop).with(Attribute::Name, number));
         Change::visible(Subject::Producer("n".into()), vec![stop; 3])
     };
-    fixture.order(Order { changes: (0..100).map(change).collect(), ..start("n1") });
+    fixture.order(ApplyRequest { changes: (0..100).map(change).collect(), ..start("n1") });
     assert_eq!(fixture.send_batch(), 9, "three changes fit, of which none is cut in two");
     fixture.order(start("n5000"));
     assert_eq!(done(fixture.until_report()).0.len(), 3);
@@ -318,7 +318,7 @@ fn change_larger_than_a_batch_is_sent_completely() {
     let mut fixture = Fixture::up();
     let steps = (0..25).map(|number| Command::new(Verb::PrdcrStop).with(Attribute::Name, number).into()).collect();
     let long = Change::visible(Subject::Producer("n".into()), steps);
-    fixture.order(Order { changes: [long, start("n1").changes[0].clone()].into(), ..start("n1") });
+    fixture.order(ApplyRequest { changes: [long, start("n1").changes[0].clone()].into(), ..start("n1") });
     assert_eq!(done(fixture.until_report()).0, [Outcome::Applied, Outcome::Applied]);
     assert_eq!(fixture.changes.len(), 26);
 }
@@ -326,20 +326,20 @@ fn change_larger_than_a_batch_is_sent_completely() {
 #[test]
 fn expired_order_skips_its_changes() {
     let mut fixture = Fixture::up();
-    fixture.order(Order { changes: Arc::default(), ..start("n1") });
+    fixture.order(ApplyRequest { changes: Arc::default(), ..start("n1") });
     fixture.send_batch();
-    fixture.order(Order { within: Some(SECOND), ..start("n1") });
+    fixture.order(ApplyRequest { within: Some(SECOND), ..start("n1") });
     fixture.now += 2 * SECOND;
     assert!(done(fixture.until_report()).0.is_empty());
     assert_eq!((done(fixture.until_report()).0, fixture.changes.len()), (Vec::new(), 0));
-    fixture.order(Order { within: Some(SECOND), ..start("n1") });
+    fixture.order(ApplyRequest { within: Some(SECOND), ..start("n1") });
     assert_eq!(done(fixture.until_report()).0, [Outcome::Applied]);
 }
 
 #[test]
 fn order_for_a_previous_connection_is_ignored() {
     let mut fixture = Fixture::up();
-    fixture.order(Order { session: SESSION - 1, ..start("n1") });
+    fixture.order(ApplyRequest { session: SESSION - 1, ..start("n1") });
     assert!(!fixture.session.has_pending_changes());
     assert_eq!(fixture.send_batch(), 0);
 }
@@ -347,7 +347,7 @@ fn order_for_a_previous_connection_is_ignored() {
 #[test]
 fn changes_are_not_sent_without_a_lease() {
     let mut fixture = Fixture::up();
-    fixture.session.on_message(Message::Order(start("n1")), LeaseCheck::new(Arc::new(|| false)), fixture.now);
+    fixture.session.on_message(Message::ApplyRequest(start("n1")), LeaseCheck::new(Arc::new(|| false)), fixture.now);
     let (outcomes, observed) = done(fixture.until_report());
     assert!(outcomes.is_empty() && fixture.changes.is_empty());
     assert_eq!(observed.some_producers.len(), 1, "queries are allowed");
@@ -358,7 +358,7 @@ fn hazardous_change_is_refused_and_the_rest_is_sent() {
     let mut fixture = Fixture::up();
     let push = Command::new(Verb::UpdtrAdd).with(Attribute::Name, "u").with(Attribute::Push, true);
     let harmful = Change::visible(Subject::Updater("u".into()), vec![push.into()]);
-    fixture.order(Order { changes: [harmful, start("n1").changes[0].clone()].into(), ..start("n1") });
+    fixture.order(ApplyRequest { changes: [harmful, start("n1").changes[0].clone()].into(), ..start("n1") });
     let (outcomes, _) = done(fixture.until_report());
     assert!(matches!(outcomes[..], [Outcome::Refused { step: 0, .. }, Outcome::Applied]), "{outcomes:?}");
     assert_eq!(fixture.changes.len(), 1);

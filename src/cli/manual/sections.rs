@@ -10,13 +10,13 @@ pub(super) struct Section {
 
 pub(super) const ENVIRONMENT: &str = "Environment";
 
-type Terms = &'static [(&'static str, &'static str)];
+type DefinitionList = &'static [(&'static str, &'static str)];
 
 const FAILED: (&str, &str) = ("1", "The command failed. The reason is printed to standard error.");
 const USAGE: (&str, &str) = ("2", "The command line is invalid.");
 const USAGE_OR_CHANGES: (&str, &str) = ("2", "The command line is invalid, or `--diff --exit-code` found changes.");
 
-fn exit_statuses(command: &str) -> Terms {
+fn exit_statuses(command: &str) -> DefinitionList {
     match command {
         "maestro" => &[
             ("0", "maestro was stopped by SIGTERM or SIGINT."),
@@ -53,7 +53,7 @@ fn exit_statuses(command: &str) -> Terms {
     }
 }
 
-const SIGNALS: Terms = &[
+const SIGNALS: DefinitionList = &[
     (
         "SIGHUP",
         "Reload the `--cluster` or `--ldms_config` file. With `--ldms_config`, also apply a configuration that \
@@ -64,7 +64,7 @@ const SIGNALS: Terms = &[
 
 const AUTH_FILE: (&str, &str) = ("LDMS_AUTH_FILE", "Secret file for `ovis` authentication, if no `conf` is given.");
 
-fn environment(command: &str) -> Terms {
+fn environment(command: &str) -> DefinitionList {
     match command {
         "maestro" => &[
             ("STATE_DIRECTORY", "Default for `--state-dir`. systemd sets this variable."),
@@ -81,7 +81,7 @@ fn environment(command: &str) -> Terms {
     }
 }
 
-const FILES: Terms = &[
+const FILES: DefinitionList = &[
     ("/etc/maestro/options", "Command-line options of `maestro.service` and `maestro-local.service`."),
     ("/etc/maestro/maestro.yaml", "Cluster configuration that the services read by default. See maestro.yaml(5)."),
     ("/etc/maestro/etcd.yaml", "Connection settings for etcd, and the list of maestro instances."),
@@ -92,7 +92,9 @@ const FILES: Terms = &[
 /// Returns the non-empty sections of a program or subcommand.
 pub(super) fn of(command: &Command) -> Vec<Section> {
     let name = command.get_name();
-    let owned = |terms: Terms| terms.iter().map(|&(term, text)| (term.to_owned(), text.to_owned())).collect::<Vec<_>>();
+    let owned = |terms: DefinitionList| {
+        terms.iter().map(|&(term, text)| (term.to_owned(), text.to_owned())).collect::<Vec<_>>()
+    };
     let mut sections = vec![Section { title: "Exit status", terms: owned(exit_statuses(name)) }];
     if name == "maestro" {
         sections.push(Section { title: "Signals", terms: owned(SIGNALS) });

@@ -1,16 +1,16 @@
-//! Applies the rules of [`crate::arrival`] to the results of a survey.
+//! Applies the rules of [`crate::controller::data_health`] to the results of a survey.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::arrival::{
+use crate::controller::daemon::{PluginFault, Reconciler};
+use crate::controller::data_health::{
     Arrived, Cause, Columns, Level, Missing, MissingSets, SetCopies, current_columns, find_missing_sets,
     group_by_cause, memory_warning, schemas_of,
 };
-use crate::controller::daemon::{PluginFault, Reconciler};
 use crate::controller::state::{ClusterState, Connection};
 use crate::controller::update_schedule::fetch_interval;
-use crate::notation::Name;
+use crate::util::Name;
 
 /// The metric sets that have reached a group, by set name.
 pub(super) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::arrival::{Cause, Missing};
-use crate::cluster::Ticks;
+use crate::config::model::Ticks;
+use crate::controller::data_health::{Cause, Missing};
 use crate::controller::state::ClusterState;
 use crate::controller::view::{CollectionState, DaemonViews};
 use crate::desired::Coverage;
-use crate::notation::{MonoTime, Name, WallTime};
+use crate::util::{MonoTime, Name, WallTime};
 
 /// Since when surveys have lacked each metric set, by group and set name.
 #[derive(Debug, Default)]

@@ -9,9 +9,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Checkpoint, control_address};
-use crate::cluster::Cluster;
+use crate::config::model::Cluster;
 use crate::desired::{DaemonRecord, IndexedCluster};
-use crate::notation::{Name, NameSet, WallTime};
+use crate::util::{Name, NameSet, WallTime};
 
 /// How long an aggregator is remembered after it has left.
 const RETENTION: Duration = Duration::from_secs(30 * 24 * 3_600);

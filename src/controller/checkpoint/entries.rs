@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::departures::Departure;
 use crate::controller::view::Outage;
 use crate::desired::DaemonRecord;
-use crate::notation::{Name, NameSet};
+use crate::util::{Name, NameSet};
 
 /// The whole checkpoint, or a part of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub struct CheckpointEntries {
     pub daemons: BTreeMap<Name, DaemonEntry>,
     /// The producers of each group, by group name and part number.
     pub producers: BTreeMap<(Name, u16), HomeAssignment>,
-    /// The notifications that have been sent, in the form of [`crate::facts::Facts::notification_state`].
+    /// The notifications that have been sent, in the form of [`crate::report::EventRecorder::notification_state`].
     pub told: Option<String>,
 }
 

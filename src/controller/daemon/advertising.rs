@@ -10,7 +10,7 @@ use super::slow_reconnects::if_slow;
 use crate::controller::view::{DaemonView, ProducerView};
 use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::{Observation, ProducerState};
-use crate::notation::{MonoTime, Name};
+use crate::util::{MonoTime, Name};
 
 /// An aggregator that has accepted an advertisement is known to be connected within this time.
 const ACCEPT_TIMEOUT: Duration = Duration::from_millis(1_500);

@@ -8,14 +8,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::parse_share_name;
-use crate::cluster::{SetMatch, Updater};
+use crate::config::model::parse_share_name;
+use crate::config::model::{SetMatch, Updater};
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
 use crate::desired::{BoostConfig, Coverage, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
-use crate::notation::time::micros;
-use crate::notation::{MonoTime, Name, Now};
+use crate::util::time::micros;
+use crate::util::{MonoTime, Name, Now};
 
 /// How long a boost runs, unless [`MIN_TICKS`] takes longer.
 const BOOST_DURATION: Duration = Duration::from_millis(3_500);
@@ -222,9 +222,9 @@ fn set_matches(named: &BTreeSet<String>, updaters: &[&RegularUpdater<'_>]) -> Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{MatchField, UpdaterMode};
+    use crate::config::model::{MatchField, UpdaterMode};
     use crate::ldmsd::observation::ObservedUpdater;
-    use crate::notation::Interval;
+    use crate::util::Interval;
 
     const SECOND_US: u64 = 1_000_000;
 

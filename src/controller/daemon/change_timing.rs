@@ -23,7 +23,7 @@ use crate::controller::update_schedule::{
 use crate::controller::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, ProducerView};
 use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, belongs_to};
 use crate::ldmsd::{Attribute, Verb};
-use crate::notation::{Name, Now};
+use crate::util::{Name, Now};
 
 /// How long a producer may take to offer its first metric sets.
 const FIRST_SETS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -159,9 +159,9 @@ fn updater_removal_delay(change: &Change, config: &DaemonConfig, now: Now) -> Du
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{Updater, UpdaterMode};
+    use crate::config::model::{Updater, UpdaterMode};
     use crate::ldmsd::Command;
-    use crate::notation::Interval;
+    use crate::util::Interval;
 
     /// Returns an updater that ticks 300 ms after the full second.
     fn updater() -> Updater {

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use crate::controller::finding::Finding;
-use crate::facts::catalog::daemons::ClockSkew;
-use crate::notation::Name;
-use crate::notation::time::{MonoTime, Now, WallTime};
+use crate::report::catalog::daemons::ClockSkew;
+use crate::util::Name;
+use crate::util::time::{MonoTime, Now, WallTime};
 
 /// The smallest skew, or change of the skew, that is reported.
 const MIN_REPORTED_SKEW: Duration = Duration::from_secs(5);
@@ -108,7 +108,7 @@ impl HostClock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::finding::Extent;
+    use crate::controller::finding::FindingTotals;
 
     const SECOND_US: u64 = 1_000_000;
 
@@ -120,7 +120,7 @@ mod tests {
             let now = Now::from_micros(second * SECOND_US - 7, second * SECOND_US);
             clock.record_newest_sample(WallTime::from_timestamp(sampled_s(second) * SECOND_US), now);
         }
-        let condition = clock.finding(&"node-2".into())?.condition(Extent::default());
+        let condition = clock.finding(&"node-2".into())?.condition(FindingTotals::default());
         Some(condition.details.get::<ClockSkew>().unwrap().is_ahead)
     }
 

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use super::Reconciler;
 use crate::agent::Collected;
-use crate::arrival::{OverduePlugin, PluginStats, ProducerProgress, SamplingFault, SamplingTracker, SetCopies};
-use crate::cluster::Ticks;
+use crate::config::model::Ticks;
+use crate::controller::data_health::{
+    OverduePlugin, PluginStats, ProducerProgress, SamplingFault, SamplingTracker, SetCopies,
+};
 use crate::controller::view::{CollectionState, Flow, ProducerView};
 use crate::desired::Subject;
 use crate::ldmsd::observation::ObservedPlugin;
-use crate::notation::{MonoTime, Name, Now};
-use crate::status::Refusal;
+use crate::report::status::Refusal;
+use crate::util::{MonoTime, Name, Now};
 
 /// A plugin that should be sampling and is not.
 #[derive(Debug)]

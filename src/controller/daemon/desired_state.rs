@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use super::{ReconcileOutcome, Reconciler};
-use crate::arrival::PluginStats;
-use crate::cluster::UpdaterMode;
+use crate::config::model::UpdaterMode;
+use crate::controller::data_health::PluginStats;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule,
     has_per_log_levels, is_shared, needing_restart, review,
 };
-use crate::facts::catalog::events::daemons::Unsupported;
 use crate::ldmsd::Numbering;
-use crate::notation::{Name, Now};
+use crate::report::catalog::events::daemons::Unsupported;
+use crate::util::{Name, Now};
 
 impl Reconciler {
     /// Returns the configuration that the daemon should have now. Adds warnings and deadlines to `outcome`.
@@ -39,7 +39,7 @@ impl Reconciler {
         config.stale_addresses = self.moved_hosts.poll(&config, &self.observed, now.mono);
         outcome.requeue_by(self.moved_hosts.next_deadline());
         let kept = needing_restart(&config, &self.last_applied, self.numbering);
-        outcome.facts.extend(self.warnings.report_kept_until_restart(&self.target.daemon, kept));
+        outcome.recorder.extend(self.warnings.report_kept_until_restart(&self.target.daemon, kept));
         config
     }
 
@@ -91,7 +91,7 @@ impl Reconciler {
     /// Avoids what the daemon's LDMS version cannot do, and warns of each deviation from the configuration.
     fn adapt_to_version(&mut self, config: &mut DaemonConfig, outcome: &mut ReconcileOutcome) {
         let mut warn = |setting: Unsupported| {
-            outcome.facts.extend(self.warnings.report_deviation(&self.target.daemon, setting));
+            outcome.recorder.extend(self.warnings.report_deviation(&self.target.daemon, setting));
         };
         if self.observed.is_development_branch {
             for wanted in &mut config.updaters {

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use crate::controller::finding::Finding;
 use crate::desired::{BoostConfig, Change};
-use crate::facts::catalog::daemon_settings::ConflictingWriter;
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::{ExponentialBackoff, MonoTime};
+use crate::report::catalog::daemon_settings::ConflictingWriter;
+use crate::util::{ExponentialBackoff, MonoTime};
 
 /// The delay of each correction. The first few are free, because they may be due to an operator at work.
 const CORRECTION_BACKOFF: ExponentialBackoff =

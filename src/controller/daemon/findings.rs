@@ -6,10 +6,10 @@ use super::Reconciler;
 use crate::controller::finding::Finding;
 use crate::desired::startup::{InactiveOption, inactive_options};
 use crate::desired::{DaemonConfig, IndexedCluster, Renamed, UnmanagedObjects, stores_needing_restart};
-use crate::facts::catalog::daemon_settings::{
+use crate::report::catalog::daemon_settings::{
     CommandIneffective, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
 };
-use crate::facts::catalog::storage::StoreNeedsRestart;
+use crate::report::catalog::storage::StoreNeedsRestart;
 
 impl Reconciler {
     /// Returns all current findings of the daemon.

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
-use crate::arrival::SamplingTracker;
+use crate::controller::data_health::SamplingTracker;
 use crate::controller::finding::Finding;
 use crate::desired::{Change, Subject};
-use crate::facts::catalog::daemon_settings::PluginChangeDeferred;
 use crate::ldmsd::Verb;
-use crate::notation::{MonoTime, Name};
+use crate::report::catalog::daemon_settings::PluginChangeDeferred;
+use crate::util::{MonoTime, Name};
 
 /// `stop` needs an observation that was at most this old when the change became necessary. In a large cluster, the
 /// regular observations are minutes apart.

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use crate::desired::DaemonRecord;
-use crate::notation::Name;
+use crate::util::Name;
 
 /// What identifies the current process of a daemon, and this cluster's objects in it.
 #[derive(Debug, Default)]

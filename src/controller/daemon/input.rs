@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::arrival::PluginStats;
+use crate::controller::data_health::PluginStats;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
-use crate::notation::{Name, Now};
+use crate::util::{Name, Now};
 
 /// An agent's connection to its daemon.
 #[derive(Debug, Clone, Copy)]

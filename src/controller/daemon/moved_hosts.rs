@@ -10,8 +10,8 @@ use std::time::Duration;
 use crate::desired::DaemonConfig;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::time::MonoTime;
-use crate::notation::{ExponentialBackoff, Name};
+use crate::util::time::MonoTime;
+use crate::util::{ExponentialBackoff, Name};
 
 /// For this long after a move, a producer is re-created as soon as it is not connected. This includes the time that
 /// maestro needs to find a dead connection.

@@ -7,12 +7,12 @@
 use std::path::Path;
 
 use super::Reconciler;
-use crate::agent::{Collected, Observed, Order, Report};
+use crate::agent::{ApplyRequest, Collected, Observed, Report};
 use crate::desired::{Change, IndexedCluster, is_made_by_maestro};
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::daemons::AggregatorShared;
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
-use crate::notation::Name;
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::daemons::AggregatorShared;
+use crate::util::Name;
 
 impl Reconciler {
     /// Translates the object names in a report to those that the controller uses. Returns an event when it
@@ -51,7 +51,7 @@ impl Reconciler {
     }
 
     /// Adds this cluster's prefix, if it has one, to the object names in an order.
-    pub(super) fn add_name_prefix(&self, order: &mut Order) {
+    pub(super) fn add_name_prefix(&self, order: &mut ApplyRequest) {
         let Some(prefix) = self.identity.name_prefix() else { return };
         let mut changes: Vec<Change> = order.changes.to_vec();
         for step in changes.iter_mut().flat_map(|change| &mut change.steps) {

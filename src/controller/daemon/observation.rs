@@ -10,9 +10,9 @@ use crate::controller::view::{Flow, ProducerView, SetsView};
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
-use crate::notation::time::micros;
-use crate::notation::{MonoTime, Name, Now, WallTime};
 use crate::placement::{Load, Weight};
+use crate::util::time::micros;
+use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// The assumed interval at which a sampler's sets are fetched, if the configuration does not show it.
 const DEFAULT_FETCH_INTERVAL: Duration = Duration::from_secs(1);

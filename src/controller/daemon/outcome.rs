@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::agent::{DownReason, FailureKind, Order};
-use crate::arrival::NewSample;
+use crate::agent::{ApplyRequest, DownReason, FailureKind};
+use crate::controller::data_health::NewSample;
 use crate::controller::finding::Finding;
-use crate::facts::ClusterEvent;
-use crate::notation::time::earlier;
-use crate::notation::{MonoTime, Name};
+use crate::report::ClusterEvent;
+use crate::util::time::earlier;
+use crate::util::{MonoTime, Name};
 
 /// What a report of an agent means for the rest of the controller.
 #[derive(Debug, Default)]
@@ -41,7 +41,7 @@ pub(in crate::controller) struct ObserveOutcome {
     /// Set if the daemon has come up or gone down.
     pub(in crate::controller) health_change: Option<HealthChange>,
     /// Other events for operators.
-    pub(in crate::controller) facts: Vec<ClusterEvent>,
+    pub(in crate::controller) recorder: Vec<ClusterEvent>,
 }
 
 /// A change of a daemon's health that operators may need to know ([`crate::controller::health_events`]).
@@ -59,9 +59,9 @@ pub(in crate::controller) enum HealthChange {
 #[derive(Debug, Default)]
 pub(in crate::controller) struct ReconcileOutcome {
     /// The changes or the query to send.
-    pub(in crate::controller) order: Option<Order>,
+    pub(in crate::controller) order: Option<ApplyRequest>,
     /// Events for operators.
-    pub(in crate::controller) facts: Vec<ClusterEvent>,
+    pub(in crate::controller) recorder: Vec<ClusterEvent>,
     /// When to reconcile again even if nothing changes.
     pub(in crate::controller) requeue_at: Option<MonoTime>,
     /// The group must be planned again, because the daemon's view has changed.

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::controller::finding::Finding;
-use crate::facts::catalog::storage::StoragePolicyCrashes;
-use crate::notation::{MonoTime, Name};
+use crate::report::catalog::storage::StoragePolicyCrashes;
+use crate::util::{MonoTime, Name};
 
 /// A crash within this time after the start of a policy makes the policy a suspect. A few samples are stored meanwhile.
 const TRIAL_PERIOD: Duration = Duration::from_secs(6);

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Activity, ReconcileOutcome, Reconciler};
-use crate::agent::{Order, Scope};
+use crate::agent::{ApplyRequest, Scope};
 use crate::controller::update_schedule::until_next_tick;
 use crate::controller::view::{CollectionState, ProducerView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::time::times;
-use crate::notation::{MonoTime, Name, Now};
+use crate::util::time::times;
+use crate::util::{MonoTime, Name, Now};
 
 /// How often a producer is polled while it is stopping or reconnecting.
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -82,7 +82,8 @@ impl Reconciler {
             PollStep::Idle => {}
             PollStep::WaitUntil(deadline) => outcome.requeue_by(deadline),
             PollStep::Query(scope) => {
-                outcome.order = Some(Order { session: self.session, changes: Arc::default(), scope, within: None });
+                outcome.order =
+                    Some(ApplyRequest { session: self.session, changes: Arc::default(), scope, within: None });
             }
         }
         outcome.requeue_by(self.refresh.next_deadline());

@@ -7,7 +7,7 @@ use crate::agent::Scope;
 use crate::desired::{Change, DaemonConfig, Run, Subject};
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Observation, Verb};
-use crate::notation::Name;
+use crate::util::Name;
 
 /// Returns the parts of a daemon that `changes` may affect on the way from `observed` to `config`.
 pub(super) fn scope_after(changes: &[Change], config: &DaemonConfig, observed: &Observation) -> Scope {

@@ -6,15 +6,15 @@ use tracing::debug;
 
 use super::change_timing::{DueChanges, deletes_sets, removed_updater};
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler, read_back};
-use crate::agent::Order;
-use crate::arrival::{PluginStats, Restart};
+use crate::agent::ApplyRequest;
+use crate::controller::data_health::{PluginStats, Restart};
 use crate::controller::update_schedule::DELETION_WINDOW;
 use crate::desired::{
     Assignment, Change, DaemonConfig, IndexedCluster, Subject, changes, invalidate_message_subscriptions,
     restart_plugin, samplers, withhold_premature_policies,
 };
-use crate::facts::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved, WriterConflictEnded};
-use crate::notation::Now;
+use crate::report::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved, WriterConflictEnded};
+use crate::util::Now;
 
 impl Reconciler {
     /// Returns the changes that bring the daemon closer to its desired state. If none is due, may
@@ -68,7 +68,7 @@ impl Reconciler {
     }
 
     /// Marks an order as in flight, and returns it with the object names that the daemon knows.
-    pub(in crate::controller) fn dispatch(&mut self, mut order: Order) -> Order {
+    pub(in crate::controller) fn dispatch(&mut self, mut order: ApplyRequest) -> ApplyRequest {
         self.in_flight = Some(Arc::clone(&order.changes));
         self.add_name_prefix(&mut order);
         order
@@ -83,7 +83,7 @@ impl Reconciler {
             // The daemon also counts subscriptions as commands, which is no news. A conflict has been reported already.
             let is_subscribed_to = site.relations.subscriptions(&site.cluster, name).next().is_some();
             if !is_subscribed_to && !self.conflicts.is_active() {
-                outcome.facts.push(ExternalChangeDetected { daemon: name.clone() }.into());
+                outcome.recorder.push(ExternalChangeDetected { daemon: name.clone() }.into());
             }
         }
         outcome.requeue_by(self.resync.next_deadline());
@@ -92,7 +92,7 @@ impl Reconciler {
     /// Reports the end of a conflict with another writer.
     fn expire_conflict(&mut self, outcome: &mut ReconcileOutcome, now: Now) {
         if self.conflicts.expire(now.mono) {
-            outcome.facts.push(WriterConflictEnded { daemon: self.name().clone() }.into());
+            outcome.recorder.push(WriterConflictEnded { daemon: self.name().clone() }.into());
         }
         outcome.requeue_by(self.conflicts.next_deadline());
     }
@@ -143,7 +143,7 @@ impl Reconciler {
         let scope = read_back::scope_after(&due.changes, config, &self.observed);
         // A deletion that is delayed on its way could run into the next tick.
         let within = due.changes.iter().any(deletes_sets).then_some(DELETION_WINDOW);
-        outcome.order = Some(Order { session: self.session, changes: due.changes.into(), scope, within });
+        outcome.order = Some(ApplyRequest { session: self.session, changes: due.changes.into(), scope, within });
     }
 
     /// Reports the removal of updaters that are named like maestro's, but that no maestro is known to have created.
@@ -153,7 +153,7 @@ impl Reconciler {
                 && !self.last_applied.has_updaters()
                 && let Some(updater) = removed_updater(change)
             {
-                outcome.facts.push(UnknownUpdaterRemoved { aggregator: self.name().clone(), updater }.into());
+                outcome.recorder.push(UnknownUpdaterRemoved { aggregator: self.name().clone(), updater }.into());
             }
         }
     }

@@ -9,11 +9,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::cluster::Service;
+use crate::config::model::Service;
 use crate::desired::{Assignment, LastApplied, is_enabled};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::{MonoTime, Name};
+use crate::util::{MonoTime, Name};
 
 /// The producers of one aggregator that need a new connection, or may need one.
 #[derive(Debug, Default)]

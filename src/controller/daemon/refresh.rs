@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::agent::Scope;
-use crate::notation::MonoTime;
-use crate::notation::time::earlier;
+use crate::util::MonoTime;
+use crate::util::time::earlier;
 
 /// The shortest time between two requested polls of a sampler's metric sets.
 const MIN_SET_POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -8,7 +8,7 @@ use super::Reconciler;
 use super::policy_quarantine::PolicyQuarantine;
 use crate::agent::Target;
 use crate::desired::{Assignment, IndexedCluster, Subject};
-use crate::notation::{MonoTime, Name, NameSet, Now, Shared};
+use crate::util::{MonoTime, Name, NameSet, Now, Shared};
 
 impl Reconciler {
     /// Sets a new assignment. It bypasses the backoffs that could delay a failover.

@@ -9,11 +9,11 @@ use litemap::LiteMap;
 use super::drift::stops_something;
 use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
-use crate::facts::catalog::events::daemons::{CommandAccepted, LogRotationIneffective};
-use crate::facts::{ClusterEvent, MetricUpdate};
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::{MonoTime, Name, Now};
-use crate::status::Refusal;
+use crate::report::catalog::events::daemons::{CommandAccepted, LogRotationIneffective};
+use crate::report::status::Refusal;
+use crate::report::{ClusterEvent, MetricUpdate};
+use crate::util::{MonoTime, Name, Now};
 
 const EBUSY: i32 = 16;
 const EEXIST: i32 = 17;

@@ -13,7 +13,7 @@ use super::{ReconcileOutcome, Reconciler};
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
-use crate::notation::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, Now};
 
 /// The minimum time between two batches.
 const BATCH_INTERVAL: Duration = Duration::from_secs(1);

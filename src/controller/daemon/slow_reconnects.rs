@@ -10,8 +10,8 @@ use super::Reconciler;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::ProducerState;
-use crate::notation::Interval;
-use crate::notation::{ExponentialBackoff, MonoTime, Name, Now};
+use crate::util::Interval;
+use crate::util::{ExponentialBackoff, MonoTime, Name, Now};
 
 /// A restart saves no time if the `reconnect` interval is no longer than this.
 const MAX_RECONNECT_WAIT: Duration = Duration::from_secs(2);

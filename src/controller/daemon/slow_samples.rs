@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::cluster::Updater;
+use crate::config::model::Updater;
 use crate::controller::finding::Finding;
 use crate::desired::{Coverage, IndexedCluster};
-use crate::facts::catalog::plugins::PluginTooSlow;
-use crate::notation::Name;
+use crate::report::catalog::plugins::PluginTooSlow;
+use crate::util::Name;
 
 impl Reconciler {
     pub(super) fn slow_plugins(&self, site: &IndexedCluster) -> impl Iterator<Item = Finding> {

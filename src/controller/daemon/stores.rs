@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::arrival::Columns;
-use crate::cluster::{StoreLibrary, StoreProperty};
+use crate::config::model::{StoreLibrary, StoreProperty};
+use crate::controller::data_health::Columns;
 use crate::controller::finding::Finding;
 use crate::desired::{Change, DaemonConfig, Subject};
-use crate::facts::catalog::storage::{StoreChangeBlocked, StoreLocked};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, Verb};
-use crate::notation::{MonoTime, Name};
+use crate::report::catalog::storage::{StoreChangeBlocked, StoreLocked};
+use crate::util::{MonoTime, Name};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
 const FIRST_ROW_MARGIN: Duration = Duration::from_secs(120);

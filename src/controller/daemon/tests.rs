@@ -10,7 +10,7 @@ use crate::controller::state::ClusterState;
 use crate::controller::view::Flow;
 use crate::desired::Assignment;
 use crate::ldmsd::Verb;
-use crate::notation::MonoTime;
+use crate::util::MonoTime;
 
 const AGGREGATOR: &str = "a-1";
 const PRODUCER: &str = "s-1-ep";

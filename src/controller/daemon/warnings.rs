@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::daemons::{RemovalNeedsRestart, SettingUnsupported, Unsupported};
-use crate::notation::Name;
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::daemons::{RemovalNeedsRestart, SettingUnsupported, Unsupported};
+use crate::util::Name;
 
 #[derive(Debug, Default)]
 pub(super) struct ReportedWarnings {

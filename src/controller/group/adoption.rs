@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::standbys;
 use super::state::{GroupState, is_split};
-use crate::cluster::ProducerKind;
+use crate::config::model::ProducerKind;
 use crate::controller::plan::PlanContext;
-use crate::notation::Name;
 use crate::placement::{Aggregator, blocks_by};
+use crate::util::Name;
 
 /// An aggregator on which a producer is started.
 struct Location<'a> {

@@ -10,8 +10,8 @@ use std::time::Duration;
 use super::state::GroupState;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{DaemonView, ProducerView};
-use crate::notation::Name;
 use crate::placement::{Advertised, Candidate};
+use crate::util::Name;
 
 /// How long a new producer is given to appear on all aggregators. Advertisers connect at random moments within their
 /// first second, so a producer that is placed earlier would only move again.

@@ -8,11 +8,11 @@ use std::net::IpAddr;
 
 use super::GroupPlanner;
 use super::state::GroupState;
-use crate::cluster::Daemon;
+use crate::config::model::Daemon;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::{DaemonView, DaemonViews};
 use crate::desired::IndexedCluster;
-use crate::notation::{Name, NameSet};
+use crate::util::{Name, NameSet};
 
 impl GroupPlanner {
     /// Remembers the daemon behind each advertised producer, which may be impossible to identify once it is

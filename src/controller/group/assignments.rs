@@ -8,7 +8,7 @@ use super::state::{GroupState, HandoverKey};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, Health, ProducerView};
 use crate::desired::{Assignment, is_shared};
-use crate::notation::{MonoTime, Name};
+use crate::util::{MonoTime, Name};
 
 /// In a group of up to this size, every producer is added to every aggregator, running or not, as in the Python
 /// maestro. In a larger group, a producer is added only where it runs or stands by. Otherwise every aggregator would

@@ -7,8 +7,8 @@ use super::state::GroupState;
 use super::{GroupPlanner, advertised};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
-use crate::notation::{Name, Now};
 use crate::placement::{Load, PlacementInput, Role, Tolerance, Unit, Weight};
+use crate::util::{Name, Now};
 
 /// Metric sets are balanced only when every sampler that is up has reported its own, or this long after the first
 /// placement. Before that, each report would move sets back and forth.

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use super::GroupPlanner;
 use super::advertisers::endpoint_aliases;
-use crate::cluster::{Daemon, Producer, ProducerKind};
+use crate::config::model::{Daemon, Producer, ProducerKind};
 use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::update_schedule::fetch_interval;
 use crate::controller::view::{CollectionState, DaemonView, Health, ProducerView};
 use crate::desired::Coverage;
-use crate::facts::catalog::collection::Obstacle;
-use crate::notation::{MonoTime, Name, address};
-use crate::status::UncollectedReason;
+use crate::report::catalog::collection::CollectionObstacle;
+use crate::report::status::UncollectedReason;
+use crate::util::{MonoTime, Name, address};
 
 /// Metric sets are configured, looked up and fetched for the first time within this time plus one update interval.
 const FIRST_FETCH_DELAY: Duration = Duration::from_secs(3);
@@ -166,7 +166,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns the likely cause of a problem, if more is known than its [`UncollectedReason`].
-    pub(super) fn explain(&self, name: &Name, problem: &Problem<'_>) -> Option<Obstacle> {
+    pub(super) fn explain(&self, name: &Name, problem: &Problem<'_>) -> Option<CollectionObstacle> {
         let context = self.context;
         let is_collected = |daemon: &Name| self.producers_of(daemon).any(|producer| self.collected.contains(producer));
         let is_lasting = context.now.mono >= problem.since + STARTUP_TIMEOUT;
@@ -175,23 +175,29 @@ impl<'a> Diagnosis<'a> {
         let is_being_taken_over =
             || self.planner.takeovers.failed_at(name).is_some_and(|at| context.now.mono < at + FIRST_FETCH_DELAY);
         match (context.group.producers.get(name), &problem.why) {
-            (None, UncollectedReason::NotPlanned) if !is_visible() => Some(Obstacle::NotAdvertisedToLiveAggregator),
-            (None, UncollectedReason::NotConnected) if !is_being_taken_over() => Some(Obstacle::MustAdvertiseAgain),
+            (None, UncollectedReason::NotPlanned) if !is_visible() => {
+                Some(CollectionObstacle::NotAdvertisedToLiveAggregator)
+            }
+            (None, UncollectedReason::NotConnected) if !is_being_taken_over() => {
+                Some(CollectionObstacle::MustAdvertiseAgain)
+            }
             // The shares of one producer also have the same daemon, but each has its own sets.
             (Some(Producer { share: None, daemon, .. }), UncollectedReason::NotReady | UncollectedReason::NoSets)
                 if is_collected(daemon) =>
             {
-                Some(Obstacle::DuplicateSets)
+                Some(CollectionObstacle::DuplicateSets)
             }
             (Some(Producer { kind: ProducerKind::Passive, .. }), UncollectedReason::NotConnected) => {
-                Some(Obstacle::AwaitsBridge)
+                Some(CollectionObstacle::AwaitsBridge)
             }
             (Some(Producer { daemon, .. }), UncollectedReason::NotConnected)
                 if is_lasting && context.views.is_up(daemon) =>
             {
-                Some(Obstacle::AggregatorCannotConnect { uses_munge: context.source_uses_munge(name) })
+                Some(CollectionObstacle::AggregatorCannotConnect { uses_munge: context.source_uses_munge(name) })
             }
-            (_, UncollectedReason::NoSets | UncollectedReason::Stale) if is_paused() => Some(Obstacle::DaemonPaused),
+            (_, UncollectedReason::NoSets | UncollectedReason::Stale) if is_paused() => {
+                Some(CollectionObstacle::DaemonPaused)
+            }
             _ => None,
         }
     }
@@ -253,13 +259,15 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns the likely cause for which a daemon that is not down has not advertised itself.
-    pub(super) fn explain_absent(&self, daemon: &Name) -> Obstacle {
+    pub(super) fn explain_absent(&self, daemon: &Name) -> CollectionObstacle {
         let group = self.context.name;
         let daemon = self.context.site.cluster.daemons.get(daemon);
         match daemon.and_then(|daemon| find_name_conflict(daemon, &self.daemon_by_producer)) {
-            Some((other, host)) => {
-                Obstacle::HostNameConflict { group: group.clone(), other: other.clone(), host: host.to_owned() }
-            }
+            Some((other, host)) => CollectionObstacle::HostNameConflict {
+                group: group.clone(),
+                other: other.clone(),
+                host: host.to_owned(),
+            },
             None => explain_missing_advertisement(self.context),
         }
     }
@@ -339,7 +347,7 @@ fn collected_producers<'a>(context: PlanContext<'a>, failure_detector: &FailureD
 }
 
 /// Lists the possible reasons why an advertisement has not arrived, including the filters of the group's listeners.
-fn explain_missing_advertisement(context: PlanContext<'_>) -> Obstacle {
+fn explain_missing_advertisement(context: PlanContext<'_>) -> CollectionObstacle {
     let mut filters = Vec::new();
     for listener in context.group.listeners.values() {
         for (key, filter) in [("regex", &listener.regex), ("ip", &listener.ip)] {
@@ -348,7 +356,7 @@ fn explain_missing_advertisement(context: PlanContext<'_>) -> Obstacle {
             }
         }
     }
-    Obstacle::NoAdvertisement { group: context.name.clone(), filters }
+    CollectionObstacle::NoAdvertisement { group: context.name.clone(), filters }
 }
 
 /// Returns another daemon that has advertised itself under the host name of `daemon`, or as `localhost`, together with
@@ -368,7 +376,7 @@ fn find_name_conflict<'n>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Endpoint;
+    use crate::config::model::Endpoint;
 
     #[test]
     fn advertiser_with_the_same_host_name_is_a_conflict() {

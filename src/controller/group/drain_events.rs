@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::state::GroupState;
 use crate::controller::drains::{Drain, DrainCause};
 use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::aggregator_drains::{
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::aggregator_drains::{
     AggregatorDrainEnded, AggregatorDrainStarted, DrainComplete, DrainEffect, Refill, StoreDrainEnded,
     StoreDrainStarted,
 };
-use crate::notation::{Name, WallTime};
+use crate::util::{Name, WallTime};
 
 /// Remembers which drains have been reported, so that each change is reported once.
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ impl DrainEvents {
                 Some(drain) => self.on_drained(state, context, aggregator, drain, has_spare),
                 None => self.on_not_drained(state, context, aggregator),
             };
-            outcome.facts.extend(event);
+            outcome.recorder.extend(event);
         }
     }
 

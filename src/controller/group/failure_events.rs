@@ -3,9 +3,9 @@
 use super::eligibility::Failure;
 use super::state::GroupState;
 use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::facts::catalog::events::failover::{AggregatorFailed, LastAggregatorFailed};
-use crate::facts::{ClusterEvent, Moving};
-use crate::notation::Name;
+use crate::report::catalog::events::failover::{AggregatorFailed, LastAggregatorFailed};
+use crate::report::{ClusterEvent, Moving};
+use crate::util::Name;
 
 /// Adds one event per failure to `outcome`. An aggregator that others take over from no longer counts as returned.
 pub(super) fn report(
@@ -17,10 +17,10 @@ pub(super) fn report(
 ) {
     for failure in failures {
         if context.up().next().is_none() {
-            outcome.facts.push(group_down_event(state, context, failure));
+            outcome.recorder.push(group_down_event(state, context, failure));
         } else {
             state.returned.remove(&failure.aggregator);
-            outcome.facts.push(failover_event(state, context, failure, failovers));
+            outcome.recorder.push(failover_event(state, context, failure, failovers));
         }
     }
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::{GroupPlanner, adoption, balancer};
-use crate::cluster::Producer;
+use crate::config::model::Producer;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
-use crate::notation::MonoTime;
+use crate::util::MonoTime;
 
 /// A group that collects nothing yet is placed when at most one in this many samplers is unconfigured. Some hosts are
 /// always off.

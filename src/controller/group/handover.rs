@@ -23,9 +23,9 @@ use crate::controller::daemons::collectors;
 use crate::controller::drains::DrainCause;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval};
-use crate::facts::catalog::events::balancing::{HandoverCause, HandoverStarted};
-use crate::facts::{ClusterEvent, Moving};
-use crate::notation::{MonoTime, Name, Now};
+use crate::report::catalog::events::balancing::{HandoverCause, HandoverStarted};
+use crate::report::{ClusterEvent, Moving};
+use crate::util::{MonoTime, Name, Now};
 
 /// The number of sets that one temporary updater can fetch in time.
 const MAX_BOOSTED_SETS: usize = 5_000;
@@ -116,7 +116,7 @@ pub(super) fn change_owners(
         outcome.moved.extend(first_starts.into_grouped().map(|moving| (MovePhase::Starting, moving)));
     }
     for moving in handovers.into_grouped() {
-        outcome.facts.push(started_event(state, context, &moving));
+        outcome.recorder.push(started_event(state, context, &moving));
         if is_boosted {
             unboost_if_too_large(state, context, &moving);
             outcome.moved.push((MovePhase::Starting, moving));

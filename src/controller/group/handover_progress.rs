@@ -12,10 +12,10 @@ use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{slowest_interval, until_best_handover};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::facts::Moving;
-use crate::facts::catalog::events::balancing::{HandoverComplete, HandoverFailed};
 use crate::ldmsd::observation::ObservedProducer;
-use crate::notation::{MonoTime, Name, Now};
+use crate::report::Moving;
+use crate::report::catalog::events::balancing::{HandoverComplete, HandoverFailed};
+use crate::util::{MonoTime, Name, Now};
 
 /// A set is not updated during its first second. The rest is a margin for the tick itself.
 const MIN_FIRST_UPDATE_DELAY: Duration = Duration::from_millis(1_200);
@@ -91,7 +91,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
         }
     }
     for moving in to_report.into_grouped() {
-        outcome.facts.push(HandoverComplete { group: context.name.clone(), moving }.into());
+        outcome.recorder.push(HandoverComplete { group: context.name.clone(), moving }.into());
     }
     outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
 }
@@ -110,7 +110,7 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
             timeout: HANDOVER_TIMEOUT,
             retry_after: PIN_DURATION,
         };
-        outcome.facts.push(event.into());
+        outcome.recorder.push(event.into());
     }
     let pinned_until = context.now.mono + PIN_DURATION;
     state.pinned.insert(producer.clone(), pinned_until);

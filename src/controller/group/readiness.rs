@@ -9,8 +9,8 @@ use super::handover_progress::first_update_delay;
 use super::state::GroupState;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::facts::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
-use crate::notation::{MonoTime, Name, NameSet};
+use crate::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
+use crate::util::{MonoTime, Name, NameSet};
 
 /// If no more producers have become ready for this long, the group is reported as balanced without the rest.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
@@ -71,7 +71,7 @@ impl Readiness {
         let Delivery { not_connected, without_sets, .. } = delivery;
         let event =
             GroupBalanced { group: context.name.clone(), loads: loads(state, context), not_connected, without_sets };
-        outcome.facts.push(event.into());
+        outcome.recorder.push(event.into());
     }
 
     /// Records the number of pending producers, and returns when it last reached a new low.

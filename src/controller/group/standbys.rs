@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::GroupPlanner;
 use crate::controller::plan::PlanContext;
-use crate::notation::Name;
 use crate::placement::{PlacementInput, Role, standby_roles};
+use crate::util::Name;
 
 /// The standbys are placed again only when these inputs change.
 #[derive(Debug, PartialEq, Eq)]

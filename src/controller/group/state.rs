@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::{AggregatorGroup, Producer, share_name};
-use crate::facts::Moving;
-use crate::notation::{MonoTime, Name, NameSet, Now};
+use crate::config::model::{AggregatorGroup, Producer, share_name};
+use crate::report::Moving;
+use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// Which aggregator of a group collects which producer, and which handovers are in progress.
 #[derive(Debug, Default)]

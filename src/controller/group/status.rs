@@ -6,17 +6,19 @@ use std::time::Duration;
 use super::diagnosis::Diagnosis;
 use super::state::Moves;
 use super::{GroupPlanner, balancer, uncollected};
-use crate::cluster::Exemption;
-use crate::cluster::StoreProperty;
+use crate::config::model::Exemption;
+use crate::config::model::StoreProperty;
 use crate::controller::drains::DrainCause;
 use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
-use crate::facts::Moving;
-use crate::facts::catalog::collection::Obstacle;
-use crate::notation::time::{micros, millis};
-use crate::notation::{Name, NameSet, Now};
-use crate::status::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
+use crate::report::Moving;
+use crate::report::catalog::collection::CollectionObstacle;
+use crate::report::status::{
+    AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason,
+};
+use crate::util::time::{micros, millis};
+use crate::util::{Name, NameSet, Now};
 
 impl GroupPlanner {
     /// Returns the status of the group. `planners` holds the planners of all groups.
@@ -65,7 +67,7 @@ impl GroupPlanner {
             return;
         }
         let paused = context.paused_among(context.up().map(|(name, _)| name));
-        let obstacle = Obstacle::OnlyPausedAggregators { paused: paused.clone() };
+        let obstacle = CollectionObstacle::OnlyPausedAggregators { paused: paused.clone() };
         let views = context.group.aggregators.iter().filter_map(|name| context.views.of(name));
         let last_failure = views.filter(|view| view.health == Health::Down).filter_map(|view| view.since).max();
         let last_failure_ms = last_failure.map_or(0, |since| context.now.wall_at(since).as_millis());

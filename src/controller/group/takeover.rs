@@ -9,10 +9,10 @@ use super::state::GroupState;
 use super::takeover_retry::Attempts;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
 use crate::controller::view::Health;
-use crate::facts::ClusterEvent;
-use crate::facts::catalog::events::failover::FailoverIncomplete;
-use crate::notation::{MonoTime, Name, NameSet};
 use crate::placement::Candidate;
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::failover::FailoverIncomplete;
+use crate::util::{MonoTime, Name, NameSet};
 
 /// The producers that are still not being collected this long after a failure are reported.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -146,7 +146,7 @@ impl Takeover {
             outcome.requeue_by(self.failed_at + TAKEOVER_TIMEOUT);
         } else {
             self.is_overdue = true;
-            outcome.facts.push(self.overdue_event(state, context, missing, elapsed));
+            outcome.recorder.push(self.overdue_event(state, context, missing, elapsed));
         }
         Progress::Ongoing
     }

@@ -10,10 +10,10 @@ use super::state::{GroupState, Handover, HandoverKey, Moves};
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::facts::Moving;
-use crate::facts::catalog::events::failover::{FailoverRetried, Stall};
-use crate::notation::{ExponentialBackoff, MonoTime, Name};
 use crate::placement::Candidate;
+use crate::report::Moving;
+use crate::report::catalog::events::failover::{FailoverRetried, Stall};
+use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// How long each owner in turn may take to connect, counted from the last progress of the takeover.
 const BACKOFF: ExponentialBackoff =
@@ -146,7 +146,7 @@ impl Attempts {
         // The failed aggregator's last report names the sets that need a boost.
         outcome.moved.push((MovePhase::Lost, Moving { from: self.failed.clone(), ..moving.clone() }));
         let uses_munge = moving.producers.iter().any(|producer| context.source_uses_munge(producer));
-        outcome.facts.push(FailoverRetried { group: context.name.clone(), moving, stall, uses_munge }.into());
+        outcome.recorder.push(FailoverRetried { group: context.name.clone(), moving, stall, uses_munge }.into());
     }
 }
 

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use regex::Regex;
 
-use crate::arrival::schemas_of;
-use crate::cluster::{AggregatorGroup, MatchField, StoragePolicy, Updater};
+use crate::config::model::{AggregatorGroup, MatchField, StoragePolicy, Updater};
+use crate::config::yaml::diagnostic::nearest;
+use crate::controller::data_health::schemas_of;
 use crate::controller::finding::Finding;
 use crate::desired::Coverage;
-use crate::facts::catalog::metric_sets::{MatchedField, Mismatch, UpdaterMatchesNothing};
-use crate::facts::catalog::storage::StoragePolicyMatchesNothing;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet};
-use crate::notation::{Name, NameSet};
-use crate::spec::diagnostic::nearest;
+use crate::report::catalog::metric_sets::{MatchedField, Mismatch, UpdaterMatchesNothing};
+use crate::report::catalog::storage::StoragePolicyMatchesNothing;
+use crate::util::{Name, NameSet};
 
 /// The maximum number of names that are searched for a similar one.
 const MAX_CANDIDATES: usize = 1_000;
@@ -149,9 +149,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::cluster::SetMatch;
+    use crate::config::model::SetMatch;
     use crate::controller::fakes::{cluster, producer};
-    use crate::controller::finding::Extent;
+    use crate::controller::finding::FindingTotals;
     use crate::ldmsd::observation::SetState;
 
     /// Changes a group whose aggregator collects meminfo and loadavg, and returns its findings of type `T`.
@@ -166,7 +166,8 @@ mod tests {
         let collected = ObservedProducer { sets: vec![set("meminfo"), set("loadavg")], ..producer(true, 0, 0) };
         let producers = BTreeMap::from([("s-1-ep".into(), collected)]);
         let observed = Observation { producers, ..Observation::default() };
-        let details = |finding: &Finding| finding.condition(Extent::default()).details.get::<T>().unwrap().clone();
+        let details =
+            |finding: &Finding| finding.condition(FindingTotals::default()).details.get::<T>().unwrap().clone();
         find(&group, &[&observed], Some(BTreeSet::new())).iter().map(details).collect()
     }
 

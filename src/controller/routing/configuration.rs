@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::agent::{Message, Target};
-use crate::cluster::{Cluster, Exemptions};
+use crate::config::model::{Cluster, Exemptions};
 use crate::controller::conditions::Location;
 use crate::controller::configuration::{ConfigChange, removal_event};
 use crate::controller::daemon::Reconciler;
@@ -12,7 +12,7 @@ use crate::controller::group::GroupPlanner;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::{Action, CheckpointEntries, Controller, Shard, exemptions, targets};
 use crate::desired::IndexedCluster;
-use crate::notation::{Name, Now, Shared};
+use crate::util::{Name, Now, Shared};
 
 const RECONFIGURED: &str = "the configuration or the shard has changed";
 

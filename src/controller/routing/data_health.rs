@@ -5,7 +5,7 @@ use crate::controller::arrival_monitor::{Evaluation, Survey, SurveyRequest};
 use crate::controller::conditions::Location;
 use crate::controller::daemon::Activity;
 use crate::controller::{Action, Controller, plan_context, sample_flow};
-use crate::notation::{Name, Now};
+use crate::util::{Name, Now};
 
 impl Controller {
     /// Handles an aggregator's response to a probe or a survey: updates the `Flow` of its producers, which the failure

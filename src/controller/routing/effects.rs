@@ -10,7 +10,7 @@ use crate::controller::daemons::collectors;
 use crate::controller::deletion_guard::Transition;
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller, advertisements, plan_context, sample_flow, subscriptions};
-use crate::notation::{Name, NameSet, Now};
+use crate::util::{Name, NameSet, Now};
 
 /// How long an aggregator's reconciliation waits after a daemon has returned, so that it handles many returns at once.
 const RETURN_BATCH_DELAY: Duration = Duration::from_millis(100);

@@ -23,7 +23,7 @@ use crate::controller::daemon::HealthChange;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller, boosting, sample_flow};
-use crate::notation::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, Now};
 
 impl Controller {
     /// Handles a late reply, a timeout or a belated response on a connection that is still open.

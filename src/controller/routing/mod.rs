@@ -25,8 +25,8 @@ mod reports;
 use super::Controller;
 use super::event::Action;
 use super::plan_context::PlanInputs;
-use crate::facts::ClusterEvent;
-use crate::notation::Name;
+use crate::report::ClusterEvent;
+use crate::util::Name;
 
 /// Borrows the [`PlanInputs`] from their components. Unlike a method, this leaves the other fields free to be changed.
 macro_rules! plan_inputs {

@@ -1,9 +1,9 @@
 //! Passes what one daemon's report has changed on to everything that depends on that daemon.
 
-use crate::arrival::NewSample;
 use crate::controller::daemon::{Activity, ObserveOutcome};
+use crate::controller::data_health::NewSample;
 use crate::controller::{Controller, health_events, set_weights, subscriptions};
-use crate::notation::{Name, Now};
+use crate::util::{Name, Now};
 
 impl Controller {
     pub(super) fn apply_observation(&mut self, daemon: &Name, outcome: ObserveOutcome, now: Now) {
@@ -14,7 +14,7 @@ impl Controller {
         if !outcome.is_unchanged {
             self.scheduler.reconcile_by(daemon, now.mono, "its state has changed");
         }
-        self.emit_about(daemon, health_events::to_report(&self.state, daemon, outcome.health_change, outcome.facts));
+        self.emit_about(daemon, health_events::to_report(&self.state, daemon, outcome.health_change, outcome.recorder));
         self.expect_subscriptions(daemon, &outcome.connected, now);
         if let Some(started) = &outcome.started_before_services {
             self.on_services_enabled(daemon, started, now);

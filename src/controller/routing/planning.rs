@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::plan_inputs;
 use crate::controller::plan::PlanOutcome;
 use crate::controller::{Controller, advertisements, boosting, effective, plan_context};
-use crate::notation::{Name, Now};
+use crate::util::{Name, Now};
 
 impl Controller {
     /// Plans each group that is due, once.
@@ -93,7 +93,7 @@ impl Controller {
     }
 
     fn apply_plan(&mut self, group: &Name, outcome: PlanOutcome, now: Now) {
-        self.emit(outcome.facts);
+        self.emit(outcome.recorder);
         for takeover in outcome.taken_over {
             let outage = self.gap_tracker.take_outage(&takeover.aggregator);
             self.takeover_arrivals.add(&self.state, group, takeover, outage, now.mono);

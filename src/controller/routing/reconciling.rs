@@ -8,7 +8,7 @@ use crate::controller::daemon::{ReconcileContext, ReconcileOutcome};
 use crate::controller::scheduler::Reason;
 use crate::controller::{Action, Controller, advertisements, boosting, set_weights};
 use crate::desired::Subject;
-use crate::notation::{Name, Now};
+use crate::util::{Name, Now};
 
 impl Controller {
     /// Reconciles a limited number of due daemons. With thousands due, the commands for the first ones are on their way
@@ -52,12 +52,12 @@ impl Controller {
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {
-        self.emit_about(daemon, outcome.facts);
+        self.emit_about(daemon, outcome.recorder);
         if let Some(order) = outcome.order
             && let Some(reconciler) = self.state.daemons.get_mut(daemon)
         {
             self.crash_loops.on_changes_sent(daemon, &order.changes, now.mono);
-            let message = Message::Order(reconciler.dispatch(order));
+            let message = Message::ApplyRequest(reconciler.dispatch(order));
             self.actions.push(Action::Send { daemon: daemon.clone(), message });
         }
         self.scheduler.on_reconciled(daemon, outcome.requeue_at, now.mono);

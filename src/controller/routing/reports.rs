@@ -7,7 +7,7 @@ use crate::agent::{Observed, Report};
 use crate::controller::daemon::AgentSession;
 use crate::controller::view::Health;
 use crate::controller::{Controller, SourceView, exemptions, subscriptions};
-use crate::notation::{Name, Now};
+use crate::util::{Name, Now};
 
 impl Controller {
     pub(in crate::controller) fn on_agent_report(&mut self, daemon: &Name, mut report: Report, now: Now) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::notation::{MonoTime, Name};
+use crate::util::{MonoTime, Name};
 
 /// Why a name was queued, for the debug log: an optional subject, and what happened to it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Tests which commands are sent for a plugin that is already loaded.
 
 use super::*;
-use crate::cluster::{Plugin, PluginConfig};
+use crate::config::model::{Plugin, PluginConfig};
 use crate::desired::plugin_config::sampler_plugin;
 use crate::ldmsd::observation::ObservedSet;
 

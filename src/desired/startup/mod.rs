@@ -13,17 +13,17 @@
 //! - Without maestro, nothing starts a waiting advertised producer. Each daemon therefore advertises itself to only
 //!   one aggregator of a group, and the aggregator's listener starts the producer.
 
-mod at_start;
 mod options;
+mod settings;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub use at_start::{InactiveOption, inactive_options};
 pub(super) use options::runtime_commands;
 pub use options::{OptionError, default_memory_variable, log_rotation_interval};
+pub use settings::{InactiveOption, inactive_options};
 
 use super::advertising::advertisers;
 use super::config::ListenWanted;
@@ -31,10 +31,10 @@ use super::{
     Advertising, Assignment, Change, DaemonConfig, IndexedCluster, LastApplied, Roles, advertising, plugins, policies,
     producers, services, updaters,
 };
-use crate::cluster::{Cluster, Daemon, PluginConfig, Service};
+use crate::config::model::{Cluster, Daemon, PluginConfig, Service};
 use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
-use crate::notation::Name;
 use crate::placement::{Aggregator, blocks_by};
+use crate::util::Name;
 
 /// The numbering of an ldmsd of 4.5 and later.
 const NUMBERING: Numbering = Numbering::V45;

@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::cluster::Daemon;
+use crate::config::model::Daemon;
+use crate::config::parse::daemon_options::{SHORTEST_ROTATION_US, expected};
+use crate::config::yaml::diagnostic::nearest;
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::notation::{Interval, boolean, size};
-use crate::spec::daemon_options::{SHORTEST_ROTATION_US, expected};
-use crate::spec::diagnostic::nearest;
+use crate::util::{Interval, boolean, size};
 
 /// The ldmsd command-line options that a configuration file also accepts.
 const KNOWN: [&str; 17] = [
@@ -210,7 +210,7 @@ mod tests {
         let memory = |keys: &str, xprt: &str| {
             let endpoint = format!("{{ names: e, ports: 10001, xprt: {xprt} }}");
             let yaml = format!("daemons: [ {{ names: n, hosts: h, {keys} endpoints: [ {endpoint} ] }} ]");
-            let cluster = crate::spec::parse_valid(&yaml);
+            let cluster = crate::config::parse::parse_valid(&yaml);
             default_memory_variable(cluster.daemons.values().next().unwrap())
         };
         for xprt in ["sock", "rdma"] {

@@ -1,11 +1,11 @@
 //! Tests the parts of the startup files that cannot be compared with the output of the Python maestro.
 
 use super::*;
-use crate::spec;
+use crate::config::parse;
 
 /// Reads a cluster from YAML in which `ENDPOINT` stands for the rest of an endpoint.
 fn cluster(yaml: &str) -> Cluster {
-    spec::parse_valid(&yaml.replace("ENDPOINT", "xprt: sock, maestro_comm: true"))
+    parse::parse_valid(&yaml.replace("ENDPOINT", "xprt: sock, maestro_comm: true"))
 }
 
 fn text(cluster: &Cluster, daemon: &str) -> String {

@@ -5,8 +5,8 @@ use super::{match_add, remove};
 use crate::desired::change::{Change, Step, Subject};
 use crate::desired::config::{BoostConfig, DaemonConfig};
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
-use crate::notation::Name;
-use crate::notation::alternation::{MAX_NAMES_PER_ALTERNATION, alternations};
+use crate::util::Name;
+use crate::util::alternation::{MAX_NAMES_PER_ALTERNATION, alternations};
 
 pub(super) fn start(config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
     for boost in &config.boosts {

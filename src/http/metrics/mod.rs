@@ -22,7 +22,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
 use super::Overview;
-use crate::facts::{ClusterEvent, Condition, MetricUpdate};
+use crate::report::{ClusterEvent, Condition, MetricUpdate};
 
 /// The values of the `reason` label for moved producers.
 const REASONS: [&str; 4] = ["loss", "return", "balance", "drain"];
@@ -165,8 +165,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::facts::catalog::instances::NoLeader;
-    use crate::status::{
+    use crate::report::catalog::instances::NoLeader;
+    use crate::report::status::{
         Aggregator, Configuration, DaemonState, Group, Maestro, Newest, Status, Uncollected, UncollectedReason,
     };
 

@@ -8,10 +8,10 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{Gauges, Labels, PREFIX};
-use crate::facts::catalog::condition_codes;
-use crate::facts::{Code, Condition, Tone};
 use crate::http::Overview;
-use crate::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason, loses_rows};
+use crate::report::catalog::condition_codes;
+use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason, loses_rows};
+use crate::report::{Code, Condition, Severity};
 
 /// Builds the registry for one scrape.
 pub(super) fn registry(overview: &Overview, cluster_conditions: &[Condition]) -> Registry {
@@ -48,7 +48,7 @@ impl GaugeRegistry {
 fn conditions(all: &mut GaugeRegistry, current: &[Condition]) {
     let mut counts: BTreeMap<(Code, &str), usize> = BTreeMap::new();
     for code in condition_codes() {
-        for tone in [Tone::Alarm, Tone::Warning, Tone::Well] {
+        for tone in [Severity::Alarm, Severity::Warning, Severity::Well] {
             counts.insert((code.clone(), severity(tone)), 0);
         }
     }
@@ -64,11 +64,11 @@ fn conditions(all: &mut GaugeRegistry, current: &[Condition]) {
     );
 }
 
-fn severity(tone: Tone) -> &'static str {
+fn severity(tone: Severity) -> &'static str {
     match tone {
-        Tone::Alarm => "critical",
-        Tone::Warning => "warning",
-        Tone::Moving | Tone::Drained | Tone::Well | Tone::Unknown => "info",
+        Severity::Alarm => "critical",
+        Severity::Warning => "warning",
+        Severity::Moving | Severity::Drained | Severity::Well | Severity::Unknown => "info",
     }
 }
 
@@ -106,7 +106,7 @@ fn losses(all: &mut GaugeRegistry, status: &Status) {
         missing as f64,
     );
     let status = &*status.with_exemptions_applied();
-    let found = status.findings.iter().filter(|fact| fact.tone == Tone::Alarm).count();
+    let found = status.findings.iter().filter(|fact| fact.tone == Severity::Alarm).count();
     let refused = status.refusals.iter().filter(|refusal| loses_rows(refusal, status)).count();
     all.add_one(
         "loss_causes",

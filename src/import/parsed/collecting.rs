@@ -3,12 +3,12 @@
 
 use super::Reader;
 use super::tracked_command::TrackedCommand;
-use crate::cluster::{
+use crate::config::model::{
     Advertiser, AdvertiserTarget, AuthDomain, Producer, ProducerKind, ProducerListener, Subscription,
 };
 use crate::import::{DEFAULT_PORT, Location};
 use crate::ldmsd::Verb;
-use crate::notation::Interval;
+use crate::util::Interval;
 
 /// A producer and the address that it connects to.
 #[derive(Debug, Clone)]

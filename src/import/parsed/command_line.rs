@@ -3,9 +3,9 @@
 use super::listening::pairs;
 use super::tracked_command::TrackedCommand;
 use super::{Reader, as_name};
-use crate::cluster::{AuthDomain, Endpoint};
+use crate::config::model::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
-use crate::notation::shell;
+use crate::util::shell;
 
 /// The short and long names of the options that take a value.
 const VALUE_OPTIONS: [(char, &str); 15] = [

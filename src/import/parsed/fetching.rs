@@ -2,7 +2,7 @@
 
 use super::Reader;
 use super::tracked_command::TrackedCommand;
-use crate::cluster::{MatchField, SetMatch, StoragePolicy, Updater, UpdaterMode};
+use crate::config::model::{MatchField, SetMatch, StoragePolicy, Updater, UpdaterMode};
 use crate::ldmsd::Verb;
 
 impl Reader<'_> {

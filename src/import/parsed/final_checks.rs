@@ -1,7 +1,7 @@
 //! Checks a daemon's configuration after all commands are parsed, and remarks where maestro will behave differently.
 
 use super::{ParsedDaemon, ParsedPlugin, Reader, variables};
-use crate::cluster::{Updater, UpdaterMode};
+use crate::config::model::{Updater, UpdaterMode};
 use crate::ldmsd::Verb;
 
 /// Variables that need no definition: every shell has the first, and the second is zero if it is missing.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Reader;
 use super::tracked_command::TrackedCommand;
-use crate::cluster::{AuthDomain, Endpoint};
+use crate::config::model::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
 
 impl Reader<'_> {

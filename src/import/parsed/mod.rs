@@ -21,13 +21,13 @@ use super::limits::{Limit, LimitExceeded};
 use super::lines::Line;
 use super::remark::Remarks;
 use super::sources::Source;
-use crate::cluster::{AuthDomain, Endpoint, ProducerListener, Service, StoragePolicy, Subscription, Updater};
-use crate::document::diagnostic::{Position, Report};
-use crate::document::record::{Key, Record};
-use crate::document::yaml::{Entry, Node, Value};
+use crate::config::model::{AuthDomain, Endpoint, ProducerListener, Service, StoragePolicy, Subscription, Updater};
+use crate::config::yaml::diagnostic::{Position, Report};
+use crate::config::yaml::record::{Key, Record};
+use crate::config::yaml::tree::{Entry, Node, Value};
 use crate::ldmsd::{Command, Verb};
-use crate::notation::shell::command_in;
-use crate::notation::{Interval, Name};
+use crate::util::shell::command_in;
+use crate::util::{Interval, Name};
 use tracked_command::TrackedCommand;
 
 /// The configuration of one daemon, as its commands specify it.

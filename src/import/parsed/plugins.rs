@@ -3,7 +3,7 @@
 use super::Reader;
 use super::tracked_command::TrackedCommand;
 use crate::ldmsd::Verb;
-use crate::notation::{Interval, Name};
+use crate::util::{Interval, Name};
 
 /// The name and value of a plugin option. A keyword has no value.
 pub(in crate::import) type PluginOption = (String, Option<String>);

@@ -7,7 +7,7 @@ use regex::Regex;
 use super::Interpreter;
 use super::cost::cost;
 use super::programs::program_name;
-use crate::notation::shell::{Command, Input, assignment, command_in, expression};
+use crate::util::shell::{Command, Input, assignment, command_in, expression};
 
 /// Matches commands that only mention, search for or stop an ldmsd.
 static MENTION_ONLY: LazyLock<Regex> = LazyLock::new(|| {

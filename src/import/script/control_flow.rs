@@ -7,7 +7,7 @@ use regex::Regex;
 use super::Interpreter;
 use super::cost::{command_cost, cost, text_cost};
 use crate::import::limits::{Limit, MAX_ITERATIONS};
-use crate::notation::shell::{Command, commands, end_of_block, expression, items};
+use crate::util::shell::{Command, commands, end_of_block, expression, items};
 
 /// Matches a shell keyword that may precede a command.
 static KEYWORD: LazyLock<Regex> =

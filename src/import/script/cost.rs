@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Interpreter;
 use crate::import::limits::{Limit, MAX_SCRIPT_WORDS};
-use crate::notation::shell::{Command, Input};
+use crate::util::shell::{Command, Input};
 
 /// Text of this length counts as one more word, since handling it takes about as long.
 const WORD_BYTES: usize = 32;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 
 use crate::import::limits::{Limit, MAX_DAEMONS, MAX_STARTED_BYTES, OVERHEAD_BYTES, fingerprint};
-use crate::notation::hostlist;
+use crate::util::hostlist;
 
 /// An ldmsd that a script starts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -21,7 +21,7 @@ use regex::Regex;
 pub(super) use invocations::{Invocation, Script};
 
 use super::ConfigurationFile;
-use crate::notation::shell::{Command, Input, Variables, expression, without_comment};
+use crate::util::shell::{Command, Input, Variables, expression, without_comment};
 
 /// Matches a line that may start or configure an ldmsd.
 static MAY_INVOLVE_LDMSD: LazyLock<Regex> = LazyLock::new(|| {
@@ -43,7 +43,7 @@ static CONTAINER: LazyLock<Regex> =
 static UNIT: LazyLock<Regex> = LazyLock::new(|| expression(r"\A(?:\s*(?:[#;].*)?\n)*\[\w+\]"));
 
 /// Interprets a file as a script or a unit. `find` resolves the files that the script reads or calls.
-pub(super) fn read(ConfigurationFile { path, text }: &ConfigurationFile, find: Find<'_>) -> Script {
+pub(super) fn read(ConfigurationFile { path, text }: &ConfigurationFile, find: FileFinder<'_>) -> Script {
     let mut shell = Interpreter {
         script: Script::default(),
         find,
@@ -78,12 +78,12 @@ pub(super) fn read(ConfigurationFile { path, text }: &ConfigurationFile, find: F
 }
 
 /// Returns the files that match a path. The last component of the path may contain a `*`.
-type Find<'f> = &'f dyn Fn(&str) -> Vec<ConfigurationFile>;
+type FileFinder<'f> = &'f dyn Fn(&str) -> Vec<ConfigurationFile>;
 
 /// The state of the interpreter.
 struct Interpreter<'f> {
     script: Script,
-    find: Find<'f>,
+    find: FileFinder<'f>,
     variables: Variables,
     exported: BTreeSet<String>,
     functions: BTreeMap<String, Vec<Command>>,

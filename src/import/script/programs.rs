@@ -7,7 +7,7 @@ use regex::Regex;
 use super::Interpreter;
 use super::invocations::Invocation;
 use crate::import::lines::has_only_queries;
-use crate::notation::shell::{Command, Input, assignment, expression};
+use crate::util::shell::{Command, Input, assignment, expression};
 
 /// Captures the hosts on which `pdsh`, `clush` or `ssh` runs a command.
 static HOSTS: LazyLock<Regex> = LazyLock::new(|| {

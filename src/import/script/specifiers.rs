@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 
 use crate::import::ConfigurationFile;
-use crate::notation::shell::expression;
+use crate::util::shell::expression;
 
 /// Matches a path whose file name depends on the instance or host.
 static VARIABLE_PATH: LazyLock<Regex> = LazyLock::new(|| {

@@ -6,8 +6,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use crate::notation::input::{self, SizeLimit};
-use crate::notation::printable::shell_quoted;
+use crate::util::input::{self, SizeLimit};
+use crate::util::printable::shell_quoted;
 
 const MIN_BYTES: usize = 8;
 const MAX_BYTES: usize = 513;

@@ -7,10 +7,10 @@ use std::borrow::Cow;
 use serde::de::DeserializeOwned;
 
 use crate::ldmsd::codec::Response;
-use crate::notation;
+use crate::util;
 
 #[derive(Debug, thiserror::Error)]
-#[error("cannot parse the daemon's status response ({}): {excerpt}", notation::excerpt(&source.to_string()))]
+#[error("cannot parse the daemon's status response ({}): {excerpt}", util::excerpt(&source.to_string()))]
 pub struct StatusError {
     source: serde_json::Error,
     /// The text around the position of the error.
@@ -102,7 +102,7 @@ fn excerpt(text: &str, error: &serde_json::Error) -> String {
     const AROUND: usize = 30;
     let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
     let skip = error.column().saturating_sub(AROUND);
-    notation::excerpt(&line.chars().skip(skip).take(2 * AROUND).collect::<String>())
+    util::excerpt(&line.chars().skip(skip).take(2 * AROUND).collect::<String>())
 }
 
 #[cfg(test)]

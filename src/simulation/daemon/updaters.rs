@@ -13,7 +13,7 @@ use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::hint_us;
 use super::{Daemon, LdmsVersion};
 use crate::ldmsd::Attribute;
-use crate::notation::UpdaterMode;
+use crate::util::UpdaterMode;
 
 /// How long after the hint's offset an updater with `auto_interval` ticks (measured).
 const AUTO_DELAY_US: i64 = 100_000;

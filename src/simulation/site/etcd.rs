@@ -12,7 +12,7 @@ use etcd_client::{
 use tempfile::TempDir;
 
 use super::{FreePort, Process, eventually};
-use crate::store::{EtcdStore, Progress, SaveOptions, SaveReport, StoreError, Tree};
+use crate::config_store::{EtcdStore, Progress, SaveOptions, SaveReport, StoreError, Tree};
 
 const START_DEADLINE: Duration = Duration::from_secs(30);
 

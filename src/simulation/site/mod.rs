@@ -7,7 +7,7 @@
 
 mod addresses;
 mod etcd;
-mod etcd_front;
+mod etcd_proxy;
 mod examples;
 mod munged;
 mod process;
@@ -17,7 +17,7 @@ mod waiting;
 
 pub use addresses::{FreePort, LoopbackNetwork};
 pub use etcd::{Etcd, tls_file};
-pub use etcd_front::EtcdProxy;
+pub use etcd_proxy::EtcdProxy;
 pub use examples::example;
 pub use munged::Munged;
 pub use process::Process;

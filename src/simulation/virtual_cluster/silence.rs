@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Mail, VirtualCluster};
+use super::{Packet, VirtualCluster};
 
 /// TCP's initial retransmission timeout, which doubles with each retry.
 const FIRST_RETRY_US: u64 = 200_000;
@@ -50,7 +50,7 @@ struct Outage {
 struct Backlog {
     since_us: u64,
     wait_us: u64,
-    mail: Vec<Mail>,
+    mail: Vec<Packet>,
 }
 
 impl VirtualCluster {
@@ -72,8 +72,8 @@ impl VirtualCluster {
         }
         for mail in self.hung.remove(name).unwrap_or_default() {
             // The kernel had already accepted the connection, so the caller waits for the keepalive timeout.
-            if let Mail::Connect { caller, producer, .. } = mail {
-                self.post_at(self.now_us + KEEPALIVE_US, Mail::Refused { caller, producer });
+            if let Packet::Connect { caller, producer, .. } = mail {
+                self.post_at(self.now_us + KEEPALIVE_US, Packet::Refused { caller, producer });
             }
         }
     }
@@ -106,7 +106,7 @@ impl VirtualCluster {
         self.silence.hosts.insert(name.to_owned(), Outage { since_us: self.now_us, has_power });
         for link in self.links_of(name) {
             for end in [End::Collector, End::Source] {
-                self.post_at(self.now_us + KEEPALIVE_US, Mail::KeepAlive { link, end });
+                self.post_at(self.now_us + KEEPALIVE_US, Packet::KeepAlive { link, end });
             }
         }
     }
@@ -118,8 +118,8 @@ impl VirtualCluster {
 
     /// Returns the message to deliver now, or `None` if it awaits retransmission or its recipient has dropped the
     /// connection.
-    pub(super) fn transmit(&mut self, mail: Mail) -> Option<Mail> {
-        if let Mail::Connect { caller, host, .. } = &mail {
+    pub(super) fn transmit(&mut self, mail: Packet) -> Option<Packet> {
+        if let Packet::Connect { caller, host, .. } = &mail {
             let arrives = !self.is_silent(caller) && !self.is_silent(host);
             return if arrives { Some(mail) } else { self.retry_connect(mail) };
         }
@@ -131,7 +131,7 @@ impl VirtualCluster {
         if !self.is_open(id) {
             let backlog = Backlog { since_us: self.now_us, wait_us: FIRST_RETRY_US, mail: vec![mail] };
             self.silence.backlogs.insert((id, end), backlog);
-            self.post_at(self.now_us + FIRST_RETRY_US, Mail::Retry { link: id, end });
+            self.post_at(self.now_us + FIRST_RETRY_US, Packet::Retry { link: id, end });
             return None;
         }
         if self.links[&id].forgotten_by == Some(end) {
@@ -142,11 +142,11 @@ impl VirtualCluster {
     }
 
     /// Returns the connection that carries a message, and the receiving end.
-    fn addressed(&self, mail: &Mail) -> Option<(u64, End)> {
+    fn addressed(&self, mail: &Packet) -> Option<(u64, End)> {
         let (id, end) = match mail {
-            Mail::ReadDirectory { link, .. } => (*link, End::Source),
-            Mail::Listing { link, .. } | Mail::SetDeleted { link, .. } => (*link, End::Collector),
-            Mail::Connected { link } => {
+            Packet::ReadDirectory { link, .. } => (*link, End::Source),
+            Packet::Listing { link, .. } | Packet::SetDeleted { link, .. } => (*link, End::Collector),
+            Packet::Connected { link } => {
                 let is_advertised = self.links.get(link).is_some_and(|link| link.advertiser.is_some());
                 (*link, if is_advertised { End::Source } else { End::Collector })
             }
@@ -155,13 +155,13 @@ impl VirtualCluster {
         self.links.contains_key(&id).then_some((id, end))
     }
 
-    fn retry_connect(&mut self, mail: Mail) -> Option<Mail> {
-        let Mail::Connect { caller, producer, host, advertise, retries } = mail else { return Some(mail) };
+    fn retry_connect(&mut self, mail: Packet) -> Option<Packet> {
+        let Packet::Connect { caller, producer, host, advertise, retries } = mail else { return Some(mail) };
         if retries == CONNECT_ATTEMPTS {
-            return Some(Mail::Refused { caller, producer });
+            return Some(Packet::Refused { caller, producer });
         }
         let at_us = self.now_us + (INITIAL_CONNECT_TIMEOUT_US << retries);
-        self.post_at(at_us, Mail::Connect { caller, producer, host, advertise, retries: retries + 1 });
+        self.post_at(at_us, Packet::Connect { caller, producer, host, advertise, retries: retries + 1 });
         None
     }
 
@@ -176,7 +176,7 @@ impl VirtualCluster {
             self.time_out(id, end.other());
         } else if self.links.contains_key(&id) {
             backlog.wait_us = (backlog.wait_us * 2).min(LONGEST_RETRY_US);
-            self.post_at(now_us + backlog.wait_us, Mail::Retry { link: id, end });
+            self.post_at(now_us + backlog.wait_us, Packet::Retry { link: id, end });
             self.silence.backlogs.insert((id, end), backlog);
         }
     }

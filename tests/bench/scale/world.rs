@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use maestro::facts::catalog::daemons::AggregatorDown;
+use maestro::report::catalog::daemons::AggregatorDown;
 use maestro::simulation::site::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

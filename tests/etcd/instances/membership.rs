@@ -1,6 +1,6 @@
 //! Tests member leases and leader election, including with a slow etcd and alongside a standalone maestro.
 
-use maestro::store::{Cause, FencingToken, LiveKey, StateKey, StateKind, StoreError};
+use maestro::config_store::{Cause, FencingToken, LiveKey, StateKey, StateKind, StoreError};
 
 use super::*;
 

@@ -5,9 +5,9 @@ mod publications;
 
 use std::collections::BTreeSet;
 
-use maestro::notation::Name;
-use maestro::peers::{Role, role};
-use maestro::store::{Absence, LeaseInstant, Membership, Presence, Publication, Topic};
+use maestro::config_store::{Absence, LeaseInstant, Membership, Presence, Publication, Topic};
+use maestro::ha::{Role, role};
+use maestro::util::Name;
 use serde_json::{Value, json};
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Errors in etcd.yaml.
 
-use maestro::spec::etcd_file;
+use maestro::config::parse::etcd_file;
 
 use super::assert_cases;
 

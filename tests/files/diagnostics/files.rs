@@ -1,13 +1,13 @@
 //! Tests files that are empty or are not a configuration.
 
-use maestro::spec::{Diagnostic, Severity, decode};
+use maestro::config::parse::{Diagnostic, DiagnosticLevel, decode};
 
 use super::{assert_cases, said_of};
 
 #[test]
 fn non_configuration_text_is_reported_once() {
     let errors = |text: &str| -> Vec<Diagnostic> {
-        said_of(text).into_iter().filter(|diagnostic| diagnostic.severity == Severity::Error).collect()
+        said_of(text).into_iter().filter(|diagnostic| diagnostic.severity == DiagnosticLevel::Error).collect()
     };
     assert_cases(
         "files/no-configuration",

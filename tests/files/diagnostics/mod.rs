@@ -15,7 +15,7 @@ mod syntax;
 mod values;
 mod warnings;
 
-use maestro::spec::{Diagnostic, Position, Severity, read_cluster_with, report};
+use maestro::config::parse::{Diagnostic, DiagnosticLevel, Position, read_cluster_with, report};
 
 use crate::compare::compare;
 
@@ -61,7 +61,7 @@ fn diagnostics(old: &str, new: &str) -> Vec<Diagnostic> {
 /// The diagnostics of a whole text.
 fn said_of(text: &str) -> Vec<Diagnostic> {
     let (cluster, diagnostics) = read_cluster_with("ldms.yaml", text, &|_| true);
-    let errors = diagnostics.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
+    let errors = diagnostics.iter().any(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
     assert_eq!(cluster.is_none(), errors);
     diagnostics
 }

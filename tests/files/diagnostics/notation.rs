@@ -1,7 +1,7 @@
 //! Malformed hostlists, regular expressions and durations, and names that a cluster does not have.
 
-use maestro::cluster::find_daemons;
-use maestro::notation::{Interval, ParseError, hostlist, regex};
+use maestro::config::model::find_daemons;
+use maestro::util::{Interval, ParseError, hostlist, regex};
 
 use super::CLUSTER;
 use crate::compare::compare;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use maestro::spec::{Diagnostic, Severity, report};
+use maestro::config::parse::{Diagnostic, DiagnosticLevel, report};
 
 use super::{assert_diagnostic, assert_wording, said_of};
 
@@ -21,7 +21,7 @@ fn only_error(text: &str) -> Diagnostic {
     let elapsed = worked() - begin;
     assert_eq!(diagnostics.len(), 1, "{:.2000}", report(&diagnostics));
     let error = diagnostics.remove(0);
-    assert_eq!(error.severity, Severity::Error, "{error}");
+    assert_eq!(error.severity, DiagnosticLevel::Error, "{error}");
     assert!(error.to_string().len() < 2_000, "{} bytes", error.to_string().len());
     assert!(elapsed < Duration::from_secs(20), "{elapsed:?}");
     error

@@ -1,6 +1,6 @@
 //! Tests patterns that are common in site files: sections for shared values, templates, and the syntax of other tools.
 
-use maestro::spec::{Severity, report};
+use maestro::config::parse::{DiagnosticLevel, report};
 
 use super::{CLUSTER, assert_cases, assert_diagnostic, assert_each_is_told_once, diagnostics, said_of};
 
@@ -89,7 +89,7 @@ fn shared_port_is_an_error_only_if_both_daemons_are_used() {
     assert_diagnostic(&said_of(&same)[0], "5:16: error", &names);
     let said = said_of(&one);
     assert_diagnostic(&said[0], "5:16: warning", &names);
-    assert!(said.iter().all(|diagnostic| diagnostic.severity == Severity::Warning), "{}", report(&said));
+    assert!(said.iter().all(|diagnostic| diagnostic.severity == DiagnosticLevel::Warning), "{}", report(&said));
 }
 
 #[test]

@@ -7,8 +7,8 @@ mod any_bytes;
 mod recordings;
 
 use any_bytes::{files, wire};
+use maestro::config_store::{Tree, layout};
 use maestro::ldmsd::codec::FrameBody;
-use maestro::store::{Tree, layout};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use recordings::{Entry, From, Recording};

@@ -6,11 +6,11 @@ mod scripts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use maestro::cluster::Cluster;
+use maestro::config::model::Cluster;
+use maestro::config::parse;
 use maestro::desired::startup::StartupFiles;
 use maestro::import::RemarkKind::{self, Note, Omitted};
 use maestro::import::{ConfigurationFile, Remark, import};
-use maestro::spec;
 
 use crate::{read, references, text_of};
 
@@ -44,7 +44,7 @@ fn imported_from(files: &[(&str, &str)], given: &[&str]) -> (String, Vec<Remark>
     };
     let given: Vec<ConfigurationFile> = files.iter().filter(|(path, _)| given.contains(path)).map(file).collect();
     let (cluster, remarks) = import(&given, &[], &find).unwrap();
-    (spec::write(&cluster), remarks)
+    (parse::write(&cluster), remarks)
 }
 
 /// Whether a remark has these places (separated by spaces) and this kind, and mentions all the names.

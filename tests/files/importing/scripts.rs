@@ -1,7 +1,7 @@
 //! Checks that the import interprets, or else reports, the scripts, systemd units, container files and process lists
 //! that start ldmsd.
 
-use maestro::cluster::Cluster;
+use maestro::config::model::Cluster;
 use maestro::import::RemarkKind::{self, NotFollowed, Omitted};
 use maestro::import::{ConfigurationFile, Remark, import};
 
@@ -176,7 +176,7 @@ fn process_list_yields_one_daemon_per_process() {
     let list = "node-1: /opt/ovis/sbin/ldmsd -x sock:411 -c a.conf\nnode-2: ldmsd -x sock:411 -c a.conf\n\
                 agg: ldmsd -x sock:411 -c /etc/ldms/b.conf\nagg: ldmsd -x sock:412 -n top\nnode-3: Connection refused\n";
     let (cluster, missing) = started(list);
-    let daemon = |(name, daemon): (&maestro::notation::Name, &maestro::cluster::Daemon)| {
+    let daemon = |(name, daemon): (&maestro::util::Name, &maestro::config::model::Daemon)| {
         format!("{name} {}:{}", daemon.host, daemon.endpoints[0].port)
     };
     let daemons: Vec<String> = cluster.daemons.iter().map(daemon).collect();

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use maestro::cluster::{Cluster, PluginConfig, ProducerKind, UpdaterMode};
-use maestro::notation::Name;
-use maestro::spec::read_cluster_with;
-use maestro::store::layout;
+use maestro::config::model::{Cluster, PluginConfig, ProducerKind, UpdaterMode};
+use maestro::config::parse::read_cluster_with;
+use maestro::config_store::layout;
+use maestro::util::Name;
 
 use super::names;
 use crate::read;

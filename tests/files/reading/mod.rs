@@ -2,9 +2,9 @@
 
 mod keys;
 
-use maestro::cluster::{Collision, PluginConfig, ProducerKind};
-use maestro::notation::Name;
-use maestro::spec::{Diagnostic, read_cluster_with};
+use maestro::config::model::{Collision, PluginConfig, ProducerKind};
+use maestro::config::parse::{Diagnostic, read_cluster_with};
+use maestro::util::Name;
 
 use crate::diagnostics::{assert_diagnostic, assert_wording};
 use crate::{text_of, users_example};
@@ -158,7 +158,7 @@ fn config_examples_are_valid() {
         assert!(cluster.daemons.values().all(|daemon| daemon.control_endpoint().is_some()), "{name}");
         assert!(cluster.daemons.values().all(|daemon| daemon.host.starts_with("127.")), "{name}");
     }
-    let (config, diagnostics) = maestro::spec::etcd_file::read("etcd.yaml", &text_of("config/etcd.yaml"));
+    let (config, diagnostics) = maestro::config::parse::etcd_file::read("etcd.yaml", &text_of("config/etcd.yaml"));
     assert_eq!(diagnostics, []);
     assert_eq!(config.unwrap().cluster.as_deref(), Some("orion"));
 }

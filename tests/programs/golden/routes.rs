@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use etcd_client::{GetOptions, KeyValue};
+use maestro::report::status::DaemonState;
 use maestro::simulation::site::{Etcd, eventually};
-use maestro::status::DaemonState;
 use regex::Regex;
 use serde_json::Value;
 

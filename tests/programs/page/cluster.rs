@@ -1,9 +1,11 @@
 //! Synthetic cluster statuses for the web UI tests.
 
-use maestro::cluster::{Cluster, Exemption};
-use maestro::notation::{Name, NameSet};
-use maestro::spec::read_cluster;
-use maestro::status::{Aggregator, Configuration, DaemonState, Down, Exempted, Group, Maestro, Samplers, Status};
+use maestro::config::model::{Cluster, Exemption};
+use maestro::config::parse::read_cluster;
+use maestro::report::status::{
+    Aggregator, Configuration, DaemonState, Down, Exempted, Group, Maestro, Samplers, Status,
+};
+use maestro::util::{Name, NameSet};
 
 /// So many samplers below so many aggregators, and `top` above them, which stores. All is well.
 pub(crate) fn cluster(samplers: usize, aggregators: usize) -> Status {

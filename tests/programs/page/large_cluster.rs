@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use maestro::http::Overview;
-use maestro::status::{Uncollected, UncollectedReason};
+use maestro::report::status::{Uncollected, UncollectedReason};
 
 use super::browser::Browser;
 use super::cluster::{cluster, configuration, exempted, names, samplers_down};

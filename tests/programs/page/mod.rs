@@ -8,10 +8,10 @@ mod running;
 use std::time::Duration;
 
 use browser::Browser;
-use maestro::facts::Facts;
 use maestro::http::{ConfigSource, HttpServer, Overview};
+use maestro::report::EventRecorder;
+use maestro::report::status::{DaemonState, Drained, Status, Uncollected, UncollectedReason};
 use maestro::simulation::site::{FreePort, eventually};
-use maestro::status::{DaemonState, Drained, Status, Uncollected, UncollectedReason};
 
 use cluster::{cluster, down, exempted, names, samplers_down};
 
@@ -21,7 +21,13 @@ const WALL: (u32, u32) = (1920, 1080);
 /// The port of a maestro, and a browser that shows its page.
 async fn open() -> (HttpServer, FreePort, Browser) {
     let free = FreePort::reserve();
-    let port = HttpServer::open(Some(free.endpoint()), None, ConfigSource::File { copy: None }, Facts::default(), None);
+    let port = HttpServer::open(
+        Some(free.endpoint()),
+        None,
+        ConfigSource::File { copy: None },
+        EventRecorder::default(),
+        None,
+    );
     eventually("maestro listens", Duration::from_secs(40), async || {
         tokio::net::TcpStream::connect(free.endpoint()).await.ok()
     })

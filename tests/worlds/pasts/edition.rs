@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use maestro::cluster::Cluster;
+use maestro::config::model::Cluster;
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;

@@ -11,10 +11,10 @@ mod past;
 use std::collections::BTreeSet;
 
 use maestro::desired::undeletable;
-use maestro::facts::catalog::events::daemons::AggregatorShared;
 use maestro::ldmsd::Attribute;
-use maestro::notation::Name;
+use maestro::report::catalog::events::daemons::AggregatorShared;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 use proptest::prelude::*;
 
 use super::as_configured::{Looked, given_otherwise, misconfigured, of_others};

@@ -2,8 +2,8 @@
 
 use maestro::controller::CheckpointEntries;
 use maestro::ldmsd::Command;
-use maestro::notation::Name;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 use proptest::prelude::*;
 use proptest::sample::select;
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use maestro::notation::Name;
-use maestro::store::{LiveMember, Topic};
+use maestro::config_store::{LiveMember, Topic};
+use maestro::util::Name;
 
 use super::super::world::{Happening, MS_US, SECOND_US, World};
 use super::instance::{Member, Message};

@@ -1,11 +1,11 @@
 //! Simulates one of several maestro instances: its lease, and the real coordinator, which decides what the instance may
 //! do and which daemons it manages.
 
+use maestro::config_store::{Absence, LiveMember, Topic};
 use maestro::controller::{CheckpointEntries, Event, SourceView};
-use maestro::facts::Facts;
-use maestro::notation::Name;
-use maestro::peers::{Coordinator, CoordinatorActions, Liveness, PROBE_INTERVAL, Role};
-use maestro::store::{Absence, LiveMember, Topic};
+use maestro::ha::{Coordinator, CoordinatorActions, Liveness, PROBE_INTERVAL, Role};
+use maestro::report::EventRecorder;
+use maestro::util::Name;
 
 use super::super::world::{Happening, MS_US, SECOND_US, World};
 use super::board::{Call, FakeEtcd, LEASE_US};
@@ -77,7 +77,7 @@ impl World {
         let me = names[instance - 1].clone();
         let member = Member {
             process,
-            coordinator: Coordinator::new(names, me, String::new(), Facts::default()),
+            coordinator: Coordinator::new(names, me, String::new(), EventRecorder::default()),
             since_revision: 0,
             live: Vec::new(),
             valid_until_us: 0,
@@ -176,7 +176,7 @@ impl World {
             Message::Published { publisher, topic, text } => self.hear(publisher, topic, text),
             Message::Notes { process, entries } => {
                 let Some(member) = self.member_of(process) else { return };
-                for event in member.coordinator.recall(*entries) {
+                for event in member.coordinator.adopt_checkpoint(*entries) {
                     self.conduct(event);
                 }
             }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use maestro::ha::Role;
 use maestro::ldmsd::{Attribute, Verb};
-use maestro::notation::Name;
-use maestro::peers::Role;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
+use maestro::util::Name;
 
 use super::super::clusters::{fixture, generated};
 use super::super::history::Sent;

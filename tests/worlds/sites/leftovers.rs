@@ -1,9 +1,9 @@
 //! Producers that should no longer run on an aggregator are removed, or reported if maestro may not remove them.
 
 use maestro::controller::CheckpointEntries;
-use maestro::facts::catalog::daemons::StoredTwice;
-use maestro::facts::catalog::events::daemons::AggregatorShared;
-use maestro::status::Verdict;
+use maestro::report::catalog::daemons::StoredTwice;
+use maestro::report::catalog::events::daemons::AggregatorShared;
+use maestro::report::status::Verdict;
 
 use super::shape::{SHAPE, Shape};
 use crate::clusters::read;

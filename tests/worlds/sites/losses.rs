@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use maestro::notation::Name;
+use maestro::util::Name;
 
 use super::shape::{Shape, names};
 use crate::world::{SECOND_US, World};

@@ -1,6 +1,6 @@
 //! Both owners receive a producer's streams and messages during a handover, so maestro keeps that period short.
 
-use maestro::facts::catalog::events::balancing::{HandoverComplete, HandoverStarted};
+use maestro::report::catalog::events::balancing::{HandoverComplete, HandoverStarted};
 use maestro::simulation::daemon::LdmsVersion;
 
 use super::shape::{SHAPE, Shape};

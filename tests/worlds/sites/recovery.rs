@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::facts::catalog::events::balancing::HandoverComplete;
 use maestro::ldmsd::{Attribute, Verb};
+use maestro::report::catalog::events::balancing::HandoverComplete;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
 
 use super::shape::{SHAPE, Shape, names};
 use crate::clusters::read;

@@ -1,7 +1,7 @@
 //! Builds cluster configurations from the settings that vary between sites.
 
-use maestro::notation::Name;
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 
 use crate::clusters::read;
 use crate::world::{MS_US, SECOND_US, World};

@@ -1,6 +1,6 @@
 //! An aggregator that is only slow keeps its producers, and one that keeps failing waits longer each time.
 
-use maestro::facts::catalog::events::failover::{AggregatorFailed, AggregatorUp, Rejoin};
+use maestro::report::catalog::events::failover::{AggregatorFailed, AggregatorUp, Rejoin};
 
 use super::shape::{SHAPE, Shape};
 use crate::clusters::{TREE, read};

@@ -1,9 +1,9 @@
 //! A takeover is complete when samples arrive. A new owner that cannot collect is replaced by another aggregator.
 
-use maestro::facts::catalog::events::failover::{FailoverComplete, FailoverRetried, FailoverUndelivered, Stall};
 use maestro::ldmsd::Verb;
+use maestro::report::catalog::events::failover::{FailoverComplete, FailoverRetried, FailoverUndelivered, Stall};
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::Conditions;
-use maestro::status::Verdict;
 
 use super::shape::{SHAPE, Shape};
 use crate::scenarios::name;
@@ -88,7 +88,7 @@ fn fault_downstream_moves_no_producer_and_delays_the_end_of_the_failover() {
     world.run_for(15 * SECOND_US);
     assert_eq!(world.history.count::<FailoverComplete>(), 1);
     let lost: usize = FAST.lost(&world, failed_us..world.now_us() - 2 * SECOND_US).values().map(Vec::len).sum();
-    let reported: u64 = world.history.facts.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
+    let reported: u64 = world.history.recorder.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
     assert!(lost.abs_diff(reported as usize) <= 2, "{lost} samples were lost, and {reported} reported");
     world.skip_convergence_check();
 }

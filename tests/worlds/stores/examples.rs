@@ -1,8 +1,8 @@
 //! The examples on the manual's page about stores run and cause no warnings.
 
 use maestro::ldmsd::Verb;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
 use serde_yaml::Mapping;
 
 use super::running;

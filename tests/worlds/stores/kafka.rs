@@ -1,10 +1,10 @@
 //! `store_kafka` accepts one configuration per process, and `store_avro_kafka` reports what it sends.
 
-use maestro::facts::catalog::storage::{StoreChangeBlocked, StoreNeedsRestart, StoreNotSending, StoreNotWriting};
-use maestro::forecast::consequences::{Consequence, Loss, predict_changes};
+use maestro::dry_run::impact::{Consequence, Loss, predict_changes};
 use maestro::ldmsd::Verb;
+use maestro::report::catalog::storage::{StoreChangeBlocked, StoreNeedsRestart, StoreNotSending, StoreNotWriting};
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
-use maestro::status::Verdict;
 
 use super::{running, sent_to_top, with_store};
 use crate::clusters::read;

@@ -7,8 +7,8 @@ mod kafka;
 mod sos;
 
 use maestro::ldmsd::Verb;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
 
 use crate::clusters::{TREE, read};
 use crate::plugins::problems;

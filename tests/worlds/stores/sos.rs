@@ -1,10 +1,10 @@
 //! A SOS container keeps its columns, can stay locked, and has no producer name in its rows.
 
-use maestro::facts::catalog::storage::{RowsUnidentified, SchemaMismatch, StoreColumnsChanged, StoreLocked};
-use maestro::forecast::consequences::{Consequence, Loss, predict_changes};
+use maestro::dry_run::impact::{Consequence, Loss, predict_changes};
 use maestro::ldmsd::Verb;
+use maestro::report::catalog::storage::{RowsUnidentified, SchemaMismatch, StoreColumnsChanged, StoreLocked};
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::status::Verdict;
 
 use super::{running, sent_to_top, with_store};
 use crate::clusters::read;

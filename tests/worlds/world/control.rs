@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use maestro::agent;
-use maestro::cluster::Cluster;
+use maestro::config::model::Cluster;
 use maestro::controller::{Action, CheckpointWrite, Controller, Event};
-use maestro::facts::{ClusterEvent, MetricUpdate};
+use maestro::report::{ClusterEvent, MetricUpdate};
 
 use super::super::agent::Agent;
 use super::super::history::Wrong;
@@ -18,7 +18,7 @@ impl World {
         self.stop_maestro();
         self.history.trouble_ends(self.network.now_us, None, Wrong::Otherwise);
         self.controller = Some(Controller::new(self.settings.clone()));
-        self.facts = BTreeMap::new();
+        self.recorder = BTreeMap::new();
         self.recall_former();
         self.history.maestro_started(self.network.now_us);
         self.introduce_to_peers();
@@ -103,7 +103,7 @@ impl World {
                 self.agents.remove(&daemon);
             }
             Action::Send { daemon, message } => {
-                if let agent::Message::Order(order) = &message
+                if let agent::Message::ApplyRequest(order) = &message
                     && !order.changes.is_empty()
                 {
                     self.check_order(&daemon);
@@ -121,7 +121,7 @@ impl World {
             Action::WriteCheckpoint(write) => self.note(write),
             Action::Emit(event) => self.record_event(event),
             Action::SetConditions(all) => {
-                let before = std::mem::replace(&mut self.facts, all.clone());
+                let before = std::mem::replace(&mut self.recorder, all.clone());
                 for condition in all.values().filter(|condition| !before.contains_key(&condition.id())) {
                     self.check_condition(condition);
                     self.record_event(condition.started());
@@ -153,6 +153,6 @@ impl World {
         if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
             self.history.repetitions.forgive(self.network.now_us);
         }
-        self.history.facts.push((self.network.now_us, event));
+        self.history.recorder.push((self.network.now_us, event));
     }
 }

@@ -1,10 +1,10 @@
 //! Injects faults and operator actions into the daemons of a world, and reverts them.
 
-use maestro::cluster::{EVERY_DAEMON, Exemption};
+use maestro::config::model::{EVERY_DAEMON, Exemption};
 use maestro::controller::Event;
 use maestro::ldmsd::{Command, Verb};
-use maestro::notation::Name;
 use maestro::simulation::daemon::Conditions;
+use maestro::util::Name;
 
 use super::super::agent::Agent;
 use super::super::history::Wrong;

@@ -2,8 +2,8 @@
 
 use maestro::agent::Batch;
 use maestro::ldmsd::Command;
-use maestro::notation::Name;
 use maestro::simulation::daemon::{Reply, directory_text};
+use maestro::util::Name;
 
 use super::super::history::Wrong;
 use super::{Answer, Exchange, Happening, REFUSAL, SECOND_US, World};

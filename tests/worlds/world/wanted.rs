@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use maestro::cluster::{UpdaterMode, parse_share_name};
+use maestro::config::model::{UpdaterMode, parse_share_name};
 use maestro::controller::DaemonEntry;
 use maestro::desired::{Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, Roles, Run};
 use maestro::ldmsd::{Numbering, Observation};
-use maestro::notation::Name;
+use maestro::util::Name;
 
 use super::super::as_configured::{Fault, Looked, faults};
 use super::super::invariants::HAS_ALL_UP_TO;

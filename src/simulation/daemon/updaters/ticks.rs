@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Schedule, Updater};
-use crate::notation::UpdaterMode;
 use crate::simulation::daemon::producers::{ProducerSet, ProducerState, SetState};
 use crate::simulation::daemon::{Action, Daemon, LdmsVersion, SECOND_US};
+use crate::util::UpdaterMode;
 
 /// A set is not updated during its first second (measured: a constant on all versions).
 const SETTLING_US: u64 = SECOND_US;

@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
-use maestro::cluster::Cluster;
+use maestro::config::model::Cluster;
+use maestro::config::parse::{self, DiagnosticLevel, etcd_file};
+use maestro::config_store::{Tree, layout};
 use maestro::import::{ConfigurationFile, import};
-use maestro::notation::hostlist::{MAX_NAMES, expand, fold};
-use maestro::notation::{Interval, Permission};
-use maestro::spec::{self, Severity, etcd_file};
-use maestro::store::{Tree, layout};
+use maestro::util::hostlist::{MAX_NAMES, expand, fold};
+use maestro::util::{Interval, Permission};
 
 /// The bytes as text; what is no UTF-8 is replaced.
 fn text_of(data: &[u8]) -> Cow<'_, str> {
@@ -42,10 +42,10 @@ pub fn interval(data: &[u8]) {
 
 /// An LDMS YAML: a cluster or errors, and the cluster survives etcd.
 pub fn ldms_yaml(data: &[u8]) {
-    let (cluster, diagnostics) = spec::read_cluster_with("ldms.yaml", &text_of(data), &|_| true);
-    let errors = diagnostics.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
+    let (cluster, diagnostics) = parse::read_cluster_with("ldms.yaml", &text_of(data), &|_| true);
+    let errors = diagnostics.iter().any(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
     assert_eq!(cluster.is_none(), errors);
-    assert!(spec::report(&diagnostics).lines().count() >= diagnostics.len());
+    assert!(parse::report(&diagnostics).lines().count() >= diagnostics.len());
     // Large clusters take long, and show no more than small ones.
     if let Some(cluster) = cluster.filter(|cluster| cluster.daemons.len() <= 1_000) {
         assert_eq!(layout::read(&layout::write(&cluster)), Ok(cluster));

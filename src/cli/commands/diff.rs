@@ -1,0 +1,366 @@
+//! `--diff`: shows what a load would do to the running daemons, and which keys it would change in etcd.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+
+use anstyle::{AnsiColor, Style};
+use serde::Serialize;
+
+use super::Selection;
+use super::load::{LARGE_REMOVAL_ADVICE, large_removal_message};
+use super::printing::{Bar, json, print};
+use super::target::{self, EtcdTarget, FileTarget, Target};
+use crate::cli;
+use crate::cli::output::errln;
+use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED, Removal};
+use crate::config_store::{Difference, Tree, layout};
+use crate::dry_run::impact::{Change, Loss, predict_changes};
+use crate::placement::PlacementInput;
+use crate::util::secrets::{HIDDEN, hide, is_secret, is_secret_auth_option};
+use crate::util::words::pluralize;
+use crate::util::{Name, printable};
+
+/// The exit status with `--exit-code` if anything would change.
+const WOULD_CHANGE: u8 = 2;
+
+/// The options that modify `--diff`.
+#[derive(Debug, Clone, Copy)]
+pub struct DiffOptions {
+    /// Also list each etcd key.
+    pub verbose: bool,
+    pub json: bool,
+    pub exit_code: bool,
+}
+
+/// The configuration that a load would replace.
+struct ActiveConfiguration {
+    /// The name of the cluster in etcd, or the path of its file.
+    cluster: String,
+    tree: Tree,
+    /// The current placement by group. Empty if maestro does not respond, and `None` if no maestro is running.
+    running: Option<BTreeMap<Name, PlacementInput>>,
+    /// The advice on how to confirm a large removal. `None` if the safeguard against large removals does not apply.
+    advice: Option<&'static str>,
+}
+
+/// The result of a comparison, which `--json` prints.
+#[derive(Serialize)]
+struct Report {
+    cluster: String,
+    has_changes: bool,
+    /// `None` if the active configuration cannot be read.
+    changes: Option<Vec<Change>>,
+    /// Set if the safeguard against large removals would stop the change.
+    large_removal: Option<Removal>,
+    keys: KeyCounts,
+    /// Only with `--verbose`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_changes: Option<Vec<KeyChange>>,
+}
+
+#[derive(Serialize)]
+struct KeyCounts {
+    changed: usize,
+    added: usize,
+    removed: usize,
+}
+
+/// A change of one etcd key. Its values contain no secrets.
+#[derive(Serialize)]
+struct KeyChange {
+    key: String,
+    #[serde(flatten)]
+    edit: KeyEdit,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+enum KeyEdit {
+    Added { new: String },
+    Changed { old: String, new: String },
+    Removed { old: String },
+}
+
+/// Prints the effect of loading the YAML file on the daemons to standard output, and the number of changed keys to
+/// standard error. Changes nothing.
+///
+/// # Errors
+/// - The YAML file cannot be read or is invalid, or its cluster in etcd is ambiguous.
+/// - etcd cannot be read, or holds an incomplete configuration.
+/// - maestro runs without etcd, and its copy of the configuration cannot be read.
+pub async fn diff(selection: &Selection, options: DiffOptions) -> anyhow::Result<ExitCode> {
+    let cluster = cli::read_cluster(selection.yaml()?)?;
+    let active = match Bar::new().show_if_slow(target::for_comparing(selection, &cluster)).await? {
+        Target::Etcd(target) => read_active(&target).await?,
+        Target::File(FileTarget { name, tree, maestro, .. }) => {
+            let running = Some(maestro.query("/placement").await.unwrap_or_default());
+            let advice = Some("wait until maestro reports the change as held back, and then send maestro SIGHUP");
+            ActiveConfiguration { cluster: name, tree, running, advice }
+        }
+    };
+    print_report(&active, &cluster, options)
+}
+
+/// Like [`diff`], but for a rollback of `target` to the earlier configuration `cluster`.
+///
+/// # Errors
+/// etcd cannot be read, or holds an incomplete configuration.
+pub(super) async fn diff_in_etcd(
+    target: &EtcdTarget,
+    cluster: &Cluster,
+    options: DiffOptions,
+) -> anyhow::Result<ExitCode> {
+    let active = ActiveConfiguration { advice: None, ..read_active(target).await? };
+    print_report(&active, cluster, options)
+}
+
+fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOptions) -> anyhow::Result<ExitCode> {
+    let report = compare(active, cluster, options.verbose);
+    print(&if options.json { json(&report)? } else { styled(report.lines()) })?;
+    let name = &report.cluster;
+    let KeyCounts { changed, added, removed } = report.keys;
+    errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
+    if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
+        errln!("{name}: {}", large_removal_message(removal, DEFAULT_MAX_REMOVED, advice));
+    }
+    Ok(if report.has_changes && options.exit_code { ExitCode::from(WOULD_CHANGE) } else { ExitCode::SUCCESS })
+}
+
+async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<ActiveConfiguration> {
+    let snapshot = Bar::new().show_if_slow(store.load(prefix)).await?;
+    if snapshot.is_none() {
+        errln!("cluster `{prefix}` is not in etcd yet, so a load would add everything");
+    }
+    let tree = snapshot.map(|snapshot| Tree::clone(&snapshot.tree)).unwrap_or_default();
+    let is_running = store.instances(prefix).await.is_ok_and(|instances| !instances.is_empty());
+    let running = if is_running { Some(maestro.query("/placement").await.unwrap_or_default()) } else { None };
+    Ok(ActiveConfiguration { cluster: prefix.clone(), tree, running, advice: Some(LARGE_REMOVAL_ADVICE) })
+}
+
+fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) -> Report {
+    let new = layout::write(cluster);
+    let difference = Difference::between(&active.tree, &new);
+    let mut report = Report {
+        cluster: active.cluster.clone(),
+        has_changes: !difference.is_empty(),
+        changes: Some(Vec::new()),
+        large_removal: None,
+        keys: KeyCounts {
+            changed: difference.changed.len(),
+            added: difference.added.len(),
+            removed: difference.removed.len(),
+        },
+        key_changes: lists_keys.then(|| key_changes(&difference)),
+    };
+    if !report.has_changes {
+        return report;
+    }
+    // Parse both configurations from their keys, so that only differences that etcd would store are reported.
+    match (layout::read(&active.tree), layout::read(&new)) {
+        (Ok(before), Ok(after)) => {
+            let removal = Removal::between(&before, cluster);
+            report.large_removal = (active.advice.is_some() && removal.exceeds(DEFAULT_MAX_REMOVED)).then_some(removal);
+            report.changes = Some(predict_changes(before, after, active.running.as_ref()));
+        }
+        (Err(error), _) | (_, Err(error)) => {
+            errln!("the effect on the daemons is unknown, because the active configuration cannot be read: {error}");
+            report.changes = None;
+        }
+    }
+    report
+}
+
+impl Report {
+    /// Returns the text output: a line for each change on the daemons, and then for each listed key.
+    fn lines(&self) -> Vec<(Style, String)> {
+        let changes = self.changes.iter().flatten();
+        let mut lines: Vec<_> = changes.map(|change| (style(change.loss), change.to_string())).collect();
+        if self.has_changes && self.changes.as_ref().is_some_and(Vec::is_empty) {
+            lines.push((Style::new(), "the running daemons are not affected".to_owned()));
+        }
+        lines.extend(self.key_changes.iter().flatten().map(KeyChange::line));
+        lines
+    }
+}
+
+fn style(loss: Loss) -> Style {
+    match loss {
+        Loss::Data => AnsiColor::Red.on_default(),
+        Loss::Samples(_) | Loss::SamplesAbove(_) | Loss::QueuedRows => AnsiColor::Yellow.on_default(),
+        Loss::Nothing => Style::new(),
+    }
+}
+
+/// Joins the lines, each with the escape codes of its style.
+fn styled(lines: Vec<(Style, String)>) -> String {
+    lines.into_iter().map(|(style, line)| format!("{style}{}{style:#}\n", printable(&line))).collect()
+}
+
+/// Returns the keys that differ, in natural sort order.
+fn key_changes(difference: &Difference<'_>) -> Vec<KeyChange> {
+    let removed = difference.removed.iter().map(|&(key, old)| (key, KeyEdit::Removed { old: display_value(key, old) }));
+    let changed = difference.changed.iter().map(|change| {
+        (
+            change.key,
+            KeyEdit::Changed { old: display_value(change.key, change.old), new: display_value(change.key, change.new) },
+        )
+    });
+    let added = difference.added.iter().map(|&(key, new)| (key, KeyEdit::Added { new: display_value(key, new) }));
+    let mut keys: Vec<_> = removed.chain(changed).chain(added).collect();
+    keys.sort_by_cached_key(|(key, _)| Name::from(*key));
+    keys.into_iter().map(|(key, edit)| KeyChange { key: key.to_owned(), edit }).collect()
+}
+
+impl KeyChange {
+    fn line(&self) -> (Style, String) {
+        let text = |value: &str| if value.is_empty() { "\"\"".to_owned() } else { value.to_owned() };
+        let (colour, sign, values) = match &self.edit {
+            KeyEdit::Added { new } => (AnsiColor::Green, '+', text(new)),
+            KeyEdit::Changed { old, new } => (AnsiColor::Yellow, '~', format!("{} -> {}", text(old), text(new))),
+            KeyEdit::Removed { old } => (AnsiColor::Red, '-', text(old)),
+        };
+        (colour.on_default(), format!("{sign} {}: {values}", self.key))
+    }
+}
+
+/// Returns the value of a key for display: on one line, and with secrets hidden.
+fn display_value(key: &str, text: &str) -> String {
+    if holds_secret(key) && !text.is_empty() {
+        HIDDEN.to_owned()
+    } else {
+        printable(&hide(text, is_secret)).into_owned()
+    }
+}
+
+fn holds_secret(key: &str) -> bool {
+    let steps: Vec<&str> = key.split('/').collect();
+    // `auth` must follow a section and an object name. `daemons/auth/addr` is only the address of a daemon that is
+    // named `auth`.
+    let is_secret_option = match steps[..] {
+        [_, _, .., "auth", option] | [_, _, .., "auth", "conf", option] => is_secret_auth_option(option),
+        _ => false,
+    };
+    is_secret_option || steps.last().is_some_and(|step| is_secret(step))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::config::parse;
+    use crate::config_store::Tree;
+
+    const YAML: &str = include_str!("../../../tests/fixtures/programs/cluster.yaml");
+
+    fn read(yaml: &str) -> Cluster {
+        parse::parse_valid(&yaml.replace("NETWORK", "127.1.1"))
+    }
+
+    fn active() -> ActiveConfiguration {
+        ActiveConfiguration {
+            cluster: "orion".into(),
+            tree: layout::write(&read(YAML)),
+            running: None,
+            advice: Some(LARGE_REMOVAL_ADVICE),
+        }
+    }
+
+    fn report(active: &ActiveConfiguration, yaml: &str, lists_keys: bool) -> Value {
+        serde_json::to_value(compare(active, &read(yaml), lists_keys)).unwrap()
+    }
+
+    #[test]
+    fn json_of_an_unchanged_configuration_has_no_changes() {
+        let expected = json!({
+            "cluster": "orion",
+            "has_changes": false,
+            "changes": [],
+            "large_removal": null,
+            "keys": { "changed": 0, "added": 0, "removed": 0 },
+        });
+        assert_eq!(report(&active(), YAML, false), expected);
+    }
+
+    #[test]
+    fn json_has_typed_changes_and_keys_without_secrets() {
+        let yaml = YAML.replace("schema: meminfo } ]", "schema: memory, password: hunter2 } ]");
+        let mut report = report(&active(), &yaml, true);
+        assert!(!report.to_string().contains("hunter2"), "{report}");
+        assert!(report["changes"][0].as_object_mut().unwrap().remove("text").unwrap().is_string());
+        let change = json!({
+            "kind": "object_changed",
+            "daemons": { "count": 8, "names": "sampler-[1-8]" },
+            "producers": { "count": 0, "names": "" },
+            "groups": [],
+            "object": { "kind": "plugin", "name": "meminfo" },
+            "options": [{ "name": "schema", "old": "meminfo", "new": "memory" }, { "name": "password" }],
+            "moved_producers": 0,
+            "loss": { "kind": "samples", "samples": 6 },
+            "consequences": [],
+        });
+        assert_eq!(report["changes"], json!([change]));
+        let keys = json!([
+            { "kind": "added", "key": "plugins/meminfo/config/000000/password", "new": HIDDEN },
+            { "kind": "changed", "key": "plugins/meminfo/config/000000/schema", "old": "meminfo", "new": "memory" },
+        ]);
+        assert_eq!(report["key_changes"], keys);
+    }
+
+    #[test]
+    fn json_reports_a_large_removal_only_if_the_safeguard_applies() {
+        let mistyped = YAML.replace("[1-8]", "[1]");
+        let removal = json!({
+            "producers": { "removed": 7, "total": 11 },
+            "daemons": { "removed": 7, "total": 12 },
+            "plugins": { "removed": 14, "total": 16 },
+            "storage_policies": { "removed": 0, "total": 2 },
+        });
+        assert_eq!(report(&active(), &mistyped, false)["large_removal"], removal);
+        let rollback = ActiveConfiguration { advice: None, ..active() };
+        assert_eq!(report(&rollback, &mistyped, false)["large_removal"], Value::Null);
+    }
+
+    #[test]
+    fn key_changes_are_sorted_naturally_and_hide_secrets() {
+        let tree = |entries: &[(&str, &str)]| -> Tree {
+            entries.iter().map(|(key, text)| ((*key).to_owned(), (*text).to_owned())).collect()
+        };
+        let secret = "daemons/s-2/endpoints/e/auth/secretword";
+        let old = tree(&[("daemons/s-10/addr", "a"), (secret, "hunter2"), ("plugins/a/x", "1"), ("plugins/a/z", "")]);
+        let new = tree(&[("daemons/s-10/addr", "b"), (secret, "hunter3"), ("plugins/a/w", ""), ("plugins/a/z", "1")]);
+        let lines: Vec<String> = key_changes(&Difference::between(&old, &new)).iter().map(|key| key.line().1).collect();
+        assert_eq!(
+            lines,
+            [
+                "~ daemons/s-2/endpoints/e/auth/secretword: (hidden) -> (hidden)",
+                "~ daemons/s-10/addr: a -> b",
+                "+ plugins/a/w: \"\"",
+                "- plugins/a/x: 1",
+                "~ plugins/a/z: \"\" -> 1",
+            ]
+        );
+    }
+
+    #[test]
+    fn values_hide_secrets_and_stay_on_one_line() {
+        for (key, text, expected) in [
+            ("daemons/a/endpoints/e/auth/name", "munge", "munge"),
+            ("daemons/a/endpoints/e/auth/plugin", "ovis", "ovis"),
+            ("daemons/a/endpoints/e/auth/conf", "/etc/ldms/secret", "/etc/ldms/secret"),
+            ("daemons/a/endpoints/e/auth/conf/conf", "/etc/ldms/secret", "/etc/ldms/secret"),
+            ("daemons/a/endpoints/e/auth/secretword", "hunter2", HIDDEN),
+            ("daemons/a/endpoints/e/auth/conf/uid", "0", HIDDEN),
+            ("samplers/s/advertise/to/000000/auth/uid", "0", HIDDEN),
+            ("advertisers/s/auth/uid", "0", HIDDEN),
+            ("daemons/auth/addr", "node-1", "node-1"),
+            ("daemons/a/environment/DB_PASSWORD", "hunter2", HIDDEN),
+            ("plugins/influx/config/000000/Password", "hunter2", HIDDEN),
+            ("plugins/influx/config/000000", "a=b\tpassword='hunter 2' c=d", "a=b\\tpassword=(hidden) c=d"),
+            ("plugins/p/config/000000", "a\nb\u{1b}[31m", "a\\nb\\u{1b}[31m"),
+            ("plugins/mém/name", "mém  info", "mém  info"),
+        ] {
+            assert_eq!(display_value(key, text), expected, "{key}");
+        }
+    }
+}

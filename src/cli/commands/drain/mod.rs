@@ -1,0 +1,232 @@
+//! `drain` and `undrain`: take daemons out of service and return them. A drained aggregator hands over its producers
+//! without losing samples, and a drained sampler raises no alerts.
+//!
+//! The commands only store which daemons are drained. Every maestro instance watches that state, so a drain survives
+//! restarts and configuration changes. [`takeover`] checks that a drain is safe, and [`wait`] implements `--wait`.
+
+mod takeover;
+mod wait;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
+
+use anyhow::bail;
+use clap::Args;
+use serde::Serialize;
+
+use self::takeover::{find_group_without_takeover, readiness_by_name};
+use self::wait::{pending_handover, pending_return, poll_until_done};
+use super::Selection;
+use super::exemption_options::{ExemptionOptions, combine};
+use super::exemptions::shell_argument;
+use super::printing::{json, print};
+use super::target::ExemptionTarget;
+use crate::cli::output::{errln, outln};
+use crate::config::model::{Cluster, Exemption, Exemptions};
+use crate::config_store::StateKind;
+use crate::report::utc;
+use crate::util::{Name, NameSet, hostlist, serde_hostlist};
+
+/// The arguments of `maestro_ctrl drain`.
+#[derive(Debug, Clone, Args)]
+pub struct DrainArguments {
+    /// Names of daemons, producers or hosts, such as agg-1 or n[06-12]
+    #[arg(value_name = "NAME", required = true)]
+    daemons: Vec<String>,
+
+    #[command(flatten)]
+    terms: ExemptionOptions,
+
+    /// End the drain of each sampler when its ldmsd has restarted, but after 24 hours at the latest unless you give
+    /// --for. Not for aggregators
+    #[arg(long)]
+    until_up: bool,
+
+    /// Wait until the aggregators have handed over all their producers and can be stopped
+    #[arg(long)]
+    wait: bool,
+
+    /// Drain an aggregator even if no other member of its group can take over
+    #[arg(long)]
+    force: bool,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// The arguments of `maestro_ctrl undrain`.
+#[derive(Debug, Clone, Args)]
+pub struct UndrainArguments {
+    /// Names of daemons, producers or hosts, such as agg-1 or n[06-12]
+    #[arg(value_name = "NAME", required = true)]
+    daemons: Vec<String>,
+
+    /// Wait until the aggregators have their producers back
+    #[arg(long)]
+    wait: bool,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// The result of `drain` or `undrain`, which `--json` prints.
+#[derive(Debug, Serialize)]
+struct DrainResult {
+    /// The daemons whose state the command has changed.
+    #[serde(with = "serde_hostlist")]
+    changed: NameSet,
+    /// The daemons that were already in the requested state.
+    #[serde(with = "serde_hostlist")]
+    unchanged: NameSet,
+    /// When the drains of `changed` end at the latest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until_ms: Option<u64>,
+}
+
+impl DrainResult {
+    fn of(names: &BTreeSet<Name>, is_drained: bool, drained: &BTreeMap<Name, Exemption>) -> DrainResult {
+        let (unchanged, changed): (Vec<&Name>, Vec<&Name>) =
+            names.iter().partition(|name| drained.contains_key(*name) == is_drained);
+        let all = |names: Vec<&Name>| names.into_iter().cloned().collect();
+        DrainResult { changed: all(changed), unchanged: all(unchanged), until_ms: None }
+    }
+}
+
+/// Drains daemons. An aggregator hands its producers over to the rest of its group until it is undrained. A sampler
+/// raises no alerts, but is still configured and collected while it is up.
+///
+/// # Errors
+/// A name matches no daemon, a group would have no usable aggregator left, or the drain cannot be stored.
+pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow::Result<ExitCode> {
+    let target = ExemptionTarget::open(selection).await?;
+    let names = target.daemons(&arguments.daemons).await?;
+    let aggregators = aggregators_of(&target.cluster, &names);
+    if arguments.until_up && !aggregators.is_empty() {
+        bail!("--until-up applies only to samplers. To drain {}, use --for TIME instead", hostlist::fold(&aggregators));
+    }
+    if let Some(unmanaged) = names.iter().find(|name| arguments.until_up && !target.cluster.is_managed(name)) {
+        bail!("{unmanaged} is not managed by maestro, so --until-up cannot detect its restart. Use --for TIME instead");
+    }
+    if arguments.wait && !aggregators.is_empty() {
+        let pauses = Exemptions { paused: target.entries(StateKind::Paused).await?, ..Exemptions::default() };
+        if let Some(paused) = aggregators.iter().find(|name| pauses.pause_of(name).is_some()) {
+            bail!("{paused} is paused and cannot hand over its producers. Run `maestro_ctrl resume` first");
+        }
+    }
+    let is_guarded = !arguments.force && !aggregators.is_empty();
+    // If maestro does not respond, all aggregators count as up.
+    let status = if is_guarded { target.maestro.query("/status").await.ok() } else { None };
+    let mut readiness = status.as_ref().map(readiness_by_name).unwrap_or_default();
+    if is_guarded {
+        for paused in target.entries(StateKind::Paused).await?.into_keys() {
+            readiness.entry(paused).or_default().is_paused = true;
+        }
+    }
+    let requested = Exemption { until_up: arguments.until_up, ..arguments.terms.requested() };
+    // The guard runs inside the update, so that two commands cannot each leave the other's aggregator as the last one.
+    let changed = target.change(StateKind::Drained, |drained| {
+        if is_guarded
+            && let Some(reason) = find_group_without_takeover(&aggregators, &target.cluster, drained, &readiness)
+        {
+            bail!("{reason}");
+        }
+        Ok(combine(&names, drained, &requested).into_iter().map(|(name, drain)| (name, Some(drain))).collect())
+    });
+    let changed = changed.await?;
+    let mut result = DrainResult::of(&names, true, &changed.before);
+    // All new drains have the same terms.
+    result.until_ms = result.changed.first().and_then(|name| changed.changes.get(name)?.as_ref()?.until_ms);
+    if arguments.json {
+        print(&json(&result)?)?;
+        changed.replacements().iter().for_each(|line| errln!("{line}"));
+    } else {
+        if !result.unchanged.is_empty() {
+            outln!("already drained: {}", hostlist::fold(&result.unchanged));
+        }
+        if !result.changed.is_empty() {
+            let names = hostlist::fold(&result.changed);
+            let argument = shell_argument(&result.changed);
+            outln!("drained: {names}. To end the drain, run `maestro_ctrl undrain {argument}`");
+            match result.until_ms.map(utc) {
+                Some(end) if arguments.until_up => {
+                    outln!("the drain ends when ldmsd has restarted, or at {end} at the latest");
+                }
+                Some(end) => outln!("the drain ends at {end}"),
+                None => {}
+            }
+        }
+        for line in changed.replacements().into_iter().chain(changed.describe_unchanged_expiries(&result.unchanged)) {
+            outln!("{line}");
+        }
+        let indefinite = changed.still_indefinite(&result.unchanged);
+        if !indefinite.is_empty() && (requested.until_up || requested.until_ms.is_some()) {
+            outln!(
+                "the existing drain of {} has no end, and lasts until you run `maestro_ctrl undrain`",
+                indefinite.folded()
+            );
+        }
+    }
+    if arguments.wait && !aggregators.is_empty() {
+        errln!("waiting for the handover. If you interrupt this command, the drain stays active");
+        let mut noticed = BTreeSet::new();
+        poll_until_done(async || {
+            Ok(pending_handover(&target.maestro.query("/status").await?, &aggregators, &mut noticed))
+        })
+        .await?;
+        if !arguments.json {
+            let have = if aggregators.len() == 1 { "has" } else { "have" };
+            outln!("{} {have} no producers left and can be stopped", hostlist::fold(&aggregators));
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Ends drains. Aggregators get their producers back, and samplers raise alerts again.
+///
+/// # Errors
+/// A name matches no daemon, the YAML file drains the daemon, or the change cannot be stored. With `--wait`, also if an
+/// aggregator cannot collect its producers.
+pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> anyhow::Result<ExitCode> {
+    let target = ExemptionTarget::open(selection).await?;
+    let names = target.daemons_or_departed(&arguments.daemons, StateKind::Drained).await?;
+    let changed =
+        target.change(StateKind::Drained, |_| Ok(names.iter().map(|name| (name.clone(), None)).collect())).await?;
+    let result = DrainResult::of(&names, false, &changed.before);
+    if arguments.json {
+        print(&json(&result)?)?;
+    } else {
+        if !result.unchanged.is_empty() {
+            outln!("not drained with maestro_ctrl: {}", hostlist::fold(&result.unchanged));
+        }
+        if !result.changed.is_empty() {
+            outln!("undrained: {}", hostlist::fold(&result.changed));
+        }
+    }
+    let configured: BTreeSet<&Name> = names.iter().filter(|name| target.cluster.is_drained(name)).collect();
+    if !configured.is_empty() {
+        bail!(
+            "the YAML file still drains {}. Remove `drained` from the `daemons` entry, and apply the file again",
+            hostlist::fold(configured)
+        );
+    }
+    let names = aggregators_of(&target.cluster, &names);
+    if arguments.wait && !names.is_empty() {
+        poll_until_done(async || {
+            let placement = target.maestro.query("/placement").await?;
+            pending_return(&target.maestro.query("/status").await?, &placement, &names)
+        })
+        .await?;
+        if !arguments.json {
+            let have = if names.len() == 1 { "has its" } else { "have their" };
+            outln!("{} {have} producers back", hostlist::fold(&names));
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn aggregators_of(cluster: &Cluster, names: &BTreeSet<Name>) -> BTreeSet<Name> {
+    let all = cluster.groups.values().flat_map(|group| &group.aggregators);
+    all.filter(|name| names.contains(*name)).cloned().collect()
+}

@@ -1,0 +1,237 @@
+//! `--wait`: polls the status of maestro until the producers of drained or undrained aggregators have moved.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Duration;
+
+use anyhow::bail;
+use tokio::time::sleep;
+
+use crate::cli::commands::exemptions::shell_argument;
+use crate::cli::output::errln;
+use crate::placement::PlacementInput;
+use crate::report::status::{Aggregator, DaemonState, Group, Status};
+use crate::util::words::{are, pluralize};
+use crate::util::{Name, NameSet, hostlist};
+
+/// What `--wait` is waiting for.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Awaited {
+    /// maestro does not show the change for these aggregators yet.
+    Change(NameSet),
+    /// A description of the producers that each drained aggregator still has.
+    Handover(Vec<String>),
+    /// An undrained aggregator is down, or has only just come back.
+    Aggregator(Name),
+    /// A downstream aggregator is not connected to this undrained aggregator.
+    Downstream(Name),
+    /// The handover waits for these paused downstream aggregators.
+    Resume(NameSet),
+    Producers {
+        aggregator: Name,
+        count: usize,
+    },
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Awaited::Change(names) => write!(f, "waiting for maestro to apply the change to {}", names.folded()),
+            Awaited::Handover(left) => f.write_str(&left.join("; ")),
+            Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
+            Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
+            Awaited::Resume(paused) => write!(
+                f,
+                "the handover is waiting because {} {} paused. Run `maestro_ctrl resume {}` to continue",
+                paused.folded(),
+                are(paused.len()),
+                shell_argument(paused)
+            ),
+            Awaited::Producers { aggregator, count } => {
+                write!(f, "waiting for {} to return to {aggregator}", pluralize(*count, "producer"))
+            }
+        }
+    }
+}
+
+/// The time between two queries of `--wait`.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Polls `awaited` until it returns `None`. Prints what is awaited whenever that changes.
+///
+/// # Errors
+/// `awaited` fails, for example because no maestro responds.
+pub(super) async fn poll_until_done(
+    mut awaited: impl AsyncFnMut() -> anyhow::Result<Option<Awaited>>,
+) -> anyhow::Result<()> {
+    let mut previous = None;
+    loop {
+        // Sleep first, because maestro needs time to see the change that the command has just written.
+        sleep(POLL_INTERVAL).await;
+        let current = awaited().await?;
+        let Some(text) = &current else { return Ok(()) };
+        if previous != current {
+            errln!("{text}");
+        }
+        previous = current;
+    }
+}
+
+/// Returns what the drain of `names` is still waiting for, or `None` once all producers are handed over. `noticed`
+/// collects, across calls, the aggregators that maestro has shown as drained.
+pub(super) fn pending_handover(
+    status: &Status,
+    names: &BTreeSet<Name>,
+    noticed: &mut BTreeSet<Name>,
+) -> Option<Awaited> {
+    let mut left = Vec::new();
+    for name in names {
+        let found = find(status, name);
+        // An aggregator that leaves the configuration stays in the status until it has handed over everything.
+        if found.is_none() && noticed.contains(name) && status.configuration.daemons > 0 {
+            continue;
+        }
+        let drained = found.and_then(|(group, found)| Some((group, found.drained.as_ref()?)));
+        let Some((group, drained)) = drained.filter(|(group, _)| !group.awaits_plan()) else {
+            return Some(change_not_applied(names));
+        };
+        noticed.insert(name.clone());
+        let can_take_over = |other: &Aggregator| status.readiness(group, other).is_spare();
+        let still = format!("{name} still has {}", pluralize(drained.left, "producer"));
+        match drained.left {
+            0 => {}
+            _ if !group.awaited_pauses.is_empty() => return Some(Awaited::Resume(group.awaited_pauses.clone())),
+            _ if group.aggregators.iter().any(can_take_over) => left.push(still),
+            _ => left.push(format!("{still}, and no other aggregator of group {} can take over", group.name)),
+        }
+    }
+    (!left.is_empty()).then_some(Awaited::Handover(left))
+}
+
+/// Returns what the undrain of `names` is still waiting for, or `None` once all producers are back. Many producers move
+/// in several batches with pauses in between, so this compares with the preferred aggregators in `placement`.
+///
+/// # Errors
+/// The only missing producers are pinned to other aggregators, because their preferred aggregator cannot collect them.
+pub(super) fn pending_return(
+    status: &Status,
+    placement: &BTreeMap<Name, PlacementInput>,
+    names: &BTreeSet<Name>,
+) -> anyhow::Result<Option<Awaited>> {
+    let mut pinned = Vec::new();
+    for name in names {
+        let Some((group, aggregator)) = find(status, name) else { continue };
+        let is_applied = aggregator.drained.is_none() && !group.awaits_plan();
+        let situation = if is_applied { placement.get(&group.name) } else { None };
+        let Some(situation) = situation else { return Ok(Some(change_not_applied(names))) };
+        if is_unavailable(aggregator) {
+            return Ok(Some(Awaited::Aggregator(name.clone())));
+        }
+        if aggregator.producers.is_empty() && group.disconnected.contains(name) {
+            return Ok(Some(Awaited::Downstream(name.clone())));
+        }
+        let placed = situation.producers.iter().zip(&situation.units);
+        let belonging =
+            placed.filter(|(_, unit)| situation.name_of(unit.home) == Some(name)).map(|(producer, _)| producer);
+        let elsewhere = belonging.filter(|producer| !aggregator.producers.contains(*producer));
+        let (staying, awaited): (Vec<&Name>, Vec<&Name>) =
+            elsewhere.partition(|producer| group.pinned.contains(*producer));
+        let coming = group.moving.iter().filter(|moving| moving.to == *name).map(|moving| moving.producers.len());
+        let missing = awaited.len() + coming.sum::<usize>();
+        if missing > 0 && !group.awaited_pauses.is_empty() {
+            return Ok(Some(Awaited::Resume(group.awaited_pauses.clone())));
+        }
+        if missing > 0 {
+            return Ok(Some(Awaited::Producers { aggregator: name.clone(), count: missing }));
+        }
+        if !staying.is_empty() {
+            pinned.push(format!("{name} cannot collect {}", hostlist::fold(staying)));
+        }
+    }
+    if !pinned.is_empty() {
+        bail!(
+            "{}. The rest of the group keeps these producers, and maestro retries every few minutes",
+            pinned.join(", ")
+        );
+    }
+    Ok(None)
+}
+
+fn change_not_applied(names: &BTreeSet<Name>) -> Awaited {
+    Awaited::Change(names.iter().cloned().collect())
+}
+
+fn find<'s>(status: &'s Status, name: &Name) -> Option<(&'s Group, &'s Aggregator)> {
+    let aggregators = status.groups.iter().flat_map(|group| group.aggregators.iter().map(move |each| (group, each)));
+    aggregators.into_iter().find(|(_, aggregator)| aggregator.name == *name)
+}
+
+/// Returns whether an aggregator cannot be assigned producers, because it is down or has only just recovered.
+fn is_unavailable(aggregator: &Aggregator) -> bool {
+    matches!(aggregator.state, DaemonState::Down { .. } | DaemonState::Returning { .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::placement::{Candidate, Unit};
+    use crate::report::Moving;
+    use crate::report::status::{Configuration, Drained};
+
+    #[test]
+    fn undrain_completes_only_after_the_last_handover() {
+        let producers = ["node-1", "node-2", "node-3"].map(Name::from);
+        let candidate = Candidate { is_up: true, is_schedulable: true, ..Candidate::named(&"a".into()) };
+        let situation = PlacementInput {
+            candidates: vec![candidate],
+            producers: producers.to_vec(),
+            units: vec![Unit { home: Some(0), ..Unit::default() }; 3],
+            ..PlacementInput::default()
+        };
+        let placement = BTreeMap::from([("g".into(), situation)]);
+        let missing = |collected: &[Name], moving: &[Name], pinned: &[Name]| {
+            let moving = Moving { from: "b".into(), to: "a".into(), producers: moving.iter().cloned().collect() };
+            let aggregator = Aggregator { producers: collected.iter().cloned().collect(), ..up("a") };
+            let pinned = pinned.iter().cloned().collect();
+            let group = Group { moving: vec![moving], pinned, ..placed(vec![aggregator]) };
+            pending_return(&status(group), &placement, &["a".into()].into()).map_err(|error| error.to_string())
+        };
+        let on_their_way = |count| Ok(Some(Awaited::Producers { aggregator: "a".into(), count }));
+        assert_eq!(missing(&producers[..2], &producers[..1], &[]), on_their_way(2));
+        assert_eq!(missing(&producers[..2], &[], &[]), on_their_way(1), "the next hand-over has not begun");
+        assert_eq!(missing(&producers, &producers[2..], &[]), on_their_way(1));
+        assert_eq!(missing(&producers, &[], &[]), Ok(None));
+        assert_eq!(missing(&producers[..1], &[], &producers[2..]), on_their_way(1));
+        let error = missing(&producers[..1], &[], &producers[1..]).unwrap_err();
+        assert!(error.starts_with("a ") && error.contains("node-[2-3]"), "{error}");
+    }
+
+    #[test]
+    fn drain_completes_only_when_maestro_knows_the_placement() {
+        let drained = || vec![Aggregator { drained: Some(Drained::default()), ..up("a") }];
+        let mut noticed = BTreeSet::new();
+        let names = ["a".into()].into();
+        let mut left = |status: &Status| pending_handover(status, &names, &mut noticed);
+        let waits = Some(Awaited::Change(NameSet::from_iter(["a".into()])));
+        let just_started = status(Group { is_placed: false, ..placed(drained()) });
+        let removed = status(placed(vec![]));
+        assert_eq!(left(&just_started), waits);
+        assert_eq!(left(&removed), waits, "maestro may have yet to take the configuration that has it");
+        assert_eq!(left(&status(placed(drained()))), None);
+        assert_eq!(left(&removed), None, "it has left the configuration");
+        assert_eq!(left(&Status::default()), waits, "maestro has just been restarted");
+    }
+
+    fn up(name: &str) -> Aggregator {
+        Aggregator::new(name.into(), DaemonState::Up)
+    }
+
+    fn placed(aggregators: Vec<Aggregator>) -> Group {
+        Group { is_placed: true, ..Group::new("g".into(), 1, aggregators) }
+    }
+
+    fn status(group: Group) -> Status {
+        let configuration = Configuration { daemons: 3, ..Configuration::default() };
+        Status { configuration, groups: vec![group], ..Status::default() }
+    }
+}

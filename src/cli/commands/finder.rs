@@ -1,0 +1,317 @@
+//! Finds a running maestro of a cluster and queries its HTTP API. While etcd is down, cached addresses are used.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{anyhow, bail};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use serde::de::DeserializeOwned;
+use tokio::time::{sleep, timeout};
+
+use super::known_instances::KnownInstances;
+use crate::config_store::{EtcdStore, Instance, StoreError};
+use crate::http::QueryError;
+use crate::runtime::cluster_name;
+use crate::util::address::{host_and_port, is_loopback};
+use crate::{cli, http};
+
+/// The timeout for a complete response from maestro.
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The timeout for an instance that has most likely exited.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long to wait for one instance before also querying the next. A hung instance must leave the others enough time
+/// to respond within the deadline of `status`.
+const INSTANCE_HEAD_START: Duration = Duration::from_secs(1);
+
+/// How long to wait for etcd before also trying the addresses that are known without it.
+const ETCD_HEAD_START: Duration = Duration::from_secs(2);
+
+/// The settings with which to locate the maestro of a cluster.
+#[derive(Debug, Clone)]
+pub(super) struct Finder {
+    pub(super) route: Route,
+    /// The file that lists the etcd members; `None` for the default etcd.
+    pub(super) etcd_file: Option<PathBuf>,
+    /// If set, only a maestro of this cluster is accepted.
+    pub(super) prefix: Option<String>,
+}
+
+/// Which addresses a [`Finder`] tries.
+#[derive(Debug, Clone)]
+pub(super) enum Route {
+    /// Only this address.
+    Address(String),
+    /// Only the local instances that read a YAML file instead of etcd.
+    LocalFile(Vec<String>),
+    /// These local instances, and then the others that are registered in their etcd.
+    LocalEtcd(Vec<String>),
+    /// The default address unless an etcd file is given, and then the instances that are registered in etcd.
+    Search,
+}
+
+/// A response from maestro.
+#[derive(Debug)]
+pub(super) struct Response<T> {
+    pub(super) body: T,
+    /// The address of the instance that has responded.
+    pub(super) address: String,
+    /// The etcd error, if the instance had to be found without etcd.
+    pub(super) etcd_error: Option<String>,
+}
+
+/// The etcd file cannot be read or has errors, so nothing is known about the cluster.
+#[derive(Debug, thiserror::Error)]
+#[error("{0:#}")]
+pub(super) struct BadEtcdFile(anyhow::Error);
+
+impl Finder {
+    /// Requests the JSON at a path.
+    ///
+    /// # Errors
+    /// No maestro responds. The message includes advice.
+    pub(super) async fn query<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+        self.find(path).await.map(|response| response.body)
+    }
+
+    /// Returns a finder for the same cluster that tries only `address`.
+    pub(super) fn at(&self, address: String) -> Finder {
+        Finder { route: Route::Address(address), ..self.clone() }
+    }
+
+    pub(super) fn store(&self) -> anyhow::Result<EtcdStore> {
+        Ok(EtcdStore::for_command(&cli::etcd_file(self.etcd_file.as_deref())?.0)?)
+    }
+
+    /// Returns the addresses that can be tried without etcd.
+    pub(super) fn direct_addresses(&self) -> Vec<String> {
+        match &self.route {
+            Route::Address(address) => vec![address.clone()],
+            Route::LocalFile(addresses) | Route::LocalEtcd(addresses) => addresses.clone(),
+            Route::Search if self.etcd_file.is_none() => vec![http::DEFAULT_ADDRESS.to_owned()],
+            Route::Search => Vec::new(),
+        }
+    }
+
+    /// Like [`Finder::query`], but also returns the address that has responded.
+    pub(super) async fn find<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Response<T>> {
+        let addresses = self.direct_addresses();
+        let direct = query_any(&addresses, path, self.prefix.as_deref());
+        tokio::pin!(direct);
+        let outcome = match &self.route {
+            // The instances in etcd are known to run the same cluster, so they can stand in for a slow local instance.
+            Route::LocalEtcd(_) => tokio::select! {
+                outcome = &mut direct => outcome,
+                Ok(other) = after(INSTANCE_HEAD_START, self.find_through_etcd(path, Vec::new())) => return Ok(other),
+            },
+            _ => direct.await,
+        };
+        let mut errors = match outcome {
+            Ok(response) => return Ok(response),
+            Err(errors) => errors,
+        };
+        let is_refused = matches!(errors.last(), Some(QueryError::Refused(_)));
+        if !is_refused && matches!(self.route, Route::LocalEtcd(_) | Route::Search) {
+            return self.find_through_etcd(path, errors.iter().map(ToString::to_string).collect()).await;
+        }
+        Err(errors.pop().map_or_else(|| anyhow!(NOT_LISTENING), anyhow::Error::from))
+    }
+
+    /// Queries the instances that are registered in etcd. `reasons` holds the errors of earlier attempts.
+    async fn find_through_etcd<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        mut reasons: Vec<String>,
+    ) -> anyhow::Result<Response<T>> {
+        let (options, members) = cli::etcd_file(self.etcd_file.as_deref()).map_err(BadEtcdFile)?;
+        let store = EtcdStore::for_command(&options).map_err(|error| BadEtcdFile(error.into()))?;
+        let known = KnownInstances::for_etcd(&options);
+        let without_etcd = async || {
+            let (cluster, addresses) = self.addresses_without_etcd(members.iter().map(ToString::to_string), &known);
+            query_any(&addresses, path, cluster.as_deref()).await
+        };
+        let registered = tokio::select! {
+            registered = self.instances(&store) => registered,
+            Ok(response) = after(ETCD_HEAD_START, without_etcd()) => {
+                let etcd_error = format!("etcd at {} is not responding", options.endpoints.join(", "));
+                return Ok(Response { etcd_error: Some(etcd_error), ..response });
+            }
+        };
+        let mut etcd_error = None;
+        let outcome = match registered {
+            Ok((cluster, instances)) if instances.is_empty() => {
+                // After a long outage, etcd lists no instance until the instances have reconnected.
+                let addresses = known.get(Some(&cluster)).map(|(_, addresses)| addresses).unwrap_or_default();
+                if let Ok(Ok(response)) = timeout(SHORT_TIMEOUT, query_any(&addresses, path, Some(&cluster))).await {
+                    return Ok(response);
+                }
+                reasons.push(format!(
+                    "no maestro runs for `{cluster}`: every ldmsd goes on as it was, but no lost aggregator is replaced"
+                ));
+                Err(Vec::new())
+            }
+            Ok((cluster, instances)) => {
+                let reachable: Vec<_> = instances.iter().map(reachable_address).collect();
+                let addresses: Vec<String> = reachable.iter().flatten().cloned().collect();
+                known.record(&cluster, addresses.iter());
+                reasons.extend(reachable.into_iter().filter_map(Result::err));
+                query_any(&addresses, path, Some(&cluster)).await
+            }
+            Err(error) if error.is::<StoreError>() => {
+                etcd_error = Some(format!("{error:#}"));
+                without_etcd().await
+            }
+            Err(error) => {
+                reasons.push(format!("{error:#}"));
+                Err(Vec::new())
+            }
+        };
+        match outcome {
+            Ok(response) => Ok(Response { etcd_error, ..response }),
+            Err(mut errors) => {
+                if let Some(refusal) = errors.pop_if(|error| matches!(error, QueryError::Refused(_))) {
+                    return Err(refusal.into());
+                }
+                reasons.extend(errors.iter().map(ToString::to_string));
+                bail!("{}", self.not_found_message(without_duplicates(reasons), etcd_error))
+            }
+        }
+    }
+
+    /// Returns the name of the cluster, if it is known, and the addresses where its instances may listen.
+    fn addresses_without_etcd(
+        &self,
+        members: impl Iterator<Item = String>,
+        known: &KnownInstances,
+    ) -> (Option<String>, Vec<String>) {
+        let (cluster, known) = known.get(self.prefix.as_deref()).unzip();
+        let mut addresses: Vec<String> = members.chain(known.into_iter().flatten()).collect();
+        // Without an etcd file, the default address has been tried already.
+        if self.etcd_file.is_some() && matches!(self.route, Route::Search) {
+            addresses.push(http::DEFAULT_ADDRESS.to_owned());
+        }
+        (cluster.or_else(|| self.prefix.clone()), without_duplicates(addresses))
+    }
+
+    /// Builds the error message for the case that no maestro has responded, with advice.
+    fn not_found_message(&self, mut reasons: Vec<String>, etcd_error: Option<String>) -> String {
+        const ADDRESS_ADVICE: &str = "Specify the address of maestro with --address HOST:PORT";
+        let is_etcd_down = etcd_error.is_some();
+        reasons.extend(etcd_error);
+        if is_etcd_down {
+            reasons.push(
+                "The state of the cluster is unknown. Running ldmsd daemons keep their current configuration."
+                    .to_owned(),
+            );
+        }
+        match &self.etcd_file {
+            None => reasons.push(format!("{ADDRESS_ADVICE}, or its etcd cluster with --cluster FILE")),
+            Some(_) if is_etcd_down => reasons.push(ADDRESS_ADVICE.to_owned()),
+            Some(_) => {}
+        }
+        reasons.join("\n")
+    }
+
+    /// Returns the name of the cluster in etcd and its live instances, those on this host first.
+    async fn instances(&self, store: &EtcdStore) -> anyhow::Result<(String, Vec<Instance>)> {
+        let cluster = cluster_name(store, self.prefix.clone()).await?;
+        let mut instances = store.instances(&cluster).await?;
+        instances.sort_by_key(|instance| !instance.is_here);
+        Ok((cluster, instances))
+    }
+}
+
+pub(super) const NOT_LISTENING: &str = "maestro runs on this host with --listen off, so maestro_ctrl cannot reach it";
+
+/// Returns the first response from any of the addresses. The next address is tried as soon as the previous one has
+/// failed or used its head start. Every instance would refuse the same request, so a refusal ends the search and is the
+/// last of the returned errors.
+pub(super) async fn query_any<T: DeserializeOwned>(
+    addresses: &[String],
+    path: &str,
+    cluster: Option<&str>,
+) -> Result<Response<T>, Vec<QueryError>> {
+    let query_one = async |address: &String| {
+        let body = http::get_json(address, path, cluster, TIMEOUT).await?;
+        Ok(Response { body, address: address.clone(), etcd_error: None })
+    };
+    let mut untried = addresses.iter();
+    let mut pending = FuturesUnordered::new();
+    let mut errors = Vec::new();
+    loop {
+        pending.extend(untried.next().map(&query_one));
+        match timeout(INSTANCE_HEAD_START, pending.next()).await {
+            Ok(Some(Ok(response))) => return Ok(response),
+            Ok(Some(Err(error @ QueryError::Refused(_)))) => {
+                errors.push(error);
+                return Err(errors);
+            }
+            Ok(Some(Err(error))) => errors.push(error),
+            Ok(None) => return Err(errors),
+            Err(_head_start_is_over) => {}
+        }
+    }
+}
+
+async fn after<T>(delay: Duration, work: impl Future<Output = T>) -> T {
+    sleep(delay).await;
+    work.await
+}
+
+fn without_duplicates(mut texts: Vec<String>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    texts.retain(|text| seen.insert(text.clone()));
+    texts
+}
+
+/// Returns the address at which this host can reach an instance, or a message that explains why it cannot.
+fn reachable_address(Instance { host, is_here, address, .. }: &Instance) -> Result<String, String> {
+    let Some(address) = address.as_deref() else {
+        return Err(format!("maestro runs on {host} and does not listen: start it without --listen off"));
+    };
+    if is_loopback(address) && !is_here {
+        let port = host_and_port(address).map_or(0, |(_, port)| port);
+        return Err(format!(
+            "maestro runs on {host} and listens only there, at {address}: run this command on {host}, or start maestro \
+             with --listen {host}:{port}"
+        ));
+    }
+    Ok(address.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::golden;
+
+    #[test]
+    fn unreachable_instance_is_reported_with_advice() {
+        let reach = |is_here, address: Option<&str>| {
+            let instance = Instance {
+                host: "node-1".into(),
+                is_here,
+                address: address.map(str::to_owned),
+                process_id: String::new(),
+            };
+            reachable_address(&instance)
+        };
+        assert_eq!(reach(true, Some("127.0.0.1:4411")), Ok("127.0.0.1:4411".to_owned()));
+        assert_eq!(reach(false, Some("node-1:4411")), Ok("node-1:4411".to_owned()));
+        let only_there = reach(false, Some("127.0.0.1:4412")).unwrap_err();
+        assert!(only_there.contains("127.0.0.1:4412") && only_there.contains("--listen node-1:4412"), "{only_there}");
+        assert!(reach(true, None).unwrap_err().contains("--listen off"));
+    }
+
+    #[test]
+    fn missing_maestro_during_etcd_outage_is_reported_with_advice() {
+        let running = Finder { route: Route::Search, etcd_file: Some("etcd.yaml".into()), prefix: None };
+        let reasons = || vec!["first reason".to_owned()];
+        golden::compare(
+            "ctrl/no-maestro.txt",
+            &(running.not_found_message(reasons(), Some("etcd error".to_owned())) + "\n"),
+        );
+        assert_eq!(running.not_found_message(reasons(), None), "first reason");
+    }
+}

@@ -1,0 +1,179 @@
+//! `history` and `rollback`: list the recent configurations of a cluster in etcd, and restore an earlier one.
+
+use std::process::ExitCode;
+
+use anyhow::{Context, bail};
+use clap::Args;
+use serde::Serialize;
+
+use super::Selection;
+use super::diff::{DiffOptions, diff_in_etcd};
+use super::load::{origin, save};
+use super::printing::{json, print};
+use super::target::{self, EtcdTarget};
+use crate::cli::output::outln;
+use crate::config::model::{Cluster, changes};
+use crate::config::parse;
+use crate::config_store::{Edition, EditionDraft, Origin, SaveOptions, layout};
+use crate::report::utc;
+use crate::runtime::{HistoryEntry, read_command_history};
+use crate::util::printable;
+use crate::util::words::pluralize;
+
+/// The arguments of `maestro_ctrl history`.
+#[derive(Debug, Clone, Args)]
+pub struct HistoryArguments {
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// A stored configuration, as `--json` prints it.
+#[derive(Serialize)]
+struct EditionReport<'e> {
+    number: u32,
+    is_present: bool,
+    #[serde(flatten)]
+    edition: &'e Edition,
+    /// The drain and pause commands that were run while this configuration was active, newest first.
+    commands: Vec<&'e HistoryEntry>,
+}
+
+/// Prints the recent configurations of a cluster and its drain and pause commands, newest first.
+///
+/// # Errors
+/// etcd does not respond, or has no such cluster.
+pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
+    let target = target::for_reading(selection).await?;
+    let editions = editions(&target).await?;
+    let command_log = read_command_history(&target.store, &target.prefix).await?;
+    let mut next_ms = u64::MAX;
+    let all = editions.iter().map(|edition| {
+        let while_present = edition.origin.at_ms..std::mem::replace(&mut next_ms, edition.origin.at_ms);
+        let commands = command_log.iter().rev().filter(|entry| while_present.contains(&entry.at_ms)).collect();
+        EditionReport { number: edition.number, is_present: edition.is_present, edition, commands }
+    });
+    let all: Vec<EditionReport<'_>> = all.collect();
+    if arguments.json {
+        print(&json(&all)?)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let width = editions.first().map_or(0, |newest| newest.number.to_string().len());
+    let command = |HistoryEntry { at_ms, by, what }: &&HistoryEntry| {
+        printable(&format!("{:width$}  {} by {by}: {what}", "", utc(*at_ms))).into_owned() + "\n"
+    };
+    let format_entry = |entry: &EditionReport<'_>| {
+        entry.commands.iter().map(command).collect::<String>() + &format_edition(entry.edition, width)
+    };
+    print(&all.iter().map(format_entry).collect::<String>())?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Formats a stored configuration: its number and origin, followed by a summary of its changes if one is known.
+fn format_edition(edition: &Edition, width: usize) -> String {
+    let Edition { number, is_present, origin, summary, changed, added, removed, .. } = edition;
+    let mark = if *is_present { "  <- active" } else { "" };
+    let mut text = format!("{number:width$}  {}{mark}\n", describe_origin(origin));
+    if !summary.is_empty() {
+        let keys = format!("{} changed, {added} added, {removed} removed", pluralize(*changed, "key"));
+        text += &format!("{:width$}  {}; {keys}\n", "", printable(summary));
+    }
+    text
+}
+
+/// Returns the stored configurations of a cluster, newest first.
+async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>> {
+    let editions = target.store.editions(&target.prefix).await?;
+    if editions.is_empty() {
+        // If the cluster does not exist, this error lists the clusters that do.
+        target.read().await?;
+    }
+    Ok(editions)
+}
+
+/// Returns a text such as `2026-12-21T02:40:12Z by ops@mgmt-1 from /etc/ldms/orion.yaml`.
+pub(super) fn describe_origin(Origin { at_ms, by, file, back_to }: &Origin) -> String {
+    let from = match (back_to, file) {
+        (Some(number), _) => format!(", rollback to {number}"),
+        (None, Some(file)) => format!(" from {file}"),
+        (None, None) => String::new(),
+    };
+    let by = by.as_deref().unwrap_or("another program or an earlier maestro_ctrl");
+    printable(&format!("{} by {by}{from}", utc(*at_ms))).into_owned()
+}
+
+/// The arguments of `maestro_ctrl rollback`.
+#[derive(Debug, Clone, Args)]
+pub struct RollbackArguments {
+    /// The number of the configuration in `maestro_ctrl history` [default: the previous configuration]
+    #[arg(value_name = "N")]
+    number: Option<u32>,
+
+    /// Show how the rollback would affect the running daemons. Nothing is changed
+    #[arg(long)]
+    diff: bool,
+
+    /// With --diff, print JSON
+    #[arg(long, requires = "diff")]
+    json: bool,
+
+    /// With --diff, exit with status 2 if anything would change
+    #[arg(long, requires = "diff")]
+    exit_code: bool,
+}
+
+/// Restores an earlier configuration. The limit on removals does not apply, because that configuration has been in use.
+///
+/// # Errors
+/// The configuration is not in the history, its YAML is missing or no longer valid, or it cannot be saved.
+pub async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
+    let target = target::for_rollback_or_delete(selection).await?;
+    let EtcdTarget { store, prefix, .. } = &target;
+    let all = editions(&target).await?;
+    let edition = select_edition(&all, arguments.number)?;
+    let yaml = store.yaml(prefix, edition.number).await?.with_context(|| {
+        format!(
+            "cannot roll back to configuration {}, because etcd does not have its YAML. Load the original file instead",
+            edition.number
+        )
+    })?;
+    let cluster = read(edition, &yaml)?;
+    if arguments.diff {
+        let options = DiffOptions { verbose: false, json: arguments.json, exit_code: arguments.exit_code };
+        return diff_in_etcd(&target, &cluster, options).await;
+    }
+    outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));
+    if let Some(Ok(present)) = store.load(prefix).await?.map(|present| layout::read(&present.tree)) {
+        outln!("{}", changes(&present, &cluster));
+    }
+    let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
+    // A limit of 100% also keeps the running maestro from holding back the rollback.
+    let terms = SaveOptions { objection: None, max_removed: Some(100), draft: Some(&draft) };
+    save(store, prefix, &layout::write(&cluster), terms).await?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the configuration with this `number`, or by default the newest one that is not active.
+fn select_edition(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&Edition> {
+    let Some(number) = number else {
+        return editions
+            .iter()
+            .find(|edition| !edition.is_present)
+            .context("cannot roll back, because the history has no earlier configuration");
+    };
+    let Some(edition) = editions.iter().find(|edition| edition.number == number) else {
+        let numbers: Vec<String> = editions.iter().rev().map(|edition| edition.number.to_string()).collect();
+        bail!("configuration {number} is not in the history (available: {})", numbers.join(", "));
+    };
+    Ok(edition)
+}
+
+/// Parses the YAML of a stored configuration, which a later release of maestro may reject. Errors are reported without
+/// their source lines, which may contain secrets.
+fn read(edition: &Edition, yaml: &str) -> anyhow::Result<Cluster> {
+    let (cluster, mut diagnostics) = parse::read_cluster(&format!("configuration {}", edition.number), yaml);
+    diagnostics.retain(|diagnostic| diagnostic.severity == parse::DiagnosticLevel::Error);
+    diagnostics.iter_mut().for_each(|diagnostic| diagnostic.excerpt.clear());
+    cluster.with_context(|| parse::report(&diagnostics))
+}

@@ -1,0 +1,79 @@
+//! Loads a cluster into etcd, the main job of `maestro_ctrl`.
+
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::Selection;
+use super::printing::Bar;
+use super::target::{self, EtcdTarget};
+use crate::cli;
+use crate::cli::output::{errln, outln};
+use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED, Removal};
+use crate::config_store::{EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
+use crate::report::now_ms;
+use crate::util::words::pluralize;
+
+/// Reads a cluster YAML file, and writes the keys that have changed to etcd. The prefix defaults to the name of the
+/// file.
+///
+/// A configuration that removes more than `max_removed` percent of the stored configuration is refused. An explicit
+/// `max_removed` also overrides the limit of every running maestro for this load.
+///
+/// # Errors
+/// The YAML file is unreadable or invalid, it removes too much, it duplicates a cluster that etcd has under another
+/// name, the write fails, or a signal interrupts it. Readers of etcd then still see the previous configuration.
+pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Result<()> {
+    let ldms_config = selection.yaml()?;
+    let (cluster, yaml) = cli::read_cluster_and_yaml(ldms_config)?;
+    let tree = layout::write(&cluster);
+    let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED);
+    let objection = |before: &Cluster| {
+        let removal = Removal::between(before, &cluster);
+        removal.exceeds(limit).then(|| large_removal_message(&removal, limit, LARGE_REMOVAL_ADVICE))
+    };
+    let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
+    let origin = Origin { file: Some(path.display().to_string()), ..origin() };
+    let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
+    let EtcdTarget { store, prefix, .. } = target::for_loading(selection, &cluster).await?;
+    save(&store, &prefix, &tree, SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) }).await
+}
+
+/// Returns the origin of a configuration that the current user loads now.
+pub(super) fn origin() -> Origin {
+    Origin { at_ms: now_ms(), by: Some(cli::operator()), ..Origin::default() }
+}
+
+/// The advice on how to confirm a load that exceeds the limit on removals.
+pub(super) const LARGE_REMOVAL_ADVICE: &str = "load the file with --max-removed 100";
+
+/// Returns the message for a removal that exceeds the limit. `advice` explains how to confirm the removal.
+pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: &str) -> String {
+    format!(
+        "this change would remove {removal}, which exceeds the limit of {max_removed}%. If that is intended, {advice}"
+    )
+}
+
+/// Saves `tree` as the configuration under `prefix`, and prints the number of changed keys.
+///
+/// # Errors
+/// `terms` reject the change, the write fails, or SIGINT or SIGTERM interrupts it.
+pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: SaveOptions<'_>) -> anyhow::Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let stop = async {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    };
+    let bar = Bar::new();
+    let saving = store.save_with_options(prefix, tree, terms, |progress| bar.show(&progress), stop);
+    let report = bar.show_if_slow(saving).await?;
+    errln!(
+        "{prefix}: {} changed, {} added, {} removed",
+        pluralize(report.changed, "key"),
+        report.added,
+        report.removed
+    );
+    outln!("LDMS cluster configuration saved to etcd cluster.");
+    Ok(())
+}

@@ -1,0 +1,112 @@
+//! `--local`: starts and supervises the daemons that are configured for this host.
+
+use std::env;
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, bail};
+use sd_notify::NotifyState;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
+
+use super::Selection;
+use super::target::read_cluster;
+use crate::cli;
+use crate::config::model::Cluster;
+use crate::desired::startup::StartupFiles;
+use crate::report::catalog::events::supervision::{SupervisionStarted, SupervisionStopped};
+use crate::report::{ClusterEvent, EventRecorder};
+use crate::supervisor::{self, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
+use crate::util::Name;
+use crate::util::words::pluralize;
+
+/// The maximum number of host names in an error message.
+const MAX_HOSTS_SHOWN: usize = 5;
+
+/// Starts the daemons of this host, each with its v4 configuration file, and restarts any that exit. Runs until
+/// SIGTERM, SIGINT or SIGHUP (which is ignored under nohup), and stops the daemons before it returns.
+///
+/// `directory` holds the files, and defaults to the user's home directory. `ldmsd` defaults to the first in `PATH`.
+///
+/// # Errors
+/// ldmsd is not found, the cluster cannot be read, no daemon is configured for this host, a v4 file cannot express a
+/// daemon's configuration, or the files cannot be written. No daemon has been started in these cases.
+pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
+    let program = &find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?;
+    let cluster = &read_cluster(selection).await?;
+    let machine = ThisHost::query()?;
+    let local_daemons = supervisor::local_daemons(cluster.daemons.values().collect(), &machine).await;
+    if local_daemons.is_empty() {
+        bail!("no daemon is configured for this host, {machine}; {}", describe_hosts(cluster));
+    }
+    let directory = cli::directory_or_home(directory)?;
+    // Shells set HOSTNAME, but seldom export it.
+    let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
+    let files = StartupFiles::of(&Arc::new(cluster.clone()))?;
+    let mut daemons = Vec::new();
+    for &daemon in &local_daemons {
+        let conf = files.file(&daemon.name)?;
+        daemons.push(LocalDaemon::with_file(program, &directory, daemon, host_name, conf));
+    }
+    fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
+    if let Some(withheld) = withheld_variables(local_daemons.iter().copied()) {
+        withheld.log();
+    }
+    let status = format!("supervising {} of {}", daemons.len(), pluralize(cluster.daemons.len(), "daemon"));
+    ClusterEvent::from(SupervisionStarted { local: daemons.len(), all: cluster.daemons.len(), directory }).log();
+    let notify_systemd = || {
+        // The notification is optional, because the process may not run under systemd.
+        let _ = sd_notify::notify(&[NotifyState::Ready, NotifyState::Status(&status)]);
+    };
+    let recorder = EventRecorder::default();
+    // Pass only the local daemons, so that no other host names are resolved.
+    let here = local_daemons.iter().map(|daemon| (daemon.name.clone(), (*daemon).clone()));
+    let (_configured, clusters) = watch::channel(Arc::new(Cluster { daemons: here.collect(), ..cluster.clone() }));
+    tokio::spawn(supervisor::watch_disks(clusters, recorder.clone()));
+    supervisor::supervise(daemons, stop_signals()?, &recorder, notify_systemd).await?;
+    ClusterEvent::from(SupervisionStopped {}).log();
+    Ok(())
+}
+
+/// Names the hosts of a cluster for an error message, or the first few of them.
+fn describe_hosts(cluster: &Cluster) -> String {
+    let mut hosts: Vec<Name> = cluster.daemons.values().map(|daemon| Name::from(daemon.host.as_str())).collect();
+    hosts.sort();
+    hosts.dedup();
+    let shown: Vec<&str> = hosts.iter().take(MAX_HOSTS_SHOWN).map(Name::as_str).collect();
+    match hosts.len() {
+        0 => "the configuration has no hosts".to_owned(),
+        1..=MAX_HOSTS_SHOWN => format!("the configuration lists only {}", shown.join(", ")),
+        count => format!("the configuration lists {count} other hosts ({}, …)", shown.join(", ")),
+    }
+}
+
+/// Returns a channel that counts the termination signals received.
+fn stop_signals() -> anyhow::Result<watch::Receiver<u32>> {
+    let (sender, receiver) = watch::channel(0);
+    let mut kinds = vec![SignalKind::terminate(), SignalKind::interrupt()];
+    // Under nohup, keep running when the terminal is closed.
+    if !ignores_hangup() {
+        kinds.push(SignalKind::hangup());
+    }
+    for kind in kinds {
+        let signals = signal(kind).context("cannot install signal handlers")?;
+        tokio::spawn(forward(signals, sender.clone()));
+    }
+    Ok(receiver)
+}
+
+async fn forward(mut signals: Signal, stop_signals: watch::Sender<u32>) {
+    while signals.recv().await.is_some() {
+        stop_signals.send_modify(|count| *count += 1);
+    }
+}
+
+/// Returns whether this process was started with SIGHUP ignored, as under nohup.
+fn ignores_hangup() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    // The mask has one bit per signal. The lowest bit is signal 1, SIGHUP.
+    ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)
+}

@@ -1,0 +1,47 @@
+//! The commands of `maestro_ctrl`, one module each, and their shared code: `selection` and `target` resolve the
+//! cluster, `finder` reaches its maestro, and `exempting` changes drains and pauses.
+
+mod check;
+mod delete;
+mod diff;
+mod drain;
+mod dump;
+mod events;
+mod exemption_options;
+mod exemptions;
+mod finder;
+mod generate;
+mod history;
+mod import;
+mod known_instances;
+mod load;
+mod local;
+mod name_query;
+mod new_prefix;
+mod nodes;
+mod pause;
+mod plan;
+mod printing;
+mod running;
+mod selection;
+mod status;
+mod target;
+
+pub use check::check;
+pub use delete::{DeleteArguments, delete};
+pub use diff::{DiffOptions, diff};
+pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
+pub use dump::dump;
+pub use events::{EventsArguments, events};
+pub use generate::{generate, print};
+pub use import::{ImportArguments, import};
+pub use load::load;
+pub use local::local;
+pub use nodes::{NodesArguments, names, nodes};
+pub use pause::{PauseArguments, ResumeArguments, pause, resume};
+pub use plan::{PlanArguments, plan};
+pub use status::{EXIT_UNKNOWN, StatusArguments, escape_for_nagios, format_daemon_details, status};
+
+pub use history::{HistoryArguments, RollbackArguments, history, rollback};
+pub use selection::{LocalCluster, LocalSource, Selection};
+pub use target::explain_missing_etcd;

@@ -1,0 +1,276 @@
+//! `plan`: shows what would move if aggregators were drained or lost, or if another configuration were loaded.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context, bail};
+use clap::Args;
+
+use super::Selection;
+use super::printing::{json, print};
+use crate::cli;
+use crate::cli::output::errln;
+use crate::config::yaml::diagnostic::nearest;
+use crate::dry_run::{AggregatorForecast, Collected, Forecast, Move, MoveReason, Scenario, State, configured};
+use crate::placement::PlacementInput;
+use crate::util::printable::printable_lines;
+use crate::util::words::pluralize;
+use crate::util::{Name, hostlist};
+
+/// The exit status if something would move.
+const WOULD_MOVE: u8 = 2;
+
+/// The arguments of `maestro_ctrl plan`.
+#[derive(Debug, Clone, Args)]
+pub struct PlanArguments {
+    /// Assume that these aggregators are drained (a name or a hostlist)
+    #[arg(long, value_name = "AGGREGATOR")]
+    drain: Vec<String>,
+
+    /// Assume that these aggregators have failed (a name or a hostlist)
+    #[arg(long, alias = "lost", value_name = "AGGREGATOR")]
+    down: Vec<String>,
+
+    /// Assume that this YAML file is loaded
+    #[arg(long = "ldms_config", value_name = "FILE")]
+    ldms_config: Option<PathBuf>,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// Shows which producers would move, from where to where, and why. Nothing is changed. The exit status is 0 if no
+/// producer would move, and 2 if one would move or would have no aggregator. Groups without a plan are left out.
+///
+/// # Errors
+/// No maestro responds, no group has a plan yet, the YAML file is invalid, or an aggregator is unknown.
+pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::Result<ExitCode> {
+    let cluster = arguments.ldms_config.as_deref().map(cli::read_cluster).transpose()?;
+    let now: BTreeMap<Name, PlacementInput> = selection.finder().query("/placement").await?;
+    if now.is_empty() {
+        bail!("maestro reports no aggregator groups, so there is nothing to plan. Check `maestro_ctrl status`");
+    }
+    let waiting = now.values().filter(|situation| !situation.is_placed).flat_map(|situation| &situation.candidates);
+    let waiting: BTreeSet<Name> = waiting.map(|each| each.name.clone()).collect();
+    let mut groups: BTreeMap<Name, Scenario> = match &cluster {
+        Some(cluster) => configured(&now, cluster),
+        None => now.into_iter().map(|(name, situation)| (name, situation.into())).collect(),
+    };
+    let known = || groups.values().flat_map(|group| &group.situation.candidates).map(|each| &each.name);
+    let drained = named(&arguments.drain, known())?;
+    let lost = named(&arguments.down, known())?;
+    for aggregator in &drained {
+        groups.values_mut().for_each(|group| group.drain(aggregator));
+    }
+    groups.values_mut().for_each(|group| group.lost.extend(lost.iter().cloned()));
+    let is_waiting = |group: &Scenario| group.situation.candidates.iter().any(|each| waiting.contains(&each.name));
+    let (unplanned, planned): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        groups.into_iter().partition(|(_, group)| is_waiting(group));
+    for name in unplanned.keys() {
+        let reason = "maestro has just started, or no aggregator of the group has been up since the start";
+        errln!("skipping group {name}, whose producers are not assigned yet: {reason}");
+    }
+    if planned.is_empty() {
+        bail!("maestro has not assigned the producers of any group yet. Try again when the aggregators are up");
+    }
+    let forecasts: BTreeMap<Name, Forecast> =
+        planned.iter().map(|(name, group)| (name.clone(), group.forecast())).collect();
+    if arguments.json {
+        print(&json(&forecasts)?)?;
+    } else {
+        print(&printable_lines(&PlanText(&forecasts).to_string()))?;
+    }
+    let has_no_effect = |forecast: &Forecast| forecast.moving() == 0 && forecast.uncollected.is_empty();
+    Ok(if forecasts.values().all(has_no_effect) { ExitCode::SUCCESS } else { ExitCode::from(WOULD_MOVE) })
+}
+
+/// Formats the forecasts of all groups. Producers without an aggregator come first, and groups with moves last.
+pub(super) struct PlanText<'a>(pub(super) &'a BTreeMap<Name, Forecast>);
+
+impl fmt::Display for PlanText<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (name, forecast) in self.0.iter().filter(|(_, forecast)| !forecast.uncollected.is_empty()) {
+            let producers = pluralize(forecast.uncollected.len(), "producer");
+            let names = forecast.uncollected.excerpt();
+            writeln!(f, "NOT COLLECTED: {producers} ({names}), because group {name} would have no aggregator left")?;
+        }
+        let (unchanged, moving): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, forecast)| is_unchanged(forecast));
+        for (name, forecast) in unchanged {
+            writeln!(f, "{name}: {}", Summary(forecast))?;
+        }
+        moving.into_iter().try_for_each(|(name, forecast)| write_group(f, name, forecast))
+    }
+}
+
+fn is_unchanged(forecast: &Forecast) -> bool {
+    forecast.moves.is_empty() && forecast.uncollected.is_empty() && forecast.dropped.is_empty()
+}
+
+fn write_group(f: &mut fmt::Formatter<'_>, name: &Name, forecast: &Forecast) -> fmt::Result {
+    writeln!(f, "{name}:")?;
+    write_aggregators(f, forecast)?;
+    let mut by_reason: Vec<(String, Vec<&Move>)> = Vec::new();
+    for moved in &forecast.moves {
+        let reason = reason(moved);
+        match by_reason.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, moves)) => moves.push(moved),
+            None => by_reason.push((reason, vec![moved])),
+        }
+    }
+    for (reason, moves) in by_reason {
+        writeln!(f, "  {reason}:")?;
+        for Move { from, to, producers, .. } in moves {
+            let from = from.as_ref().map(|from| format!("{from} → ")).unwrap_or_default();
+            writeln!(f, "    {from}{to}: {} ({})", producers.len(), producers.excerpt())?;
+        }
+    }
+    if !forecast.dropped.is_empty() {
+        writeln!(f, "  producers removed from the group: {} ({})", forecast.dropped.len(), forecast.dropped.excerpt())?;
+    }
+    writeln!(f, "  {}", Summary(forecast))
+}
+
+/// Writes a table of the load on each aggregator. Aggregators with identical values share a row.
+fn write_aggregators(f: &mut fmt::Formatter<'_>, forecast: &Forecast) -> fmt::Result {
+    let load = |load: Collected| if forecast.is_weighed { load.weight.to_string() } else { load.producers.to_string() };
+    let mut rows: Vec<([String; 3], Vec<&Name>)> = Vec::new();
+    for AggregatorForecast { name, state, before, after } in &forecast.aggregators {
+        let row = [load(*before), load(*after), remark(*state, *after).to_owned()];
+        match rows.iter_mut().find(|(known, _)| *known == row) {
+            Some((_, names)) => names.push(name),
+            None => rows.push((row, vec![name])),
+        }
+    }
+    let rows = rows.into_iter().map(|(row, names)| (hostlist::fold(&names), row));
+    let titles = ["now", "after", ""].map(str::to_owned);
+    let rows: Vec<(String, [String; 3])> = std::iter::once((String::new(), titles)).chain(rows).collect();
+    let names = rows.iter().map(|(names, _)| names.chars().count()).max().unwrap_or(0);
+    let width = |column: usize| rows.iter().map(|(_, row)| row[column].len()).max().unwrap_or(0);
+    let before = width(0);
+    let after = width(1);
+    for (name, [now, then, remark]) in &rows {
+        let line = format!("  {name:names$}  {now:>before$}  {then:>after$}  {remark}");
+        writeln!(f, "{}", line.trim_end())?;
+    }
+    Ok(())
+}
+
+fn remark(state: State, after: Collected) -> &'static str {
+    match state {
+        State::Up => "",
+        State::Returning => "recovered; its producers return in a few seconds",
+        State::New => "new; assumed to be up",
+        State::Drained if after.producers > 0 => "drained, but no other aggregator can take over",
+        State::Drained => "drained",
+        State::Paused => "paused, so it neither takes nor hands over producers",
+        State::Down => "down",
+        State::Gone => "removed from the group",
+    }
+}
+
+fn reason(moved: &Move) -> String {
+    let from = moved.from.as_ref().map_or("", Name::as_str);
+    match moved.why {
+        MoveReason::Down => format!("failover from {from}, which is down (about 1 s of samples is lost)"),
+        MoveReason::Drained => format!("handover from {from}, which is drained (no samples are lost)"),
+        MoveReason::Gone => format!("{from} is removed from the group"),
+        MoveReason::Home => "return to the preferred aggregator (no samples are lost)".to_owned(),
+        MoveReason::Balance => "rebalancing (no samples are lost)".to_owned(),
+        MoveReason::New => "producers that have no aggregator yet".to_owned(),
+    }
+}
+
+/// Formats the number of producers that would move, and the quality of the resulting placement.
+struct Summary<'a>(&'a Forecast);
+
+impl fmt::Display for Summary<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Forecast { producers, uncollected, above_best_percent, .. } = self.0;
+        write!(f, "{} of {} would move", self.0.moving(), pluralize(*producers, "producer"))?;
+        match uncollected.len() {
+            0 => write!(f, "; the highest aggregator load would be {above_best_percent}% above the optimum"),
+            count => write!(f, "; {count} would not be collected"),
+        }
+    }
+}
+
+/// Expands hostlists to aggregator names.
+///
+/// # Errors
+/// A hostlist is invalid, or a name is not in `known`.
+fn named<'a>(hostlists: &[String], known: impl IntoIterator<Item = &'a Name>) -> anyhow::Result<BTreeSet<Name>> {
+    let known: BTreeSet<&str> = known.into_iter().map(Name::as_str).collect();
+    let mut named = BTreeSet::new();
+    for text in hostlists {
+        for name in hostlist::expand(text).with_context(|| format!("`{text}` is not a valid hostlist"))? {
+            if !known.contains(name.as_str()) {
+                let hint = nearest(&name, known.iter().copied()).map(|near| format!(" (did you mean `{near}`?)"));
+                let known = hostlist::fold(known);
+                bail!("unknown aggregator `{name}`{}. The aggregators are {known}", hint.unwrap_or_default());
+            }
+            named.insert(Name::from(name));
+        }
+    }
+    Ok(named)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dry_run::Scenario;
+    use crate::golden;
+    use crate::placement::{Advertised, Candidate, PlacementInput, Unit, Weight};
+
+    /// Returns a group whose aggregators have four producers each.
+    fn group(aggregators: u16) -> Scenario {
+        let candidate = |number| Candidate {
+            is_up: true,
+            is_schedulable: true,
+            ..Candidate::named(&Name::from(format!("a-{number}")))
+        };
+        let unit = |number| Unit { weight: Weight::unit(), home: Some(number), owner: Some(number), standby: None };
+        Scenario::from(PlacementInput {
+            candidates: (1..=aggregators).map(candidate).collect(),
+            producers: (1..=4 * aggregators).map(|number| Name::from(format!("node-{number}"))).collect(),
+            units: (0..4 * aggregators).map(|number| unit(number / 4)).collect(),
+            is_placed: true,
+            ..PlacementInput::default()
+        })
+    }
+
+    fn text(groups: &[(&str, &Scenario)]) -> String {
+        PlanText(&groups.iter().map(|(name, group)| (Name::from(*name), group.forecast())).collect()).to_string()
+    }
+
+    #[test]
+    fn producers_that_advertise_themselves_move_too() {
+        let mut group = group(2);
+        let connected_to =
+            |aggregators: &[u16]| Advertised { owner: Some(1), connected_to: aggregators.iter().copied().collect() };
+        group.situation.advertised =
+            [("host-1:411".into(), connected_to(&[0, 1])), ("host-2:411".into(), connected_to(&[1]))].into();
+        group.drain(&Name::from("a-2"));
+        golden::compare("ctrl/plan-advertised.txt", &text(&[("a-[1-2]", &group)]));
+    }
+
+    #[test]
+    fn uncollected_producers_come_first() {
+        let healthy = group(2);
+        let mut lost = group(1);
+        lost.lost.insert(Name::from("a-1"));
+        golden::compare("ctrl/plan-uncollected.txt", &text(&[("a", &healthy), ("b", &lost)]));
+    }
+
+    #[test]
+    fn unknown_aggregator_error_lists_the_known_ones() {
+        let known = ["a-1", "a-2", "a-3", "top"].map(Name::from);
+        let named = |text: &str| named(&[text.to_owned()], &known).map_err(|error| format!("{error:#}"));
+        assert_eq!(named("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));
+        let errors = ["sampler", "a-[3-4]"].map(|text| named(text).unwrap_err() + "\n");
+        golden::compare("ctrl/plan-unknown-names.txt", &errors.concat());
+        assert!(named("a-[1").unwrap_err().starts_with("`a-[1`"));
+    }
+}

@@ -1,0 +1,134 @@
+//! Checks that a running maestro reads the etcd cluster or the state directory that a command is about to write.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::{anyhow, bail};
+
+use super::finder::{Finder, Response, query_any};
+use crate::config_store::{EtcdStore, Tree, machine_id, read_copy};
+use crate::http::{Identity, QueryError, directory_id};
+use crate::report::status::Status;
+use crate::supervisor::ThisHost;
+use crate::util::address::is_loopback;
+use crate::util::printable::shell_quoted;
+
+/// A maestro that has responded.
+pub(super) struct RunningMaestro {
+    pub(super) address: String,
+    identity: Identity,
+    /// Earlier releases have no `/identity` route, so only the names of their cluster, instance and copy are known.
+    is_earlier_release: bool,
+}
+
+impl RunningMaestro {
+    /// Queries the addresses that need no etcd for a maestro. The error is `None` if there is no such address.
+    pub(super) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<QueryError>> {
+        let addresses = finder.direct_addresses();
+        match query_any(&addresses, "/identity", None).await.map_err(|mut errors| errors.pop()) {
+            Ok(Response { body, address, .. }) => {
+                Ok(RunningMaestro { address, identity: body, is_earlier_release: false })
+            }
+            Err(Some(QueryError::Refused(_))) => {
+                let response =
+                    query_any::<Status>(&addresses, "/status", None).await.map_err(|mut errors| errors.pop())?;
+                let Status { cluster, maestros, configuration, .. } = response.body;
+                let instance = maestros.first().map(|maestro| maestro.name.to_string()).unwrap_or_default();
+                let identity = Identity { cluster, instance, copy: configuration.copy, ..Identity::default() };
+                Ok(RunningMaestro { address: response.address, identity, is_earlier_release: true })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the prefix of the cluster in etcd or the path of its YAML file, or `None` while the name is unknown.
+    pub(super) fn cluster(&self) -> Option<String> {
+        (!self.identity.cluster.is_empty()).then(|| self.identity.cluster.clone())
+    }
+
+    pub(super) fn reads_file(&self) -> bool {
+        if self.is_earlier_release { self.identity.copy.is_some() } else { self.identity.etcd_members.is_empty() }
+    }
+
+    /// Checks that this maestro runs the cluster `prefix` of this etcd.
+    pub(super) async fn check_runs(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<()> {
+        const ADVICE: &str = "Check --address, --cluster and --prefix, and the MAESTRO_* environment variables";
+        let RunningMaestro { address, identity, .. } = self;
+        if self.reads_file() {
+            bail!("the maestro at {address} reads {}, not `{prefix}` in etcd. {ADVICE}", identity.cluster);
+        }
+        if self.cluster().is_some_and(|cluster| cluster != prefix) {
+            bail!("the maestro at {address} runs the cluster `{}`, not `{prefix}`. {ADVICE}", identity.cluster);
+        }
+        if !self.uses(store, prefix).await? {
+            let endpoints = store.endpoints().join(", ");
+            bail!("the maestro at {address} does not use the etcd at {endpoints}, or cannot reach it. {ADVICE}");
+        }
+        Ok(())
+    }
+
+    async fn uses(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<bool> {
+        let is_local = self.identity.machine_id == machine_id();
+        let is_shared =
+            |member: &String| self.identity.etcd_members.contains(member) && (is_local || !is_loopback(member));
+        if store.endpoints().iter().any(is_shared) {
+            return Ok(true);
+        }
+        // The same etcd may have other addresses on the host of maestro.
+        let instances = store.instances(prefix).await?;
+        if instances.iter().any(|instance| self.is_earlier_release || instance.process_id == self.identity.process_id) {
+            return Ok(true);
+        }
+        // After etcd has lost its data, maestro runs from its copy and is not registered until the cluster is loaded
+        // again.
+        Ok(store.editions(prefix).await?.is_empty() && self.has_configuration_problem().await)
+    }
+
+    async fn has_configuration_problem(&self) -> bool {
+        let response = query_any::<Status>(std::slice::from_ref(&self.address), "/status", None).await;
+        response.is_ok_and(|response| response.body.configuration.trouble.is_some())
+    }
+
+    /// Returns whether two instances on one host run the same cluster from the same etcd.
+    pub(super) fn shares_cluster_with(&self, other: &RunningMaestro) -> bool {
+        let shares_etcd = self.identity.etcd_members.iter().any(|member| other.identity.etcd_members.contains(member));
+        shares_etcd && self.cluster().is_some() && self.cluster() == other.cluster()
+    }
+
+    /// Returns the path and content of maestro's copy of the configuration. Fails unless this process sees the same
+    /// state directory as maestro.
+    pub(super) fn read_copy(&self) -> anyhow::Result<(PathBuf, Tree)> {
+        let RunningMaestro { address, identity, .. } = self;
+        let Some(copy) = identity.copy.as_deref().map(Path::new) else {
+            bail!("the maestro at {address} has neither etcd nor a state directory. Start it with --state-dir");
+        };
+        let is_local = if self.is_earlier_release {
+            identity.instance == ThisHost::query()?.name
+        } else {
+            identity.machine_id == machine_id()
+        };
+        if !is_local {
+            bail!("the maestro at {address} does not use etcd. Run this command on its host, {}", identity.instance);
+        }
+        let directory = copy.parent().unwrap_or(copy);
+        let is_same_directory = identity.directory_id.is_none() || identity.directory_id == directory_id(directory);
+        let path = copy.display();
+        match read_copy(copy) {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                Err(anyhow!("cannot read {path}: {error}. Run this command as root or as the user that runs maestro"))
+            }
+            _ if !is_same_directory => Err(anyhow!(
+                "the maestro at {address} and this command see different directories at {}. If maestro runs in a \
+                 container, run this command in that container",
+                directory.display()
+            )),
+            Err(error) => Err(anyhow!(
+                "cannot read maestro's copy of the configuration, {path}: {error}. If `maestro_ctrl --address {} \
+                 status` \
+                 reports no problem with the state directory, send maestro SIGHUP to write the copy again",
+                shell_quoted(address)
+            )),
+            Ok(tree) => Ok((copy.to_owned(), tree)),
+        }
+    }
+}

@@ -1,0 +1,334 @@
+//! `status`: queries maestro for the state of a cluster or of individual daemons, and prints it as a Nagios check.
+
+use std::io::{self, IsTerminal};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anstyle::{AnsiColor, Style};
+use anyhow::anyhow;
+use clap::Args;
+use tokio::time::{Instant, timeout_at};
+
+use super::finder::{BadEtcdFile, Finder, Response};
+use super::name_query::query_by_names;
+use super::printing::{json, print};
+use super::{Selection, events};
+use crate::cli::output::errln;
+use crate::http::QueryError;
+use crate::report::LoggedEvent;
+use crate::report::status::daemon_detail::{about, condition_lines, conditions_of, steps};
+use crate::report::status::nodes::findings_for;
+use crate::report::status::text::overview;
+use crate::report::status::{DaemonDetail, DaemonState, DataPath, Status, Verdict};
+use crate::util::printable::printable_lines;
+use crate::util::words::format_elapsed;
+use crate::util::{hostlist, printable};
+
+/// The Nagios exit status UNKNOWN.
+pub const EXIT_UNKNOWN: u8 = 3;
+/// The timeout of the whole command, counted from its start. `check_nrpe` waits 10 s by default.
+const TIMEOUT: Duration = Duration::from_secs(7);
+/// The refresh interval of `--watch`.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+/// The escape sequence that clears the terminal and moves the cursor to the first line.
+const CLEAR: &str = "\x1b[H\x1b[2J";
+/// How far back the events of a daemon are queried.
+const EVENTS_SINCE: Duration = Duration::from_hours(24);
+/// The maximum number of events shown.
+const EVENTS_SHOWN: usize = 10;
+
+/// The arguments of `maestro_ctrl status`.
+#[derive(Debug, Clone, Args)]
+pub struct StatusArguments {
+    /// Show only these daemons, producers or hosts, such as orion-[1-8], with the path of their samples to the stores
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
+
+    /// Report OK while at most this percentage of the producers of each group is missing because their samplers are
+    /// down or unreachable
+    #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100))]
+    #[arg(conflicts_with = "names")]
+    tolerate: u8,
+
+    /// Keep running, and refresh the output every 2 seconds
+    #[arg(long, conflicts_with = "json")]
+    watch: bool,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// Shows the state of a cluster. The first line and the exit status are those of a check for monitoring systems: OK
+/// (0), WARNING (1), CRITICAL (2), UNKNOWN (3).
+///
+/// # Errors
+/// Standard output cannot be written.
+pub async fn status(selection: &Selection, arguments: &StatusArguments, started: Instant) -> anyhow::Result<ExitCode> {
+    let maestro = selection.finder();
+    let mut deadline = started + TIMEOUT;
+    loop {
+        let width = terminal_size::terminal_size().map(|(width, _)| usize::from(width.0));
+        let outcome = timeout_at(deadline, query_and_format(&maestro, arguments, width, deadline)).await;
+        let outcome =
+            outcome.unwrap_or_else(|_| Err(anyhow!("maestro did not respond within {} s", TIMEOUT.as_secs())));
+        let (text, exit_status) = match outcome {
+            Ok((json, verdict)) if arguments.json => (json, verdict as u8),
+            Ok((text, verdict)) => (escape_for_nagios(colorize(&text, verdict)), verdict as u8),
+            Err(error) => {
+                let is_usage_error = error.is::<BadEtcdFile>()
+                    || (!arguments.names.is_empty() && matches!(error.downcast_ref(), Some(QueryError::Refused(_))));
+                let exit_status = if is_usage_error { EXIT_UNKNOWN } else { Verdict::Critical as u8 };
+                if arguments.json {
+                    errln!("{error:#}");
+                    return Ok(ExitCode::from(exit_status));
+                }
+                if is_usage_error {
+                    print(&escape_for_nagios(printable_lines(&format!("UNKNOWN: {error:#}\n"))))?;
+                    return Ok(ExitCode::from(exit_status));
+                }
+                let verdict = Verdict::Critical;
+                (escape_for_nagios(colorize(&format!("{verdict}: {error:#}\n"), verdict)), exit_status)
+            }
+        };
+        let before = if arguments.watch { CLEAR } else { "" };
+        let is_pipe_open = print(&format!("{before}{text}"))?;
+        if !arguments.watch || !is_pipe_open {
+            return Ok(ExitCode::from(exit_status));
+        }
+        tokio::time::sleep(REFRESH_INTERVAL).await;
+        deadline = Instant::now() + TIMEOUT;
+    }
+}
+
+/// Replaces `|` with `¦`, except on a terminal. Nagios and Icinga read everything after a `|` as performance data.
+pub fn escape_for_nagios(text: String) -> String {
+    if io::stdout().is_terminal() { text } else { text.replace('|', "¦") }
+}
+
+/// Colors the first line by `verdict`, and each other line by the severity that it starts with. Escapes control
+/// characters, because parts of the text come from daemons.
+fn colorize(text: &str, verdict: Verdict) -> String {
+    let colour = |verdict| match verdict {
+        Verdict::Ok => AnsiColor::Green,
+        Verdict::Warning => AnsiColor::Yellow,
+        Verdict::Critical => AnsiColor::Red,
+    };
+    let first = Style::new().bold().fg_color(Some(colour(verdict).into()));
+    let begins = |line: &str| {
+        let worse = [Verdict::Critical, Verdict::Warning];
+        worse.into_iter().find(|verdict| line.starts_with(&format!("{verdict}: ")))
+    };
+    let line = |(number, line)| {
+        let line = printable(line);
+        let other = || begins(&line).map(|verdict| Style::new().fg_color(Some(colour(verdict).into())));
+        let style = if number == 0 { Some(first) } else { other() }.unwrap_or_default();
+        format!("{style}{line}{style:#}\n")
+    };
+    text.lines().enumerate().map(line).collect()
+}
+
+/// Queries maestro, and returns the formatted status and its verdict.
+async fn query_and_format(
+    maestro: &Finder,
+    arguments: &StatusArguments,
+    width: Option<usize>,
+    deadline: Instant,
+) -> anyhow::Result<(String, Verdict)> {
+    let Response { body: status, address, etcd_error } = maestro.find::<Status>("/status").await?;
+    let etcd_error = etcd_error.map(|error| format!("{error}; this status comes directly from maestro at {address}\n"));
+    if arguments.json
+        && let Some(warning) = &etcd_error
+    {
+        errln!("warning: {}", warning.trim_end());
+    }
+    let etcd_error = etcd_error.unwrap_or_default();
+    if arguments.names.is_empty() {
+        let verdict = status.verdict(arguments.tolerate);
+        let text = if arguments.json { json(&status)? } else { overview(&status, width, verdict) + &etcd_error };
+        return Ok((text, verdict));
+    }
+    // Send the remaining queries directly to the instance that has responded.
+    let maestro = &maestro.at(address);
+    let mut stories: Vec<DaemonDetail> = query_by_names(maestro, "/story?", &arguments.names).await?;
+    stories.sort_by(|one, other| one.daemon.cmp(&other.daemon));
+    stories.dedup_by(|one, other| one.daemon == other.daemon);
+    // Earlier releases report conditions and pauses only in the status.
+    for story in stories.iter_mut().filter(|story| story.conditions.is_empty()) {
+        story.conditions = conditions_of(&story.daemon, &status);
+        story.paused = status.pause_of(&story.daemon).cloned();
+    }
+    let verdict = verdict(&stories, &status);
+    if arguments.json {
+        return Ok((json(&stories)?, verdict));
+    }
+    // The events are optional, so a timeout here must not fail the command.
+    let events = timeout_at(deadline, last_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
+    Ok((format_daemon_details(&stories, &status) + &events + &etcd_error, verdict))
+}
+
+/// Formats the status of individual daemons, without their events. The first line gives the overall verdict.
+pub fn format_daemon_details(stories: &[DaemonDetail], status: &Status) -> String {
+    let details: String = stories.iter().map(|story| format!("\n{}", format_daemon(story, status))).collect();
+    format!("{}\n{details}", headline(stories, status))
+}
+
+/// Formats the most recent events about `names`. Returns an empty string if the query fails.
+async fn last_events(maestro: &Finder, names: &[String], now_ms: u64) -> String {
+    let events = events::query(maestro, EVENTS_SINCE, names).await.unwrap_or_default();
+    let last = events.iter().skip(events.len().saturating_sub(EVENTS_SHOWN));
+    let ago = |event: &LoggedEvent| format!("  {} ago", format_elapsed(now_ms.saturating_sub(event.at_ms)));
+    let line = |event: &LoggedEvent| events::format_event(event, &ago(event));
+    let lines: String = last.map(line).collect();
+    if lines.is_empty() { lines } else { format!("\nRECENT EVENTS\n{lines}") }
+}
+
+/// Returns whether a daemon is drained, or its samples are collected at every level. A top-level aggregator only has to
+/// be up, because nothing collects from it.
+pub(super) fn is_healthy(story: &DaemonDetail, status: &Status) -> bool {
+    fn is_collected(way: &DataPath) -> bool {
+        way.why.is_none() && way.aggregator.is_some() && way.on.iter().all(is_collected)
+    }
+    match &story.state {
+        _ if story.out_of_service.is_some() => true,
+        DaemonState::Down { .. } => false,
+        _ if findings_for(&story.daemon, status).iter().any(|fact| fact.lost.is_some()) => false,
+        state if story.ways.is_empty() => *state == DaemonState::Up && status.aggregator(&story.daemon).is_some(),
+        _ => story.ways.iter().all(is_collected),
+    }
+}
+
+fn verdict(stories: &[DaemonDetail], status: &Status) -> Verdict {
+    let is_misdated = |story: &DaemonDetail| findings_for(&story.daemon, status).iter().any(|fact| fact.is_misdated);
+    if !stories.iter().all(|story| is_healthy(story, status)) {
+        Verdict::Critical
+    } else if stories.iter().any(is_misdated) {
+        Verdict::Warning
+    } else {
+        Verdict::Ok
+    }
+}
+
+/// Returns the first line of the output, with the verdict on all of these daemons.
+pub(super) fn headline(stories: &[DaemonDetail], status: &Status) -> String {
+    let bad: Vec<&DaemonDetail> = stories.iter().filter(|story| !is_healthy(story, status)).collect();
+    let is_down = |story: &DaemonDetail| matches!(story.state, DaemonState::Down { .. });
+    match bad.as_slice() {
+        [] => {}
+        [one] if is_down(one) => return format!("CRITICAL: {} is down", one.daemon),
+        [one] if !findings_for(&one.daemon, status).is_empty() => {
+            return format!("CRITICAL: not all metric sets of {} are collected and stored", one.daemon);
+        }
+        [one] => return format!("CRITICAL: {} is not collected", one.daemon),
+        _ => {
+            let names: Vec<&str> = bad.iter().map(|story| story.daemon.as_str()).collect();
+            let (count, all) = (bad.len(), stories.len());
+            return format!("CRITICAL: {count} of {all} daemons are down or not collected: {}", hostlist::fold(&names));
+        }
+    }
+    if stories.iter().all(|story| story.out_of_service.is_some()) {
+        return match stories {
+            [one] => format!("OK: {} is out of service", one.daemon),
+            _ => format!("OK: all {} daemons are out of service", stories.len()),
+        };
+    }
+    let verdict = verdict(stories, status);
+    let stories: Vec<&DaemonDetail> = stories.iter().filter(|story| story.out_of_service.is_none()).collect();
+    let are_up = stories.iter().all(|story| story.state == DaemonState::Up);
+    let are_collected = stories.iter().all(|story| !story.ways.is_empty());
+    let how = match (are_up, are_collected) {
+        (true, true) => "up and collected",
+        (true, false) => "up",
+        (false, true) => "collected",
+        (false, false) => "up or collected",
+    };
+    let clock = if verdict == Verdict::Ok { "" } else { ", with a wrong clock" };
+    match stories.as_slice() {
+        [one] => format!("{verdict}: {} is {how}{clock}", one.daemon),
+        _ => format!("{verdict}: all {} daemons are {how}{clock}", stories.len()),
+    }
+}
+
+pub(super) fn format_daemon(story: &DaemonDetail, status: &Status) -> String {
+    let mut ways = Vec::new();
+    for way in &story.ways {
+        routes(way, &way.producer, &mut ways);
+    }
+    [about(story, status), ways, condition_lines(story, status)].concat().join("\n  ") + "\n"
+}
+
+/// Appends a line for each path from `way` to a store or to the last aggregator. `before` is the path so far.
+fn routes(way: &DataPath, before: &str, lines: &mut Vec<String>) {
+    let steps = if way.steps.is_empty() { steps(way) } else { way.steps.clone() };
+    let stores = steps.get(1).map(|stores| format!(" [{stores}]")).unwrap_or_default();
+    let route = format!("{before} -> {}{stores}", steps[0]);
+    if way.on.is_empty() {
+        lines.push(route.clone());
+    }
+    way.on.iter().for_each(|on| routes(on, &route, lines));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::status::UncollectedReason;
+    use crate::util::Name;
+
+    fn way(producer: &str, aggregator: &str, stores: &[&str], on: Vec<DataPath>) -> DataPath {
+        let stores = stores.iter().map(|name| Name::from(*name)).collect();
+        DataPath {
+            producer: producer.into(),
+            group: "g".into(),
+            aggregator: Some(aggregator.into()),
+            why: None,
+            stores,
+            on,
+            steps: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn conditions_are_colored_by_severity_and_their_details_are_not() {
+        let text = "CRITICAL: a\n\nCRITICAL: b (5 s) [B]\n  WARNING: c\nWARNING: d [D]\n";
+        let colored = colorize(text, Verdict::Critical);
+        let lines: Vec<&str> = colored.lines().skip(2).collect();
+        assert_eq!(lines, ["\x1b[31mCRITICAL: b (5 s) [B]\x1b[0m", "  WARNING: c", "\x1b[33mWARNING: d [D]\x1b[0m"]);
+    }
+
+    #[test]
+    fn daemon_status_shows_the_path_from_sampler_to_store() {
+        let mut story = DaemonDetail {
+            daemon: "orion-3".into(),
+            host: "node-3".into(),
+            state: DaemonState::Up,
+            since_ms: None,
+            out_of_service: None,
+            paused: None,
+            newest_age_s: Some(1),
+            not_stored: vec!["vmstat".into()],
+            plugins: vec!["meminfo".into()],
+            intervals: [("meminfo".into(), "1s".to_owned())].into(),
+            ways: vec![way("node-3-ep", "l1-agg-1", &[], vec![way("l1-agg-1-ep", "l2-agg", &["csv"], Vec::new())])],
+            refusals: Vec::new(),
+            conditions: Vec::new(),
+            about: Vec::new(),
+        };
+        let text = "orion-3 on node-3: up\n  newest sample: 1 s ago\n  plugins: meminfo every 1s\n  not stored: vmstat\n  node-3-ep -> l1-agg-1 -> l2-agg [stores csv]\n";
+        assert_eq!(format_daemon(&story, &Status::default()), text);
+        let line = |story: &DaemonDetail| headline(std::slice::from_ref(story), &Status::default());
+        assert_eq!(line(&story), "OK: orion-3 is up and collected");
+        story.state = DaemonState::Unknown;
+        assert_eq!(line(&story), "OK: orion-3 is collected", "maestro does not talk to each sampler");
+        story.ways[0].on[0].why = Some(UncollectedReason::NotConnected);
+        assert!(
+            format_daemon(&story, &Status::default())
+                .contains(&format!("l2-agg (not collected: {})", UncollectedReason::NotConnected))
+        );
+        let bad = "CRITICAL: orion-3 is not collected";
+        assert_eq!(line(&story), bad);
+        story.ways[0].on[0] = DataPath { aggregator: None, why: None, ..story.ways[0].on[0].clone() };
+        assert_eq!(line(&story), bad, "no aggregator has it");
+        story.ways.clear();
+        assert_eq!(line(&story), bad, "no group collects from it");
+    }
+}

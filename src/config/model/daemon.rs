@@ -1,0 +1,197 @@
+//! Daemons and the endpoints that they listen on.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::Subscription;
+use crate::config::yaml::kinds::{Bytes, External, Flag, Transport};
+use crate::config::yaml::record::record;
+use crate::util::{Name, RelativeWeight};
+
+record! {
+    /// One ldmsd.
+    #[derive(Default)]
+    pub struct Daemon: "a daemon entry" {
+        /// Names of the daemons.
+        /// Type: hostlist. Required.
+        name: Name as External = "names";
+        /// Hosts that the daemons run on, one per daemon. If there are fewer hosts than daemons, each host runs an
+        /// equal block of consecutive daemons.
+        /// Type: hostlist. Required.
+        host: String as External = "hosts", "prdcr_add host=", "listen host=";
+        /// The hostlist that names the daemon in the YAML, as written (`sampler-[1-8]`).
+        group: Name as External;
+        /// Addresses that the daemons listen on.
+        /// Type: list. Required.
+        endpoints: Vec<Endpoint> as External = "endpoints", "listen";
+        /// Environment variables of the daemons, as `NAME: value` or as a list of `NAME=value`. A hostlist such as
+        /// `[1-4]` gives each daemon its own value.
+        /// Type: mapping or list. Default: None.
+        environment: BTreeMap<String, String> as External = "environment", "env NAME=VALUE";
+        /// Whether to enable the stream service. By default, maestro enables the service where a subscription or a
+        /// plugin needs it. `false` disables the service, also on LDMS 4.4.6.
+        /// Type: boolean. Default: Automatic. Requires LDMS 4.5.
+        stream_enable: Option<bool> = "stream_enable", "stream_enable";
+        /// Whether to enable the message service. By default, maestro enables the service where a subscription, a
+        /// plugin or a sampler policy needs it. `false` disables the service.
+        /// Type: boolean. Default: Automatic. Requires LDMS 4.5.
+        msg_enable: Option<bool> = "msg_enable", "msg_enable";
+        /// Load of each aggregator relative to the rest of its group, from 0.01 to 100. `2` is twice the normal load;
+        /// `0.5` or `50%` is half.
+        /// Type: number. Default: `1`.
+        weight: RelativeWeight = "weight";
+        /// Aggregators that hand their producers to the rest of their group. `true` drains all daemons of the entry; a
+        /// hostlist drains only the listed daemons.
+        /// Type: boolean or hostlist. Default: `false`.
+        drained: bool as External = "drained";
+        /// Additional ldmsd command-line options (`credits`, `quota`, …), as written.
+        options: BTreeMap<String, String> as External;
+    }
+}
+
+impl Daemon {
+    /// Returns whether any endpoint authenticates with munge.
+    pub fn uses_munge(&self) -> bool {
+        self.endpoints.iter().any(|endpoint| endpoint.auth.plugin == "munge")
+    }
+
+    /// Returns the endpoint over which maestro configures the daemon, which is the first with `maestro_comm`. maestro
+    /// does not configure a daemon without such an endpoint.
+    pub fn control_endpoint(&self) -> Option<&Endpoint> {
+        self.endpoints.iter().find(|endpoint| endpoint.maestro_comm)
+    }
+
+    /// Returns whether the configuration enables a service, or `None` if it does not specify that.
+    pub fn service_setting(&self, service: Service) -> Option<bool> {
+        match service {
+            Service::Streams => self.stream_enable,
+            Service::Messages => self.msg_enable,
+        }
+    }
+
+    /// Returns the services that the configuration forbids.
+    pub fn disabled_services(&self) -> impl Iterator<Item = Service> {
+        Service::ALL.into_iter().filter(|service| self.service_setting(*service) == Some(false))
+    }
+
+    /// Returns whether ldmsd runs a sampler policy, which changes the intervals of plugins while a job runs.
+    pub fn has_sampler_policy(&self) -> bool {
+        self.options.contains_key("smplrp_add") || self.options.contains_key("smplrp_start")
+    }
+
+    pub fn host_of<'a>(&'a self, endpoint: &'a Endpoint) -> &'a str {
+        endpoint.host.as_deref().unwrap_or(&self.host)
+    }
+}
+
+/// A service that an ldmsd offers once it is enabled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Service {
+    Streams,
+    Messages,
+}
+
+impl Service {
+    pub const ALL: [Service; 2] = [Service::Streams, Service::Messages];
+
+    /// Returns the keyword that enables the service in ldmsd, in the YAML and in etcd.
+    pub fn word(self) -> &'static str {
+        match self {
+            Service::Streams => "stream_enable",
+            Service::Messages => "msg_enable",
+        }
+    }
+
+    /// Returns whether a subscription needs this service.
+    pub fn carries(self, subscription: &Subscription) -> bool {
+        (self == Service::Streams) == subscription.stream.is_some()
+    }
+}
+
+impl fmt::Display for Service {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Service::Streams => "stream service",
+            Service::Messages => "message service",
+        })
+    }
+}
+
+/// How much an aggregator collects, relative to the rest of its group.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Workload {
+    pub weight: RelativeWeight,
+    /// Whether the aggregator should collect nothing, so that it can be taken out of service.
+    pub drained: bool,
+}
+
+record! {
+    /// A transport address on which an ldmsd listens.
+    #[derive(Default, PartialOrd, Ord)]
+    pub struct Endpoint: "an endpoint entry" {
+        /// Names of the endpoints, unique in the cluster. Aggregators use these names as producer names. For transports
+        /// other than `sock`, the default is `HOST-PORT/XPRT`.
+        /// Type: hostlist. Default: HOST-PORT.
+        name: Name as External = "names", "prdcr_add name=";
+        /// One port for all daemons of the entry, or one port per daemon.
+        /// Type: hostlist. Required.
+        port: u16 as External = "ports", "prdcr_add port=", "listen port=";
+        /// Host names or addresses of these endpoints, for example on a second network.
+        /// Type: hostlist. Default: The daemons' hosts.
+        host: Option<String> as External = "hosts", "prdcr_add host=", "listen host=";
+        /// LDMS transport.
+        /// Type: `sock`, `rdma`, `ugni`, `fabric`. Default: `sock`.
+        xprt: String as Transport("sock".into()) = "xprt", "prdcr_add xprt=", "listen xprt=";
+        /// `true` marks the endpoint that maestro connects to. The transport must be `sock`, and ldmsd must be started
+        /// with this endpoint (`ldmsd -x`). maestro does not configure a daemon that has no such endpoint.
+        /// Type: boolean. Default: `false`.
+        maestro_comm: bool as Flag = "maestro_comm", "listen";
+        /// `true` makes the daemon listen on all addresses of its host.
+        /// Type: boolean. Default: `false`.
+        bind_all: bool as Flag = "bind_all", "listen";
+        /// Maximum bytes of messages in flight to the daemon, per connected peer. On the `maestro_comm` endpoint, this
+        /// key takes effect only in a generated configuration file.
+        /// Type: size. Default: Set by ldmsd. Requires LDMS 4.5.
+        quota: Option<String> as Bytes = "quota", "listen quota=";
+        /// Maximum bytes of messages per second that the daemon receives, per connected peer. On the `maestro_comm`
+        /// endpoint, this key takes effect only in a generated configuration file.
+        /// Type: size. Default: Unlimited. Requires LDMS 4.5.
+        rx_rate: Option<String> as Bytes = "rx_rate", "listen rx_rate=";
+        /// Authentication that the endpoint requires.
+        /// Type: authentication. Default: `none`.
+        auth: AuthDomain = "auth", "auth_add", "listen auth=", "prdcr_add auth=";
+    }
+}
+
+/// An authentication domain: a named configuration of an authentication plugin.
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct AuthDomain {
+    pub name: Name,
+    /// `none`, `naive`, `ovis` or `munge`.
+    pub plugin: String,
+    /// The plugin's options, such as `conf`, the path of the secret file.
+    pub options: BTreeMap<String, String>,
+}
+
+impl AuthDomain {
+    pub fn none() -> AuthDomain {
+        AuthDomain { name: Name::from("none"), plugin: "none".into(), options: BTreeMap::new() }
+    }
+}
+
+impl Default for AuthDomain {
+    fn default() -> AuthDomain {
+        AuthDomain::none()
+    }
+}
+
+/// Options may hold a secret, so only their keys are shown.
+impl fmt::Debug for AuthDomain {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AuthDomain")
+            .field("name", &self.name)
+            .field("plugin", &self.plugin)
+            .field("options", &self.options.keys())
+            .finish()
+    }
+}

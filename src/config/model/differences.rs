@@ -1,0 +1,437 @@
+//! Compares two configurations of a cluster. Summarizes the differences for the operator, counts what is removed, and
+//! detects the most frequent change in a large cluster, which affects only the schedules or options of plugins.
+//!
+//! A truncated file, or `[1]` instead of `[1-8]`, is a valid configuration. Only the amount that it removes
+//! distinguishes it from an intended change.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::fmt;
+
+use serde::{Serialize, Serializer};
+
+use super::{AggregatorGroup, Cluster, Daemon, Plugin, Producer, Relations, Updater};
+use crate::util::words::{pluralize, truncated_hostlist};
+use crate::util::{Interval, Name, NameSet, excerpt};
+
+/// The maximum width of a list of names, in characters.
+const NAMES_WIDTH: usize = 40;
+
+/// Objects of one kind, by name. The interval of an object, if any, is compared separately from its other properties.
+type Objects<'c, T> = BTreeMap<&'c Name, (Option<&'c Interval>, T)>;
+
+/// Summarizes the differences between two configurations, such as
+/// `2 daemons added (node-[5-6]), interval of meminfo 1s -> 2s`. Renamed groups are ignored.
+pub fn changes(before: &Cluster, after: &Cluster) -> String {
+    let mut phrases = Vec::new();
+    // Renaming a daemon's group does not change the daemon.
+    let same_daemon = |a: &&Daemon, b: &&Daemon| **a == Daemon { group: a.group.clone(), ..(*b).clone() };
+    compare(&mut phrases, "daemon", &daemons(before), &daemons(after), same_daemon);
+    compare(&mut phrases, "producer", &producers(before), &producers(after), |a, b| {
+        a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same_producer(a, b))
+    });
+    compare(&mut phrases, "updater", &updaters(before), &updaters(after), PartialEq::eq);
+    compare(&mut phrases, "plugin", &plugins(before), &plugins(after), PartialEq::eq);
+    compare(&mut phrases, "storage policy", &stores(before), &stores(after), PartialEq::eq);
+    let previous_plugins = plugins_of_daemons(before);
+    let current_plugins = plugins_of_daemons(after);
+    let others = current_plugins
+        .into_iter()
+        .filter(|(daemon, plugins)| previous_plugins.get(daemon).is_some_and(|before| before != plugins));
+    phrases.extend(counted(others.map(|(daemon, _)| daemon), "daemon", "with a changed plugin list"));
+    if !phrases.is_empty() {
+        excerpt(&phrases.join(", "))
+    } else if before == after {
+        "no changes".to_owned()
+    } else {
+        "other settings changed".to_owned()
+    }
+}
+
+fn compare<T: PartialEq>(
+    phrases: &mut Vec<String>,
+    kind: &str,
+    before: &Objects<'_, T>,
+    after: &Objects<'_, T>,
+    is_same: impl Fn(&T, &T) -> bool,
+) {
+    let missing_in = |others: &Objects<'_, T>, name: &Name| !others.contains_key(name);
+    phrases.extend(counted(before.keys().copied().filter(|name| missing_in(after, name)), kind, "removed"));
+    phrases.extend(counted(after.keys().copied().filter(|name| missing_in(before, name)), kind, "added"));
+    let in_both = || after.iter().filter_map(|(name, after)| Some((*name, before.get(name)?, after)));
+    let changed = in_both().filter(|(_, (_, before), (_, after))| before != after && !is_same(before, after));
+    phrases.extend(counted(changed.map(|(name, ..)| name), kind, "changed"));
+
+    let mut intervals: BTreeMap<[String; 2], NameSet> = BTreeMap::new();
+    for (name, (before, _), (after, _)) in in_both().filter(|(_, (before, _), (after, _))| before != after) {
+        intervals.entry([before, after].map(|interval| shown(*interval))).or_default().insert(name.clone());
+    }
+    let interval = |([before, after], names): (&[String; 2], &NameSet)| {
+        format!("interval of {} {before} -> {after}", truncated_hostlist(names, Some(NAMES_WIDTH)))
+    };
+    phrases.extend(intervals.iter().map(interval));
+}
+
+/// Returns a phrase such as `2 daemons added (node-[5-6])`, or `None` if there are no names.
+fn counted<'c>(names: impl Iterator<Item = &'c Name>, kind: &str, what: &str) -> Option<String> {
+    let names: NameSet = names.cloned().collect();
+    let count = pluralize(names.len(), kind).replace("policys", "policies");
+    (!names.is_empty()).then(|| format!("{count} {what} ({})", truncated_hostlist(&names, Some(NAMES_WIDTH))))
+}
+
+fn shown(interval: Option<&Interval>) -> String {
+    interval.map_or_else(|| "none".to_owned(), Interval::in_units)
+}
+
+fn daemons(cluster: &Cluster) -> Objects<'_, &Daemon> {
+    cluster.daemons.iter().map(|(name, daemon)| (name, (None, daemon))).collect()
+}
+
+/// Returns the producers by name. Several groups may collect from the same producer.
+fn producers(cluster: &Cluster) -> Objects<'_, Vec<&Producer>> {
+    let mut all: Objects<'_, Vec<_>> = Objects::new();
+    for (name, producer) in cluster.groups.values().flat_map(|group| &group.producers) {
+        all.entry(name).or_default().1.push(producer);
+    }
+    all
+}
+
+/// Returns whether two producers have the same connection settings. Their updaters are compared separately.
+fn is_same_producer(one: &Producer, other: &Producer) -> bool {
+    let Producer { daemon, daemon_group, updaters, share, .. } = one.clone();
+    *one == Producer { daemon, daemon_group, updaters, share, ..other.clone() }
+}
+
+fn updaters<'c>(cluster: &'c Cluster) -> Objects<'c, impl PartialEq> {
+    let all = cluster.groups.values().flat_map(|group| &group.updaters);
+    let object = |updater: &'c Updater| {
+        let Updater { name, mode, interval, offset, perm, producers, sets } = updater;
+        (name, (Some(interval), (mode, offset, perm, producers, sets)))
+    };
+    all.map(object).collect()
+}
+
+fn plugins<'c>(cluster: &'c Cluster) -> Objects<'c, impl PartialEq> {
+    let all = cluster.plugins.iter();
+    let object = |(name, plugin): (&'c Name, &'c Plugin)| {
+        let Plugin { instance, plugin, interval, offset, exclusive_thread, config } = plugin;
+        (name, (interval.as_ref(), (instance, plugin, offset, exclusive_thread, config)))
+    };
+    all.map(object).collect()
+}
+
+fn stores(cluster: &Cluster) -> Objects<'_, impl PartialEq> {
+    let mut all: Objects<'_, Vec<_>> = Objects::new();
+    for (name, policy) in cluster.groups.values().flat_map(|group| &group.stores) {
+        all.entry(name).or_default().1.push(policy);
+    }
+    all
+}
+
+fn plugins_of_daemons(cluster: &Cluster) -> BTreeMap<&Name, Vec<&Name>> {
+    let samplers = cluster.samplers.values().map(|group| (&group.daemons, &group.plugins));
+    let aggregators = cluster.groups.values().map(|group| (&group.aggregators, &group.plugins));
+    let mut all: BTreeMap<&Name, Vec<&Name>> = cluster.daemons.keys().map(|daemon| (daemon, Vec::new())).collect();
+    for (daemons, plugins) in samplers.chain(aggregators) {
+        daemons.iter().for_each(|daemon| all.entry(daemon).or_default().extend(plugins));
+    }
+    all
+}
+
+/// The default limit on how much of each kind of object a change may remove, in percent.
+pub const DEFAULT_MAX_REMOVED: u8 = 25;
+
+/// The kinds of objects that are counted, in the order of [`ObjectCounts`].
+const KINDS: [&str; 4] = ["producers", "daemons", "plugins", "storage policies"];
+
+/// One daemon's contribution to a cluster: the number of groups that collect from it, 1 for the daemon itself, and the
+/// numbers of its plugins and storage policies. Only counts are compared, so renaming a group, an endpoint or a plugin
+/// removes nothing.
+type ObjectCounts = [usize; 4];
+
+/// How much a change removes, relative to the previous configuration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Removal {
+    /// The number of removed objects of each kind.
+    removed: ObjectCounts,
+    /// The number of objects of each kind before the change.
+    of: ObjectCounts,
+}
+
+/// How many objects of one kind a change removes, and how many there were.
+#[derive(Serialize)]
+struct RemovedCount {
+    removed: usize,
+    total: usize,
+}
+
+/// The form of a [`Removal`] in JSON.
+#[derive(Serialize)]
+struct RemovedCounts {
+    producers: RemovedCount,
+    daemons: RemovedCount,
+    plugins: RemovedCount,
+    storage_policies: RemovedCount,
+}
+
+impl Serialize for Removal {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let [producers, daemons, plugins, storage_policies] =
+            std::array::from_fn(|kind| RemovedCount { removed: self.removed[kind], total: self.of[kind] });
+        RemovedCounts { producers, daemons, plugins, storage_policies }.serialize(serializer)
+    }
+}
+
+impl Removal {
+    pub fn between(before: &Cluster, after: &Cluster) -> Removal {
+        let left = object_counts(after);
+        let mut removal = Removal::default();
+        for (daemon, had) in object_counts(before) {
+            let has = left.get(daemon).copied().unwrap_or_default();
+            for (kind, (had, has)) in had.into_iter().zip(has).enumerate() {
+                removal.of[kind] += had;
+                removal.removed[kind] += missing(had, has);
+            }
+        }
+        removal
+    }
+
+    /// Returns whether more than `percent` percent of any kind of object are removed.
+    pub fn exceeds(&self, percent: u8) -> bool {
+        self.removed.iter().zip(self.of).any(|(removed, of)| removed * 100 > usize::from(percent) * of)
+    }
+}
+
+/// Returns how many objects of one kind a daemon has lost. Removing a single object is routine and does not count, as
+/// long as others remain. Otherwise, a site with two plugins could never drop one of them.
+fn missing(had: usize, has: usize) -> usize {
+    match had.saturating_sub(has) {
+        1 if has > 0 => 0,
+        missing => missing,
+    }
+}
+
+/// Formats the removal for an operator: `7 of 8 producers and 7 of 12 daemons`.
+impl fmt::Display for Removal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kinds = KINDS.iter().zip(self.removed.iter().zip(self.of)).filter(|(_, (removed, _))| **removed > 0);
+        let parts: Vec<String> = kinds.map(|(kind, (removed, of))| format!("{removed} of {of} {kind}")).collect();
+        match parts.split_last() {
+            None => f.write_str("nothing"),
+            Some((only, [])) => f.write_str(only),
+            Some((last, others)) => write!(f, "{} and {last}", others.join(", ")),
+        }
+    }
+}
+
+fn object_counts(cluster: &Cluster) -> HashMap<&Name, ObjectCounts> {
+    let mut all: HashMap<&Name, ObjectCounts> = cluster.daemons.keys().map(|daemon| (daemon, [0, 1, 0, 0])).collect();
+    let mut add = |daemon, object_counts: ObjectCounts| {
+        if let Some(sum) = all.get_mut(daemon) {
+            sum.iter_mut().zip(object_counts).for_each(|(sum, more)| *sum += more);
+        }
+    };
+    for (_, daemon) in collected(cluster) {
+        add(daemon, [1, 0, 0, 0]);
+    }
+    for group in cluster.groups.values() {
+        for aggregator in &group.aggregators {
+            add(aggregator, [0, 0, group.plugins.len(), group.stores.len()]);
+        }
+    }
+    for group in cluster.samplers.values() {
+        for daemon in &group.daemons {
+            add(daemon, [0, 0, group.plugins.len(), 0]);
+        }
+    }
+    all
+}
+
+/// Returns a pair of an aggregator group and a daemon for each daemon that a group collects from, including daemons
+/// that advertise themselves.
+fn collected(cluster: &Cluster) -> HashSet<(&Name, &Name)> {
+    // A group without an updater or a subscription connects to its producers, but fetches nothing.
+    let collects = |group: &AggregatorGroup| !group.updaters.is_empty() || !group.subscriptions.is_empty();
+    let groups = cluster.groups.iter().filter(|(_, group)| collects(group));
+    let mut collected: HashSet<(&Name, &Name)> = groups
+        .flat_map(|(name, group)| group.producers.values().map(move |producer| (name, &producer.daemon)))
+        .collect();
+    let mut advertisers = cluster.samplers.values().flat_map(|group| &group.advertisers).peekable();
+    if advertisers.peek().is_none() {
+        return collected;
+    }
+    let relations = Relations::of(cluster);
+    for daemon in advertisers.flat_map(|advertiser| &advertiser.daemons) {
+        let listening = relations.advertises_to(daemon).filter_map(|group| cluster.groups.get_key_value(group));
+        let listening = listening.filter(|(_, group)| collects(group) && !group.listeners.is_empty());
+        collected.extend(listening.map(|(name, _)| (name, daemon)));
+    }
+    collected
+}
+
+impl Cluster {
+    /// Returns the daemons with a plugin instance whose interval, offset or options have changed since `before`.
+    /// Returns `None` if anything else has changed.
+    pub fn rescheduled_since(&self, before: &Cluster) -> Option<BTreeSet<&Name>> {
+        let has_same_identity = |key: &Name, plugin: &Plugin| {
+            let was = before.plugins.get(key);
+            was.is_some_and(|was| was.instance == plugin.instance && was.plugin == plugin.plugin)
+        };
+        let alike = self.plugins.len() == before.plugins.len()
+            && self.plugins.iter().all(|(key, plugin)| has_same_identity(key, plugin))
+            && self.samplers == before.samplers
+            && self.groups == before.groups
+            && self.daemons == before.daemons;
+        if !alike {
+            return None;
+        }
+        let has_changed = |key: &Name| self.plugins.get(key) != before.plugins.get(key);
+        let samplers = self.samplers.values().filter(|group| group.plugins.iter().any(has_changed));
+        let aggregators = self.groups.values().filter(|group| {
+            group.plugins.iter().chain(group.stores.values().map(|store| &store.plugin)).any(has_changed)
+        });
+        let samplers = samplers.flat_map(|group| &group.daemons);
+        Some(samplers.chain(aggregators.flat_map(|group| &group.aggregators)).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::parse;
+    use crate::config_store::layout;
+    use crate::golden;
+
+    const YAML: &str = include_str!("../../../tests/fixtures/programs/cluster.yaml");
+
+    fn read(yaml: &str) -> Cluster {
+        parse::parse_valid(&yaml.replace("NETWORK", "127.1.1"))
+    }
+
+    /// Returns the cluster of `YAML` with the replacements applied.
+    fn edited(replacements: &[(&str, &str)]) -> Cluster {
+        let mut after = YAML.to_owned();
+        for (old, new) in replacements {
+            assert!(after.contains(old), "{old}");
+            after = after.replace(old, new);
+        }
+        read(&after)
+    }
+
+    #[test]
+    fn summaries_match_the_golden_file() {
+        let mut seen = String::new();
+        for replacements in [
+            &[][..],
+            &[("name: meminfo, interval: 200ms", "name: meminfo, interval: 2s")],
+            &[("agg-[1-3]", "agg-[1-4]"), ("[21-23]", "[21-24]")],
+            &[("sampler-[1-8]", "sampler-[1-2]"), ("NETWORK.[1-8]", "NETWORK.[1-2]")],
+            &[("mode: pull, interval: 200ms", "mode: pull, interval: 1s")],
+            &[("[ meminfo, loadavg ]", "[ meminfo ]")],
+            &[("container: all, schema: meminfo", "container: x, schema: meminfo")],
+            &[("container: all", "container: x")],
+            &[("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]")],
+        ] {
+            // The previous configuration comes from etcd, as it does for a load.
+            let before = layout::read(&layout::write(&read(YAML))).unwrap();
+            let after = edited(replacements);
+            let removal = Removal::between(&before, &after);
+            seen += &format!("{replacements:?}\n  {}\n  removes {removal}\n", changes(&before, &after));
+        }
+        golden::compare("ctrl/summaries.txt", &seen);
+    }
+
+    const ADVERTISING: &str = include_str!("../../../config/advertise.yaml");
+
+    /// Returns the removal that the replacements cause.
+    fn removed(replacements: &[(&str, &str)]) -> Removal {
+        Removal::between(&read(YAML), &edited(replacements))
+    }
+
+    #[test]
+    fn mistyped_hostlist_removes_most_of_the_cluster() {
+        let mistyped = removed(&[("sampler-[1-8]", "sampler-[1]"), ("NETWORK.[1-8]", "NETWORK.[1]")]);
+        assert_eq!(mistyped, Removal { removed: [7, 7, 14, 0], of: [11, 12, 16, 2] });
+    }
+
+    #[test]
+    fn truncated_file_removes_the_objects_of_its_last_sections() {
+        let before = |section: &str| YAML.split_once(section).unwrap().0;
+        for (section, expected) in
+            [("\nstores:", [0, 0, 0, 2]), ("\nsamplers:", [0, 0, 16, 2]), ("\naggregators:", [11, 0, 16, 2])]
+        {
+            let removal = Removal::between(&read(YAML), &read(before(section)));
+            assert_eq!(removal.removed, expected, "without {section}");
+            assert!(removal.exceeds(99) && !removal.exceeds(100));
+        }
+    }
+
+    #[test]
+    fn renames_and_dropping_one_plugin_or_policy_do_not_count() {
+        for replacements in [
+            &[("sampler-[1-8]-ep", "node-[1-8]-ep")][..],
+            &[("meminfo:", "memory:"), ("[ meminfo, ", "[ memory, ")],
+            &[("[ meminfo, loadavg ]", "[ meminfo ]")],
+            &[("  load: { daemons: *second-level, plugin: csv, container: all, schema: loadavg }\n", "")],
+            &[("interval: 200ms", "interval: 1s")],
+        ] {
+            assert_eq!(removed(replacements).removed, [0; 4], "{replacements:?}");
+        }
+    }
+
+    #[test]
+    fn advertised_daemons_count_as_collected_while_a_listener_exists() {
+        let all = Removal::between(&read(ADVERTISING), &Cluster::default());
+        let listed = read(ADVERTISING).groups.values().map(|group| group.producers.len()).sum::<usize>();
+        assert!(all.removed[0] > listed, "{all}");
+        let mut deaf = read(ADVERTISING);
+        deaf.groups.values_mut().for_each(|group| group.listeners.clear());
+        let removal = Removal::between(&read(ADVERTISING), &deaf);
+        assert_eq!(removal.removed, [all.removed[0] - listed, 0, 0, 0]);
+    }
+
+    const SMALL: &str = "
+daemons:
+  - { names: 's-[1-2]', hosts: 'h-[1-2]', endpoints: [ { names: 's-[1-2]-ep', ports: '1', maestro_comm: true } ] }
+  - { names: 'a', hosts: 'a', endpoints: [ { names: 'a-ep', ports: '1', maestro_comm: true } ] }
+samplers: [ { daemons: s-1, plugins: [ m ] }, { daemons: s-2, plugins: [ l ] } ]
+aggregators:
+  - { daemons: a, peers: [ { endpoints: 's-[1-2]-ep', reconnect: 1s, updaters: [ { interval: 1s } ] } ] }
+stores: [ { name: st, daemons: a, plugin: c, container: x, schema: y } ]
+plugins:
+  m: { name: meminfo, interval: 1s }
+  l: { name: loadavg, interval: 1s }
+  c: { name: store_csv, config: [ { path: /d } ] }
+";
+
+    /// Returns the daemons that are affected by replacing `from` with `to`.
+    fn affected(from: &str, to: &str) -> Option<Vec<String>> {
+        assert!(SMALL.contains(from), "{from}");
+        let (before, after) = (parse::parse_valid(SMALL), parse::parse_valid(&SMALL.replacen(from, to, 1)));
+        let names = after.rescheduled_since(&before)?;
+        Some(names.into_iter().map(Name::to_string).collect())
+    }
+
+    #[test]
+    fn plugin_change_affects_only_its_daemons() {
+        assert_eq!(affected("meminfo, interval: 1s", "meminfo, interval: 2s"), Some(vec!["s-1".to_owned()]));
+        assert_eq!(
+            affected("loadavg, interval: 1s", "loadavg, interval: 1s, offset: 5ms"),
+            Some(vec!["s-2".to_owned()])
+        );
+        assert_eq!(affected("/d", "/e"), Some(vec!["a".to_owned()]));
+        assert_eq!(affected("meminfo", "meminfo"), Some(Vec::new()));
+    }
+
+    #[test]
+    fn other_changes_are_not_rescheduling() {
+        for (from, to) in [
+            ("name: meminfo", "name: meminfo2"),
+            ("plugins: [ l ]", "plugins: [ l, m ]"),
+            ("updaters: [ { interval: 1s }", "updaters: [ { interval: 2s }"),
+            ("ports: '1'", "ports: '2'"),
+            ("schema: y", "schema: z"),
+        ] {
+            assert_eq!(affected(from, to), None, "{to}");
+        }
+    }
+}

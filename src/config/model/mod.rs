@@ -1,0 +1,95 @@
+//! The model of an LDMS cluster, as the operator's YAML describes it.
+//!
+//! Hostlists are expanded, references are resolved, and durations are known in microseconds. Maps are in the natural
+//! order of [`Name`]. A cluster is therefore the same value whether it was read from YAML or from etcd. This module
+//! does no I/O: [`crate::config::parse`] reads a cluster from YAML, and [`crate::config_store`] stores it in etcd.
+
+mod address_identity;
+mod addresses;
+mod aggregator;
+mod daemon;
+mod differences;
+mod exemptions;
+mod lookup;
+mod offsets;
+mod plugin;
+mod plugin_services;
+mod relations;
+mod row_identity;
+mod store_library;
+mod stored_producers;
+mod ticks;
+mod unstored;
+mod updater_producers;
+mod variables;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub use addresses::Address;
+pub use daemon::{AuthDomain, Daemon, Endpoint, Service, Workload};
+pub use exemptions::{EVERY_DAEMON, Exemption, ExemptionMap, Exemptions, UNTIL_UP_LIMIT};
+pub use lookup::{UnknownNames, find_daemons};
+pub use offsets::Collision;
+pub use plugin::{Advertiser, AdvertiserTarget, Plugin, PluginConfig, SamplerGroup};
+pub use row_identity::DEFAULT_COMPONENT_ID;
+pub use store_library::{StoreLibrary, StoreProperty};
+pub use ticks::Ticks;
+
+pub use crate::util::UpdaterMode;
+use crate::util::{Name, Shared};
+pub use aggregator::{
+    AggregatorGroup, MatchField, Producer, ProducerKind, ProducerListener, SetMatch, Share, StoragePolicy,
+    Subscription, Updater, parse_share_name, share_name,
+};
+pub use differences::{DEFAULT_MAX_REMOVED, Removal, changes};
+pub use relations::{Relations, levels};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Cluster {
+    /// All samplers and aggregators, by name.
+    pub daemons: Shared<BTreeMap<Name, Daemon>>,
+    /// The aggregator groups, by their hostlist as written (`l1-agg-[1-3]`).
+    pub groups: BTreeMap<Name, AggregatorGroup>,
+    /// The sampler groups, by their hostlist as written. Includes aggregator groups that advertise themselves.
+    pub samplers: BTreeMap<Name, SamplerGroup>,
+    /// The sampler and store plugins, by the key with which groups and storage policies refer to them.
+    pub plugins: BTreeMap<Name, Plugin>,
+}
+
+impl Cluster {
+    /// Returns the cluster in the form that is sent to the daemons. Resolves variables in intervals, fills in omitted
+    /// offsets and updater producers, and converts producer names to regular expressions.
+    pub fn resolved_for_daemons(self: Arc<Cluster>) -> Arc<Cluster> {
+        let mut cluster = Arc::unwrap_or_clone(self);
+        cluster.resolve_times();
+        cluster.add_offsets();
+        for group in cluster.groups.values_mut() {
+            updater_producers::anchor_producer_names(group);
+            updater_producers::narrow_to_entries(group);
+            stored_producers::anchor_producer_names(group);
+        }
+        Arc::new(cluster)
+    }
+
+    pub fn endpoint(&self, daemon: &Name, endpoint: &Name) -> Option<(&Daemon, &Endpoint)> {
+        let daemon = self.daemons.get(daemon)?;
+        let endpoint = daemon.endpoints.iter().find(|candidate| candidate.name == *endpoint)?;
+        Some((daemon, endpoint))
+    }
+
+    /// Returns whether maestro configures a daemon.
+    pub fn is_managed(&self, daemon: &Name) -> bool {
+        self.daemons.get(daemon).is_some_and(|daemon| daemon.control_endpoint().is_some())
+    }
+
+    pub fn workload_of(&self, aggregator: &Name) -> Workload {
+        let daemon = self.daemons.get(aggregator);
+        daemon.map(|Daemon { weight, drained, .. }| Workload { weight: *weight, drained: *drained }).unwrap_or_default()
+    }
+
+    /// Returns whether the configuration drains an aggregator.
+    pub fn is_drained(&self, aggregator: &Name) -> bool {
+        self.workload_of(aggregator).drained
+    }
+}

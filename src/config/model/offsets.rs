@@ -1,0 +1,268 @@
+//! Staggers the levels of a cluster in time, so that each level fetches shortly after its sources have new samples.
+//!
+//! An updater that ticks at the same instant as its sources sample or fetch misses some of the samples: 12% to 29%, as
+//! measured on real daemons ([`crate::ldmsd::operations::ticks`]).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
+use crate::util::{Interval, Name};
+
+/// The delay between the tick of a source and the fetch, if the updater's interval leaves room for it.
+const LEVEL_DELAY_US: u64 = 150_000;
+/// A configured offset that gives a shorter delay after the tick of a source is a collision.
+const MIN_DELAY_US: u64 = 100_000;
+/// A fetch that begins less than this long before the tick of a source may still be running at that tick.
+const FETCH_DURATION_US: u64 = 50_000;
+/// The delay after the hinted offset of a metric set at which an `auto` updater fetches the set.
+const AFTER_HINT_US: u64 = 100_000;
+
+/// An updater whose configured offset is too close to that of its sources.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Collision {
+    /// The group of aggregators that has the updater.
+    pub group: Name,
+    pub updater: Name,
+    /// The time from the tick of the source to the fetch, in microseconds. Negative if the updater ticks first.
+    pub after_us: i64,
+}
+
+impl Collision {
+    /// The suggested fix for a collision.
+    pub const HELP: &str =
+        "remove the updater's `offset`, so that maestro schedules the updater about 150 ms after its producers";
+
+    /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
+    pub const SIMULTANEOUS: &str =
+        "pulls at the same instant as its producers update, and misses up to 29% of the samples";
+
+    /// Describes the collision and its effect, as a sentence without its subject, the updater.
+    pub fn describe(&self) -> String {
+        let distance_ms = self.after_us.unsigned_abs() as f64 / 1000.0;
+        match self.after_us {
+            0 => Collision::SIMULTANEOUS.to_owned(),
+            1.. => format!("pulls only {distance_ms} ms after its producers update, and occasionally misses a sample"),
+            _ => format!("pulls only {distance_ms} ms before its producers update, and occasionally misses a sample"),
+        }
+    }
+}
+
+impl Cluster {
+    /// Fills in omitted offsets. A sampler gets zero, and an updater gets an offset shortly after that of its sources.
+    pub(super) fn add_offsets(&mut self) {
+        let offsets = OffsetPass::through(self).offsets;
+        for plugin in self.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
+            plugin.offset.get_or_insert_with(|| Interval::from_us(0));
+        }
+        for updater in self.groups.values_mut().flat_map(|group| &mut group.updaters) {
+            if let Some(offset_us) = offsets.get(&updater.name).and_then(|us| i64::try_from(*us).ok()) {
+                updater.offset = Some(Interval::from_us(offset_us));
+            }
+        }
+    }
+
+    pub fn collisions(&self) -> Vec<Collision> {
+        OffsetPass::through(self).collisions
+    }
+}
+
+impl Updater {
+    /// Returns how long after the start of a sample the updater has its last chance to fetch that sample. Returns
+    /// `None` if the updater has no known schedule.
+    pub fn fetch_delay(&self, samples: Ticks) -> Option<Duration> {
+        let delay_us = match self.mode {
+            UpdaterMode::Push | UpdaterMode::OnChange => return None,
+            UpdaterMode::Auto => AFTER_HINT_US,
+            UpdaterMode::Pull => {
+                let fetches = Ticks::of(Some(&self.interval), self.offset.as_ref())?;
+                let (shorter_us, longer_us) =
+                    (fetches.interval_us.min(samples.interval_us), fetches.interval_us.max(samples.interval_us));
+                // The delay would differ from one sample to the next.
+                if !longer_us.is_multiple_of(shorter_us) {
+                    return None;
+                }
+                let first_us = (fetches.offset_us + longer_us - samples.offset_us) % shorter_us;
+                first_us + samples.interval_us - shorter_us
+            }
+        };
+        Some(Duration::from_micros(delay_us))
+    }
+}
+
+/// Returns whether maestro has to choose the offset. Only a `pull` updater has its own schedule.
+fn lacks_offset(updater: &Updater) -> bool {
+    updater.offset.is_none() && updater.mode == UpdaterMode::Pull
+}
+
+/// One pass through the levels, from the samplers up.
+#[derive(Default)]
+struct OffsetPass {
+    /// The chosen offsets of the updaters that have no configured offset, in microseconds.
+    offsets: BTreeMap<Name, u64>,
+    collisions: Vec<Collision>,
+}
+
+impl OffsetPass {
+    fn through(cluster: &Cluster) -> OffsetPass {
+        let relations = Relations::of(cluster);
+        let mut groups: Vec<(&Name, &AggregatorGroup)> = cluster.groups.iter().collect();
+        groups.sort_by_key(|(name, _)| relations.level_of(name));
+        let levels = groups.last().map_or(0, |(name, _)| relations.level_of(name));
+        let mut pass = OffsetPass::default();
+        let mut ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
+        for (name, group) in groups {
+            let daemons = group.producers.values().map(|producer| &producer.daemon);
+            let daemons = daemons.chain(relations.advertising_to(name));
+            let samplers: BTreeSet<&Name> = daemons.flat_map(|daemon| relations.sampler_groups_of(daemon)).collect();
+            let samplers = samplers.into_iter().filter_map(|group| cluster.samplers.get(group));
+            let mut below = plugin_ticks(cluster, samplers.flat_map(|group| &group.plugins));
+            below.extend(relations.groups_below(name).filter_map(|group| ticks.get(group)).flatten());
+            let mut own = plugin_ticks(cluster, &group.plugins);
+            own.extend(group.updaters.iter().flat_map(|updater| pass.ticks_of(name, updater, &below, levels.into())));
+            ticks.insert(name, own);
+        }
+        pass
+    }
+
+    /// Returns the schedules on which an updater of `group` receives new samples from sources with the schedules
+    /// `below`. Records the chosen offset or a collision.
+    fn ticks_of(&mut self, group: &Name, updater: &Updater, below: &BTreeSet<Ticks>, levels: u64) -> BTreeSet<Ticks> {
+        let late = |ticks: &Ticks, us: u64| Ticks { offset_us: (ticks.offset_us + us) % ticks.interval_us, ..*ticks };
+        match updater.mode {
+            UpdaterMode::Push | UpdaterMode::OnChange => return below.clone(),
+            UpdaterMode::Auto => return below.iter().map(|ticks| late(ticks, AFTER_HINT_US)).collect(),
+            UpdaterMode::Pull => {}
+        }
+        let Some(mut ticks) = Ticks::of(Some(&updater.interval), updater.offset.as_ref()) else {
+            return BTreeSet::new();
+        };
+        if lacks_offset(updater) {
+            ticks.offset_us = offset_above(below, ticks.interval_us, levels);
+            self.offsets.insert(updater.name.clone(), ticks.offset_us);
+        } else if let Some(after_us) = below.iter().find_map(|below| too_close(ticks, *below)) {
+            self.collisions.push(Collision { group: group.clone(), updater: updater.name.clone(), after_us });
+        }
+        BTreeSet::from([ticks])
+    }
+}
+
+fn plugin_ticks<'c>(cluster: &'c Cluster, keys: impl IntoIterator<Item = &'c Name>) -> BTreeSet<Ticks> {
+    let plugins = keys.into_iter().filter_map(|key| cluster.plugins.get(key));
+    plugins.filter_map(|plugin| Ticks::of(plugin.interval.as_ref(), plugin.offset.as_ref())).collect()
+}
+
+/// Returns an offset at which an updater fetches shortly after all schedules in `below`. ldmsd rejects an offset of
+/// more than half of the interval, so with short intervals the levels share that half.
+fn offset_above(below: &BTreeSet<Ticks>, interval_us: u64, levels: u64) -> u64 {
+    let max_us = interval_us / 2;
+    let delay_us = LEVEL_DELAY_US.min(max_us / levels.max(1));
+    let is_free = |offset_us: &u64| {
+        let ticks = Ticks { offset_us: *offset_us, interval_us };
+        *offset_us <= max_us && below.iter().all(|below| after_us(ticks, *below) >= delay_us)
+    };
+    let after = below.iter().rev().map(|ticks| ticks.offset_us % interval_us + delay_us);
+    after.chain([0]).find(is_free).unwrap_or(delay_us)
+}
+
+/// Returns the microseconds from a tick of the source to the next tick of the updater.
+fn after_us(updater: Ticks, below: Ticks) -> u64 {
+    (updater.interval_us - updater.since_us(below.offset_us)) % updater.interval_us
+}
+
+/// Returns the time from a tick of the source to that of the updater, if the two are too close. Different intervals
+/// never collide: a faster updater gets the sample on its next tick, and a slower updater skips samples anyway.
+fn too_close(updater: Ticks, below: Ticks) -> Option<i64> {
+    let interval_us = updater.interval_us;
+    let after_us = after_us(updater, below);
+    let before_us = interval_us - after_us;
+    if interval_us != below.interval_us {
+        None
+    } else if after_us < MIN_DELAY_US.min(interval_us / 8) {
+        i64::try_from(after_us).ok()
+    } else if before_us < FETCH_DURATION_US.min(interval_us / 16) {
+        i64::try_from(before_us).ok().map(|us| -us)
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::parse;
+
+    /// Returns a cluster of samplers and two aggregator levels with these schedules.
+    fn cluster(sampler: &str, first: &str, second: &str) -> Cluster {
+        let yaml = format!(
+            "
+daemons:
+  - {{ names: 's-[1-2]', hosts: 'h-[1-2]', endpoints: [ {{ names: 's-[1-2]-ep', ports: 1, maestro_comm: true }} ] }}
+  - {{ names: a, hosts: a, endpoints: [ {{ names: a-ep, ports: 1, maestro_comm: true }} ] }}
+  - {{ names: b, hosts: b, endpoints: [ {{ names: b-ep, ports: 1, maestro_comm: true }} ] }}
+aggregators:
+  - {{ daemons: b, peers: [ {{ endpoints: a-ep, reconnect: 1s, updaters: [ {{ {second} }} ] }} ] }}
+  - {{ daemons: a, peers: [ {{ endpoints: 's-[1-2]-ep', reconnect: 1s, updaters: [ {{ {first} }} ] }} ] }}
+samplers: [ {{ daemons: 's-[1-2]', plugins: [ m ] }} ]
+plugins: {{ m: {{ name: meminfo, {sampler} }} }}
+"
+        );
+        parse::parse_valid(&yaml)
+    }
+
+    /// Returns the offsets of the sampler and the two levels, in milliseconds.
+    fn offsets_ms(sampler: &str, first: &str, second: &str) -> [Option<i64>; 3] {
+        let mut cluster = cluster(sampler, first, second);
+        cluster.add_offsets();
+        let ms = |offset: Option<&Interval>| offset.and_then(Interval::us).map(|us| us / 1000);
+        let updater = |group: &str| ms(cluster.groups[&Name::from(group)].updaters[0].offset.as_ref());
+        [ms(cluster.plugins[&Name::from("m")].offset.as_ref()), updater("a"), updater("b")]
+    }
+
+    #[test]
+    fn each_level_fetches_after_the_one_below() {
+        let every = |interval: &str| {
+            let schedule = format!("interval: {interval}");
+            offsets_ms(&schedule, &schedule, &schedule)
+        };
+        assert_eq!(every("1s"), [Some(0), Some(150), Some(300)]);
+        assert_eq!(every("1m"), [Some(0), Some(150), Some(300)]);
+        assert_eq!(every("200ms"), [Some(0), Some(50), Some(100)], "two levels share the half of a fast interval");
+    }
+
+    #[test]
+    fn configured_offsets_are_kept_and_the_others_follow_them() {
+        let second = "interval: 1s";
+        assert_eq!(offsets_ms("interval: 1s, offset: 50ms", second, second), [Some(50), Some(200), Some(350)]);
+        assert_eq!(offsets_ms("interval: 1s", "interval: 1s, offset: 0", second), [Some(0), Some(0), Some(150)]);
+        assert_eq!(offsets_ms("interval: 1s, offset: 400ms", second, second), [Some(400), Some(0), Some(150)]);
+        assert_eq!(offsets_ms("interval: 1s", "interval: 1s, mode: auto", second), [Some(0), None, Some(250)]);
+        assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(0)]);
+    }
+
+    #[test]
+    fn offsets_that_are_too_close_are_found() {
+        let collisions = |first: &str, second: &str| {
+            let found = cluster("interval: 1s, offset: 10ms", first, second).collisions();
+            found.into_iter().map(|found| (found.updater.to_string(), found.after_us / 1000)).collect::<Vec<_>>()
+        };
+        let at = |offset: &str| format!("interval: 1s, offset: {offset}");
+        assert_eq!(collisions(&at("10ms"), &at("200ms")), [("updtr_1".to_owned(), 0)]);
+        assert_eq!(collisions(&at("0"), &at("200ms")), [("updtr_1".to_owned(), -10)]);
+        assert_eq!(collisions(&at("200ms"), &at("250ms")), [("updtr_0".to_owned(), 50)]);
+        assert_eq!(collisions(&at("110ms"), &at("210ms")), []);
+        assert_eq!(collisions("interval: 1s", "interval: 1s"), []);
+        assert_eq!(collisions("interval: 5s, offset: 0", "interval: 1s, offset: 0"), [], "nothing is lost by it");
+    }
+
+    #[test]
+    fn groups_in_a_cycle_get_offsets() {
+        let mut cluster = cluster("interval: 1s", "interval: 1s", "interval: 1s");
+        let from_b = cluster.groups[&Name::from("b")].producers.values().next().cloned().unwrap();
+        let back =
+            super::super::Producer { name: "b-ep".into(), daemon: "b".into(), endpoint: "b-ep".into(), ..from_b };
+        cluster.groups.get_mut(&Name::from("a")).unwrap().producers.insert(back.name.clone(), back);
+        cluster.add_offsets();
+        assert!(cluster.groups.values().all(|group| group.updaters[0].offset.is_some()));
+    }
+}

@@ -1,0 +1,199 @@
+//! Plugins, the samplers that run them, and the daemons that advertise themselves.
+
+use std::collections::BTreeMap;
+
+use super::AuthDomain;
+use crate::config::yaml::kinds::{External, Flag, Transport};
+use crate::config::yaml::record::record;
+use crate::util::{Interval, Name, Permission};
+
+record! {
+    /// A plugin instance of a sampler or a store.
+    pub struct Plugin: "a plugin" {
+        /// In a list or inline, the name of the plugin instance. If `plugins` is a mapping, the key of the entry names
+        /// the instance, and `name` is an alias of `plugin`.
+        /// Type: string. Required in a list or inline, unless `plugin` is set.
+        instance: Name as External = "name", "load name=";
+        /// Plugin library, such as `meminfo` or `store_csv`.
+        /// Type: string. Default: `name`, otherwise the key of the entry.
+        plugin: String as External = "plugin", "load plugin=";
+        /// Sampling interval, at least 1 ms. Without an interval, the plugin is configured but not started. Store
+        /// plugins need no interval.
+        /// Type: duration. Default: None.
+        interval: Option<Interval> = "interval", "start interval=";
+        /// Delay of each sample from the start of the interval, at most half of the interval. A negative offset samples
+        /// earlier. On LDMS 4.4, maestro replaces a negative offset with half of the interval.
+        /// Type: duration. Default: `0s`.
+        offset: Option<Interval> = "offset", "start offset=";
+        /// `true` gives the sampler plugin its own thread. Use this for slow plugins.
+        /// Type: boolean. Default: `false`. Requires LDMS 4.5.1.
+        exclusive_thread: bool as Flag = "exclusive_thread", "start exclusive_thread=";
+        /// Options of the plugin, as a mapping or as a string of `key=value` words. In a list, each item becomes a
+        /// separate `config` command.
+        /// Type: mapping or string or list. Default: None.
+        config: Vec<PluginConfig> = "config", "config KEY=VALUE …";
+    }
+}
+
+/// Plugins with a single schema, which has the plugin's name unless the configuration overrides it. The schemas of all
+/// other plugins are unknown.
+const NAMED_LIKE_THEIR_SCHEMA: [&str; 13] = [
+    "clock",
+    "coretemp",
+    "lnet_stats",
+    "loadavg",
+    "meminfo",
+    "procdiskstats",
+    "procinterrupts",
+    "procnet",
+    "procnetdev",
+    "procnetdev2",
+    "procnfs",
+    "procstat",
+    "vmstat",
+];
+
+/// Samplers that are driven by messages and need no interval.
+const SAMPLERS_OF_MESSAGES: [&str; 4] = ["file_importer", "json_stream_sampler", "slurm_sampler", "slurm_sampler2"];
+
+impl Plugin {
+    /// Returns the first value of an option in the plugin's `config`.
+    pub fn option(&self, key: &str) -> Option<&str> {
+        self.config.iter().flat_map(PluginConfig::words).find(|(other, _)| *other == key).map(|(_, value)| value)
+    }
+
+    pub fn makes_sets(&self) -> bool {
+        self.interval.is_some() || self.samples_messages()
+    }
+
+    /// Returns whether maestro adds `producer`, `instance` and `component_id` where the `config` lacks them. A `config`
+    /// that consists only of lines, and names the producer or the set itself, is sent unchanged.
+    pub fn gets_default_identity(&self) -> bool {
+        let has_mapping = self.config.iter().any(|config| matches!(config, PluginConfig::Attributes(_)));
+        has_mapping || (self.option("producer").is_none() && self.option("instance").is_none())
+    }
+
+    /// Returns whether the plugin has a single schema, whose default name is that of the plugin.
+    pub fn has_known_schema(&self) -> bool {
+        NAMED_LIKE_THEIR_SCHEMA.contains(&self.plugin.as_str())
+    }
+
+    /// Returns the schema of the sampler's metric sets, or `None` if the configuration does not determine it.
+    pub fn schema(&self) -> Option<&str> {
+        let schema = self.option("schema").unwrap_or(&self.plugin);
+        (self.has_known_schema() && !schema.contains("${")).then_some(schema)
+    }
+
+    /// Returns whether the plugin samples when a message arrives.
+    pub fn samples_messages(&self) -> bool {
+        SAMPLERS_OF_MESSAGES.contains(&self.plugin.as_str())
+    }
+
+    /// Returns whether the plugin's name indicates that it stores metric sets or messages.
+    pub fn stores(&self) -> bool {
+        self.plugin.contains("store") || self.plugin.ends_with("_writer") || self.plugin.ends_with("_dump")
+    }
+}
+
+/// One configuration command of a plugin.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PluginConfig {
+    /// `key=value` words in ldmsd's syntax.
+    Line(String),
+    /// Attributes with their values. For a sampler, maestro adds producer, instance and component_id where they are
+    /// missing. An attribute without a value is a keyword, and an attribute with several values is repeated for each of
+    /// them (ldmsd_yaml_parser(8)).
+    Attributes(BTreeMap<String, Vec<String>>),
+}
+
+impl PluginConfig {
+    /// Returns the attributes that identify the metric sets: `producer`, `instance` and `component_id`.
+    pub fn identity(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.words().filter(|(key, _)| IDENTITY.contains(key))
+    }
+
+    /// Returns the attributes that [`PluginConfig::identity`] omits.
+    pub fn others(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.words().filter(|(key, _)| !IDENTITY.contains(key))
+    }
+
+    pub fn values_of(&self, key: &str) -> Vec<&str> {
+        self.words().filter(|(other, _)| *other == key).map(|(_, value)| value).collect()
+    }
+
+    /// Returns a pair for each value of each attribute.
+    fn words(&self) -> impl Iterator<Item = (&str, &str)> {
+        let (line, attributes) = match self {
+            PluginConfig::Line(line) => (Some(line), None),
+            PluginConfig::Attributes(attributes) => (None, Some(attributes)),
+        };
+        let of_line = line.into_iter().flat_map(|line| line.split_whitespace()).filter_map(|word| word.split_once('='));
+        let of_attributes = attributes.into_iter().flatten();
+        let of_attributes =
+            of_attributes.flat_map(|(key, values)| values.iter().map(|value| (key.as_str(), value.as_str())));
+        of_line.chain(of_attributes)
+    }
+}
+
+/// The attributes that every sampler accepts, and that distinguish the data of one node from that of another.
+const IDENTITY: [&str; 3] = ["producer", "instance", "component_id"];
+
+/// Samplers with the same plugins, or aggregators that advertise themselves.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SamplerGroup {
+    /// Daemon names, ordered.
+    pub daemons: Vec<Name>,
+    /// Keys of [`super::Cluster::plugins`], in the order of the YAML.
+    pub plugins: Vec<Name>,
+    pub advertisers: Vec<Advertiser>,
+}
+
+record! {
+    /// Daemons that advertise themselves to aggregators.
+    pub struct Advertiser: "an advertise entry" {
+        /// Daemons or endpoints that advertise themselves. They must belong to the enclosing entry.
+        /// Type: hostlist. Default: All daemons of the entry.
+        names: String as External = "names", "advertiser_add name=";
+        /// The advertising daemons, ordered.
+        daemons: Vec<Name> as External;
+        /// Endpoints of the aggregators to advertise to.
+        /// Type: hostlist. Required unless `hosts` is set.
+        targets: Vec<AdvertiserTarget> as External = "to", "advertiser_add host= port= xprt= auth=";
+        /// Time that a daemon waits before it retries a lost connection to an aggregator.
+        /// Type: duration. Default: 5 s.
+        reconnect: Option<Interval> = "reconnect", "advertiser_add reconnect=";
+        /// Access permissions of the advertiser in ldmsd.
+        /// Type: permissions. Default: 0770 (ldmsd).
+        perm: Option<Permission> = "perm", "advertiser_add perm=";
+        /// Maximum bytes of messages in flight from the aggregator to the daemon.
+        /// Type: size (unchecked). Default: Set by ldmsd. Requires LDMS 4.5.
+        quota: Option<String> = "quota" | "credits", "advertiser_add quota=";
+        /// Number of connections to each aggregator.
+        /// Type: integer (unchecked). Default: 1 (ldmsd). Requires LDMS 4.5.
+        rail: Option<String> = "rail", "advertiser_add rail=";
+        /// Maximum bytes of messages per second that the daemon receives from the aggregator.
+        /// Type: size (unchecked). Default: Unlimited. Requires LDMS 4.5.
+        rx_rate: Option<String> = "rx_rate", "advertiser_add rx_rate=";
+        /// `false` makes the daemon resolve the aggregator's host name for every connection attempt.
+        /// Type: boolean. Default: `true` (ldmsd).
+        cache_ip: Option<bool> = "cache_ip", "advertiser_add cache_ip=";
+    }
+}
+
+record! {
+    /// An endpoint of an aggregator.
+    pub struct AdvertiserTarget: "an advertise entry" {
+        /// Hosts of the aggregators to advertise to.
+        /// Type: hostlist. Required unless `to` is set.
+        host: String as External = "hosts", "advertiser_add host=";
+        /// Port of the aggregators in `hosts`.
+        /// Type: port. Required with `hosts`.
+        port: u16 = "port", "advertiser_add port=";
+        /// Transport of the aggregators in `hosts`.
+        /// Type: `sock`, `rdma`, `ugni`, `fabric`. Default: `sock`.
+        xprt: String as Transport("sock".into()) = "xprt", "advertiser_add xprt=";
+        /// Authentication that the aggregators in `hosts` require.
+        /// Type: authentication. Default: `none`.
+        auth: AuthDomain = "auth", "auth_add", "advertiser_add auth=";
+    }
+}

@@ -1,0 +1,205 @@
+//! Indexes how the daemons and groups of a cluster relate to each other, so that lookups need not scan the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Advertiser, Cluster, Plugin, ProducerKind, Service, Subscription};
+use crate::util::Name;
+use crate::util::shared::ShrinkToFit;
+
+/// Cross references of a [`Cluster`], built once for each configuration.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Relations {
+    group_of: BTreeMap<Name, Name>,
+    collected_by: BTreeMap<Name, Vec<(Name, Name)>>,
+    sampler_groups: BTreeMap<Name, Vec<Name>>,
+    /// Aggregators by the hosts and the ports of their endpoints.
+    aggregators: BTreeMap<String, BTreeMap<u16, Name>>,
+    advertises_to: BTreeMap<Name, BTreeSet<Name>>,
+    /// The upstream groups from which each aggregator group directly receives metric sets.
+    groups_below: BTreeMap<Name, BTreeSet<Name>>,
+    levels: BTreeMap<Name, u32>,
+}
+
+impl Relations {
+    pub fn of(cluster: &Cluster) -> Relations {
+        let mut relations = Relations::default();
+        for (name, group) in &cluster.groups {
+            for aggregator in &group.aggregators {
+                relations.group_of.insert(aggregator.clone(), name.clone());
+            }
+            for producer in group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge) {
+                let collectors = relations.collected_by.entry(producer.daemon.clone()).or_default();
+                collectors.push((name.clone(), producer.name.clone()));
+            }
+        }
+        for daemon in cluster.daemons.values().filter(|daemon| relations.group_of.contains_key(&daemon.name)) {
+            for endpoint in &daemon.endpoints {
+                let ports = relations.aggregators.entry(daemon.host_of(endpoint).to_owned()).or_default();
+                ports.insert(endpoint.port, daemon.name.clone());
+            }
+        }
+        for (name, group) in &cluster.samplers {
+            for daemon in &group.daemons {
+                relations.sampler_groups.entry(daemon.clone()).or_default().push(name.clone());
+            }
+            for advertiser in &group.advertisers {
+                relations.add_advertiser(advertiser);
+            }
+        }
+        let mut below: BTreeMap<Name, BTreeSet<Name>> =
+            cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).collect();
+        for (aggregator, group) in relations.group_of.iter().filter(|(_, group)| !cluster.groups[*group].only_bridges())
+        {
+            for above in relations.groups_above(aggregator) {
+                below.entry(above.clone()).or_default().insert(group.clone());
+            }
+        }
+        Relations {
+            levels: levels(&below),
+            groups_below: below,
+            collected_by: relations.collected_by.into_iter().map(|(daemon, by)| (daemon, by.dense())).collect(),
+            sampler_groups: relations.sampler_groups.into_iter().map(|(daemon, of)| (daemon, of.dense())).collect(),
+            ..relations
+        }
+    }
+
+    fn add_advertiser(&mut self, advertiser: &Advertiser) {
+        let aggregators = advertiser.targets.iter().filter_map(|target| self.aggregator_at(&target.host, target.port));
+        let groups: BTreeSet<Name> = aggregators.filter_map(|aggregator| self.group_of(aggregator)).cloned().collect();
+        for daemon in &advertiser.daemons {
+            self.advertises_to.entry(daemon.clone()).or_default().extend(groups.iter().cloned());
+        }
+    }
+
+    /// Returns the upstream groups from which an aggregator group directly receives metric sets.
+    pub fn groups_below(&self, group: &Name) -> impl Iterator<Item = &Name> {
+        self.groups_below.get(group).into_iter().flatten()
+    }
+
+    /// Returns all upstream groups whose data reaches an aggregator group, directly or indirectly.
+    pub fn all_below<'a>(&'a self, group: &'a Name) -> BTreeSet<&'a Name> {
+        let mut below = BTreeSet::new();
+        let mut next = vec![group];
+        while let Some(group) = next.pop() {
+            next.extend(self.groups_below(group).filter(|group| below.insert(*group)));
+        }
+        below
+    }
+
+    /// Returns the level of an aggregator group, which is 1 if the group collects only from samplers.
+    pub fn level_of(&self, group: &Name) -> u32 {
+        self.levels.get(group).copied().unwrap_or(1)
+    }
+
+    pub fn aggregator_at(&self, host: &str, port: u16) -> Option<&Name> {
+        self.aggregators.get(host)?.get(&port)
+    }
+
+    /// Returns the aggregator group that a daemon belongs to.
+    pub fn group_of(&self, daemon: &Name) -> Option<&Name> {
+        self.group_of.get(daemon)
+    }
+
+    /// Returns the groups that collect from a daemon, each with the daemon's producer name in that group.
+    pub fn collected_by(&self, daemon: &Name) -> &[(Name, Name)] {
+        self.collected_by.get(daemon).map_or(&[], Vec::as_slice)
+    }
+
+    pub fn advertises_to(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
+        self.advertises_to.get(daemon).into_iter().flatten()
+    }
+
+    /// Returns the downstream groups that receive the metric sets of a daemon, because they collect from it or because
+    /// it advertises itself to them.
+    pub fn groups_above(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
+        let collecting = self.collected_by(daemon).iter().map(|(group, _)| group);
+        collecting.chain(self.advertises_to(daemon))
+    }
+
+    pub fn advertising_to(&self, group: &Name) -> impl Iterator<Item = &Name> {
+        self.advertises_to.iter().filter(move |(_, groups)| groups.contains(group)).map(|(daemon, _)| daemon)
+    }
+
+    pub fn sampler_groups_of(&self, daemon: &Name) -> &[Name] {
+        self.sampler_groups.get(daemon).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the services to enable on a daemon. Unless the configuration enables or disables a service explicitly,
+    /// the service is enabled if a subscription, a plugin or a sampler policy needs it.
+    pub fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<Service> {
+        let Some(daemon) = cluster.daemons.get(name) else { return BTreeSet::new() };
+        let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
+        let is_needed = |service: Service| {
+            subscriptions.iter().any(|one| service.carries(one))
+                || self.plugins_of(cluster, name).any(|plugin| plugin.services().contains(&service))
+                || (service == Service::Messages && daemon.has_sampler_policy())
+        };
+        let is_enabled = |service: &Service| daemon.service_setting(*service).unwrap_or_else(|| is_needed(*service));
+        Service::ALL.into_iter().filter(is_enabled).collect()
+    }
+
+    /// Returns the plugins of a daemon, except those of its storage policies.
+    pub fn plugins_of<'a>(&'a self, cluster: &'a Cluster, daemon: &Name) -> impl Iterator<Item = &'a Plugin> + use<'a> {
+        let entries = self.sampler_groups_of(daemon).iter().filter_map(|entry| cluster.samplers.get(entry));
+        let group = self.group_of(daemon).and_then(|group| cluster.groups.get(group));
+        let keys = entries.flat_map(|entry| &entry.plugins).chain(group.into_iter().flat_map(|group| &group.plugins));
+        keys.filter_map(|key| cluster.plugins.get(key))
+    }
+
+    /// Returns the subscriptions that a daemon takes part in, as subscriber or as source.
+    pub fn subscriptions<'a>(&'a self, cluster: &'a Cluster, daemon: &Name) -> impl Iterator<Item = &'a Subscription> {
+        let groups = self.groups_above(daemon).chain(self.group_of(daemon));
+        groups.filter_map(|group| cluster.groups.get(group)).flat_map(|group| &group.subscriptions)
+    }
+}
+
+/// Returns the level of each collector, counting from 1, given its sources. Sources that are not collectors are
+/// ignored. A cycle is broken by treating one of the remaining collectors as the lowest.
+pub fn levels(sources: &BTreeMap<Name, BTreeSet<Name>>) -> BTreeMap<Name, u32> {
+    let mut levels = BTreeMap::new();
+    let mut left: BTreeMap<&Name, &BTreeSet<Name>> = sources.iter().collect();
+    let mut level = 1;
+    while let Some((first, _)) = left.first_key_value() {
+        let has_none_below = |below: &BTreeSet<Name>| below.iter().all(|source| !left.contains_key(source));
+        let lowest = left.iter().filter(|(_, below)| has_none_below(below)).map(|(name, _)| *name);
+        let mut next: Vec<&Name> = lowest.collect();
+        if next.is_empty() {
+            next.push(first);
+        }
+        for name in next {
+            left.remove(name);
+            levels.insert(name.clone(), level);
+        }
+        level += 1;
+    }
+    levels
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the levels of collectors that are each written with their sources: `b: a s`.
+    fn of(written: &[&str]) -> Vec<(String, u32)> {
+        let read = |line: &&str| {
+            let (name, below) = line.split_once(':').unwrap();
+            (Name::from(name), below.split_whitespace().map(Name::from).collect())
+        };
+        levels(&written.iter().map(read).collect()).into_iter().map(|(name, level)| (name.to_string(), level)).collect()
+    }
+
+    fn expected(levels: &[(&str, u32)]) -> Vec<(String, u32)> {
+        levels.iter().map(|(name, level)| ((*name).to_owned(), *level)).collect()
+    }
+
+    #[test]
+    fn collector_is_above_all_of_its_sources() {
+        let levels = of(&["top: a b s-1", "b: a s-2", "a: s-1", "idle:"]);
+        assert_eq!(levels, expected(&[("a", 1), ("b", 2), ("idle", 1), ("top", 3)]));
+    }
+
+    #[test]
+    fn cycle_gets_levels() {
+        assert_eq!(of(&["a: b", "b: a", "c: b"]), expected(&[("a", 1), ("b", 2), ("c", 3)]));
+    }
+}

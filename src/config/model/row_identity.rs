@@ -1,0 +1,71 @@
+//! Finds storage policies whose rows do not identify the node that they come from.
+//!
+//! store_sos and decompositions omit the producer name, so only `component_id` distinguishes the nodes.
+
+use std::collections::BTreeSet;
+
+use super::{Cluster, Plugin, Relations, StoragePolicy, StoreProperty};
+use crate::util::regex::matches_any;
+use crate::util::spread::{Spread, spread};
+use crate::util::{Name, NameSet};
+
+/// The `component_id` that maestro sends unless the configuration has one. ldmsd makes it 0 if the variable is unset.
+pub const DEFAULT_COMPONENT_ID: &str = "${LDMS_COMPONENT_ID}";
+
+impl Cluster {
+    /// Returns the samplers whose rows in a policy of `group` have the same `component_id` as those of another host.
+    pub fn unidentified_samplers(&self, relations: &Relations, group: &Name, policy: &StoragePolicy) -> NameSet {
+        let omits_name =
+            policy.decomposition.is_some() || self.store_library_of(policy).has(StoreProperty::OmitsProducerName);
+        if !omits_name || !policy.producers.is_empty() {
+            return NameSet::default();
+        }
+        let mut groups = relations.all_below(group);
+        groups.insert(group);
+        let is_collected = |daemon: &&Name| relations.groups_above(daemon).any(|above| groups.contains(above));
+
+        let mut ids: Vec<(String, &Name)> = Vec::new();
+        for entry in self.samplers.values() {
+            let plugins = entry.plugins.iter().filter_map(|key| self.plugins.get(key));
+            for plugin in plugins.filter(|plugin| is_stored_by(plugin, policy)) {
+                let listed = match spread(plugin.option("component_id").unwrap_or(""), entry.daemons.len()) {
+                    Spread::Each(values) => values,
+                    Spread::Same | Spread::Uneven(_) => Vec::new(),
+                };
+                for (index, daemon) in entry.daemons.iter().enumerate().filter(|(_, daemon)| is_collected(daemon)) {
+                    let id = listed.get(index).cloned().or_else(|| self.component_id(plugin, daemon));
+                    ids.extend(id.map(|id| (id, daemon)));
+                }
+            }
+        }
+        ids.sort();
+        let spans_hosts = |same_id: &&[(String, &Name)]| {
+            let daemons = same_id.iter().filter_map(|(_, name)| self.daemons.get(*name));
+            daemons.map(|daemon| &daemon.host).collect::<BTreeSet<_>>().len() > 1
+        };
+        let shared = ids.chunk_by(|left, right| left.0 == right.0).filter(spans_hosts);
+        shared.flatten().map(|(_, daemon)| (*daemon).clone()).collect()
+    }
+
+    /// Returns the `component_id` of a plugin's sets on a daemon. Returns `None` if the configuration names a variable
+    /// that it does not define: the operator then sets it in the environment of the ldmsd process.
+    fn component_id(&self, plugin: &Plugin, daemon: &Name) -> Option<String> {
+        let daemon = self.daemons.get(daemon)?;
+        let known = |text: &str| Some(daemon.expand(text)).filter(|value| !value.contains("${"));
+        match plugin.option("component_id") {
+            Some(configured) => known(configured),
+            None => {
+                let default = if plugin.gets_default_identity() { known(DEFAULT_COMPONENT_ID) } else { None };
+                Some(default.unwrap_or_else(|| "0".to_owned()))
+            }
+        }
+    }
+}
+
+fn is_stored_by(plugin: &Plugin, policy: &StoragePolicy) -> bool {
+    let schema = plugin.option("schema").unwrap_or(&plugin.plugin);
+    match &policy.schema {
+        Some(stored) => stored == schema,
+        None => policy.regex.as_ref().is_some_and(|regex| matches_any(regex, [schema])),
+    }
+}

@@ -1,0 +1,76 @@
+//! Replaces `${NAME}` by the value from a daemon's `environment`, where maestro needs that value itself.
+//!
+//! A variable that the configuration does not define may still exist in the environment of the ldmsd process. It is
+//! sent unchanged.
+
+use std::collections::BTreeMap;
+
+use super::{Cluster, Daemon};
+use crate::util::{Interval, Name};
+
+impl Daemon {
+    /// Returns `text` with the variables that the daemon's `environment` defines replaced. Others remain.
+    pub fn expand(&self, text: &str) -> String {
+        let mut expanded = String::new();
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once("${")
+            && let Some((variable, after)) = after.split_once('}')
+        {
+            expanded.push_str(before);
+            match self.environment.get(variable) {
+                Some(value) => expanded.push_str(value),
+                None => expanded.extend(["${", variable, "}"]),
+            }
+            rest = after;
+        }
+        expanded + rest
+    }
+
+    /// Returns the value that an interval or offset has on this daemon. It keeps its variable if that is unknown.
+    pub fn resolve(&self, time: &Interval) -> Interval {
+        if time.us().is_some() {
+            return time.clone();
+        }
+        let resolved = Interval::parse(&self.expand(time.as_written())).ok();
+        resolved.filter(|resolved| resolved.us().is_some()).unwrap_or_else(|| time.clone())
+    }
+}
+
+impl Cluster {
+    /// Resolves the intervals and offsets of plugins and updaters that are the same on all of their daemons.
+    pub fn resolve_times(&mut self) {
+        let Cluster { daemons, groups, samplers, plugins } = self;
+        for (key, plugin) in plugins {
+            let of_samplers = samplers.values().filter(|group| group.plugins.contains(key));
+            let of_aggregators = groups.values().filter(|group| group.plugins.contains(key));
+            let users =
+                of_samplers.flat_map(|group| &group.daemons).chain(of_aggregators.flat_map(|group| &group.aggregators));
+            for time in plugin.interval.iter_mut().chain(&mut plugin.offset) {
+                resolve_if_uniform(time, users.clone(), daemons);
+            }
+        }
+        for group in groups.values_mut() {
+            for updater in &mut group.updaters {
+                for time in std::iter::once(&mut updater.interval).chain(&mut updater.offset) {
+                    resolve_if_uniform(time, group.aggregators.iter(), daemons);
+                }
+            }
+        }
+    }
+}
+
+fn resolve_if_uniform<'a>(
+    time: &mut Interval,
+    users: impl Iterator<Item = &'a Name>,
+    daemons: &BTreeMap<Name, Daemon>,
+) {
+    if time.us().is_some() {
+        return;
+    }
+    let mut values = users.filter_map(|name| daemons.get(name)).map(|daemon| daemon.resolve(time));
+    if let Some(first) = values.next()
+        && values.all(|value| value == first)
+    {
+        *time = first;
+    }
+}

@@ -1,0 +1,314 @@
+//! `aggregators`: reads groups of daemons, what they collect, and what they subscribe to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::advertise::{self, Advertisement};
+use super::daemons::Daemons;
+use super::listeners;
+use super::plugins::{self, PluginTable, PluginUse};
+use super::{samplers, updaters};
+use crate::config::model::{AggregatorGroup, Producer, ProducerKind, Subscription, Updater};
+use crate::config::yaml::diagnostic::{Position, Report};
+use crate::config::yaml::fields::{Fields, Names, abbreviated};
+use crate::config::yaml::places::ClusterPart;
+use crate::config::yaml::record::Record;
+use crate::config::yaml::tree::Node;
+use crate::util::words::are;
+use crate::util::{Interval, Name};
+
+/// Groups of aggregators before their plugins are resolved.
+#[derive(Default)]
+pub(super) struct PendingGroups {
+    groups: BTreeMap<Name, AggregatorGroup>,
+    plugins: BTreeMap<Name, Vec<PluginUse>>,
+    /// The group, the position and the endpoints of each peers entry with `type: advertised`.
+    advertised: Vec<(Name, Position, Vec<Name>)>,
+}
+
+/// Reads the `aggregators` section. Entries with the same hostlist form one group. The advertisements of aggregators
+/// are added to `samplers`.
+pub(super) fn read_section(
+    section: &[Node],
+    daemons: &Daemons,
+    samplers: &mut samplers::PendingGroups,
+    report: &Report,
+) -> PendingGroups {
+    let pending = PendingGroups::default();
+    let mut reader = Reader { daemons, samplers, report, updaters: 0, claimed: BTreeMap::new(), pending };
+    for node in section {
+        if let Some(fields) = Fields::of(node, "an aggregators entry", report) {
+            reader.read_entry(&fields);
+        }
+    }
+    reader.pending
+}
+
+impl PendingGroups {
+    /// Removes the producers whose endpoints advertise themselves to a group that listens for them: the group does not
+    /// connect to them as well.
+    pub(super) fn remove_advertised_producers(
+        &mut self,
+        daemons: &Daemons,
+        advertisements: &[&Advertisement],
+        report: &Report,
+    ) {
+        for (group, position, endpoints) in std::mem::take(&mut self.advertised) {
+            let listener = self.groups.get_mut(&group).and_then(|group| group.listeners.values_mut().next());
+            match listener {
+                Some(listener) => listener.endpoints.extend(endpoints),
+                None => report.error(
+                    position,
+                    format!("`type: advertised` requires a listener, but group `{group}` has no `prdcr_listen`"),
+                    "add `prdcr_listen: [ { name: … } ]` to the group, or write `type: active`",
+                ),
+            }
+        }
+        for group in self.groups.values_mut().filter(|group| !group.listeners.is_empty()) {
+            let listening = group.aggregators.iter().filter_map(|name| daemons.by_name.get(name));
+            let addresses: BTreeSet<(&str, u16)> = listening
+                .flat_map(|daemon| daemon.endpoints.iter().map(|endpoint| (daemon.host_of(endpoint), endpoint.port)))
+                .collect();
+            let received = advertisements.iter().filter(|advertisement| advertisement.reaches(&addresses));
+            let expected = group.listeners.values().flat_map(|listener| &listener.endpoints);
+            let advertised: BTreeSet<&Name> =
+                received.flat_map(|advertisement| &advertisement.endpoints).chain(expected).collect();
+            group.producers.retain(|name, _| !advertised.contains(name));
+        }
+    }
+
+    /// Resolves the plugins that run on the aggregators, in the order of the group names.
+    pub(super) fn resolve(self, table: &mut PluginTable, report: &Report) -> BTreeMap<Name, AggregatorGroup> {
+        let PendingGroups { mut groups, plugins, .. } = self;
+        for (name, uses) in plugins {
+            let Some(group) = groups.get_mut(&name) else { continue };
+            for used in uses {
+                let Some(key) = plugins::resolve(&used, &group.aggregators, table, report) else { continue };
+                if !group.plugins.contains(&key) {
+                    group.plugins.push(key);
+                }
+            }
+        }
+        groups
+    }
+}
+
+struct Reader<'a> {
+    daemons: &'a Daemons,
+    samplers: &'a mut samplers::PendingGroups,
+    report: &'a Report,
+    /// The number of updaters read so far.
+    updaters: usize,
+    /// The group of each aggregator, and the position at which the aggregator is listed.
+    claimed: BTreeMap<Name, (Name, Position)>,
+    pending: PendingGroups,
+}
+
+struct Peers {
+    endpoints: Names,
+    daemons: Option<Names>,
+    /// The position of `type: advertised`, if the entry has that type.
+    advertised: Option<Position>,
+    template: Producer,
+    updaters: Vec<Updater>,
+}
+
+impl Reader<'_> {
+    fn read_entry(&mut self, fields: &Fields<'_>) {
+        let names = fields.required_names("daemons");
+        let peers: Vec<Peers> = fields.items("peers").iter().filter_map(|node| self.read_peers(node)).collect();
+        let mut listeners = Vec::new();
+        let mut updaters: Vec<Updater> = peers.iter().flat_map(|peers| peers.updaters.clone()).collect();
+        for node in fields.items("prdcr_listen") {
+            let Some(fields) = Fields::of(node, "a prdcr_listen entry", self.report) else { continue };
+            listeners.extend(listeners::read(&fields, self.daemons));
+            updaters.extend(updaters::read_all(&fields, &mut self.updaters));
+            fields.report_unknown_keys();
+        }
+        let position = fields.position_of("peers");
+        let subscriptions = fields.each("subscribe", read_subscription);
+        let plugins = fields.each("plugins", plugins::read_use);
+        let advertise = fields.items("advertise");
+        fields.report_unknown_keys();
+        let Some(names) = names else { return };
+
+        let name = names.written.clone();
+        self.report.record_position(ClusterPart::Peers(name.clone()), position);
+        let aggregators = self.claim_aggregators(&name, &names);
+        let advertisements: Vec<Advertisement> = advertise
+            .iter()
+            .filter_map(|node| advertise::read(node, &names, &aggregators, self.daemons, self.report))
+            .collect();
+        if !advertisements.is_empty() {
+            samplers::add(self.samplers, name.clone(), aggregators.clone(), advertisements);
+        }
+        let mut group = self.pending.groups.remove(&name).unwrap_or_default();
+        group.aggregators = aggregators;
+        group.updaters.extend(updaters);
+        group.subscriptions.extend(subscriptions);
+        listeners::add(&mut group.listeners, listeners, self.report);
+        for peers in peers {
+            match peers.advertised {
+                Some(position) => {
+                    let endpoints = self.daemons.resolve_endpoints(&peers.endpoints, self.report);
+                    self.pending.advertised.push((name.clone(), position, endpoints));
+                }
+                None => self.add_producers(&mut group, peers),
+            }
+        }
+        self.pending.groups.insert(name.clone(), group);
+        self.pending.plugins.entry(name).or_default().extend(plugins);
+    }
+
+    /// Assigns the named daemons to `group` and returns them. Reports daemons that are already in another group.
+    fn claim_aggregators(&mut self, group: &Name, names: &Names) -> Vec<Name> {
+        let mut aggregators = self.daemons.resolve(names, self.report);
+        aggregators.sort();
+        aggregators.dedup();
+        let claimed = |name: &&Name| self.claimed.get(*name).is_some_and(|(other, _)| other != group);
+        let taken: Vec<&Name> = aggregators.iter().filter(claimed).collect();
+        if let Some((other, position)) = taken.first().and_then(|name| self.claimed.get(*name)) {
+            let message = format!(
+                "{} {} already in group `{other}` (line {})",
+                abbreviated(&taken),
+                are(taken.len()),
+                position.line
+            );
+            self.report.error(names.position, message, "list each aggregator in only one group");
+        }
+        for name in &aggregators {
+            self.claimed.entry(name.clone()).or_insert_with(|| (group.clone(), names.position));
+        }
+        aggregators
+    }
+
+    fn read_peers(&mut self, node: &Node) -> Option<Peers> {
+        let fields = Fields::of(node, Producer::WHAT, self.report)?;
+        let daemons = fields.names("daemons");
+        let endpoints = match (fields.get_or_misspelled("endpoints"), &daemons) {
+            (None, Some(daemons)) => self.daemons.endpoints_to_collect_from(daemons, self.report),
+            _ => fields.required_names("endpoints"),
+        };
+        let template = Producer::of(&fields);
+        let is_advertised = fields.text("type").is_some_and(|word| word.eq_ignore_ascii_case(ADVERTISED));
+        let advertised = is_advertised.then(|| fields.position_of("type"));
+        let updaters = updaters::read_all(&fields, &mut self.updaters);
+        fields.report_unknown_keys();
+        let template = template?;
+        if template.kind == ProducerKind::Active {
+            check_reconnect(&template.reconnect, &updaters, fields.position_of("reconnect"), self.report);
+        }
+        let endpoints = endpoints.filter(|names| {
+            let texts = [&template.rail, &template.quota, &template.rx_rate].into_iter().flatten();
+            let copied = texts.map(String::len).sum::<usize>() + updaters.len() * size_of::<Name>();
+            self.report.try_reserve(names.list.len(), size_of::<Producer>() + copied, names.position)
+        });
+        let template = Producer { updaters: updaters.iter().map(|updater| updater.name.clone()).collect(), ..template };
+        Some(Peers { endpoints: endpoints?, daemons, advertised, template, updaters })
+    }
+
+    fn add_producers(&self, group: &mut AggregatorGroup, peers: Peers) {
+        let Peers { endpoints, daemons, template, .. } = peers;
+        let owners: Option<BTreeSet<Name>> =
+            daemons.map(|daemons| self.daemons.resolve(&daemons, self.report).into_iter().collect());
+        let mut foreign = Vec::new();
+        let mut own = Vec::new();
+        let mut disagreeing = Vec::new();
+        for name in self.daemons.resolve_endpoints(&endpoints, self.report) {
+            let Some((daemon, _)) = self.daemons.endpoint(&name) else { continue };
+            if owners.as_ref().is_some_and(|owners| !owners.contains(&daemon.name)) {
+                foreign.push(name);
+            } else if group.aggregators.binary_search(&daemon.name).is_ok() {
+                own.push(name);
+            } else {
+                let producer = Producer {
+                    name: name.clone(),
+                    daemon: daemon.name.clone(),
+                    daemon_group: daemon.group.clone(),
+                    endpoint: name.clone(),
+                    ..template.clone()
+                };
+                if !add_producer(group, producer) {
+                    disagreeing.push(name);
+                }
+            }
+        }
+        let report = |names: &[Name], message: &str, help: &str| {
+            if !names.is_empty() {
+                self.report.error(endpoints.position, format!("{message} {}", abbreviated(names)), help);
+            }
+        };
+        let help = "add the missing daemons to `daemons`, or remove `daemons` from this peers entry";
+        report(&foreign, "`daemons` does not include the daemon of", help);
+        report(
+            &own,
+            "a group cannot collect from its own aggregators:",
+            "list only endpoints of daemons outside the group",
+        );
+        let help = "list each endpoint in only one peers entry of the group, or give both entries the same settings";
+        report(&disagreeing, "another peers entry of this group has different settings for", help);
+    }
+}
+
+/// Adds a producer to a group. An endpoint that two entries list becomes one producer with the updaters of both.
+/// Returns `false` if the other settings of the two entries differ.
+fn add_producer(group: &mut AggregatorGroup, producer: Producer) -> bool {
+    let Some(earlier) = group.producers.get_mut(&producer.name) else {
+        group.producers.insert(producer.name.clone(), producer);
+        return true;
+    };
+    let agree = Producer { updaters: earlier.updaters.clone(), ..producer.clone() } == *earlier;
+    if agree {
+        let further = producer.updaters.into_iter().filter(|updater| !earlier.updaters.contains(updater));
+        earlier.updaters.extend(further.collect::<Vec<_>>());
+    }
+    agree
+}
+
+/// A shorter reconnect interval loads the aggregator for little benefit.
+const SHORT_RECONNECT_US: i64 = 100_000;
+/// A longer reconnect interval loses samples, and saves almost nothing.
+const LONG_RECONNECT_US: i64 = 30_000_000;
+
+fn check_reconnect(reconnect: &Interval, updaters: &[Updater], position: Position, report: &Report) {
+    let Some(us) = reconnect.us() else { return };
+    if report.has_diagnostic_at(position) {
+        return;
+    }
+    let is_slow = |updater: &Updater| updater.interval.us().is_some_and(|interval_us| interval_us >= us);
+    let written = reconnect.as_written();
+    if us < SHORT_RECONNECT_US {
+        let message =
+            format!("with `reconnect: {written}`, the aggregator retries each unreachable producer {}", how_often(us));
+        report.warning(position, message, "write `1s`, or remove `reconnect` to use the default");
+    } else if us > LONG_RECONNECT_US && !updaters.iter().any(is_slow) {
+        let message = format!("with `reconnect: {written}`, a restarted producer is not collected for up to {written}");
+        report.warning(position, message, "write `5s`, or remove `reconnect` to use the default; retries are cheap");
+    }
+}
+
+fn how_often(us: i64) -> String {
+    match us {
+        ..=0 => "continuously".into(),
+        us => format!("{} times per second", 1_000_000 / us),
+    }
+}
+
+/// The type of producers that advertise themselves: the group listens for them, and does not connect.
+const ADVERTISED: &str = "advertised";
+
+fn read_subscription(node: &Node, report: &Report) -> Option<Subscription> {
+    let subscription = Subscription::read_whole(node, report)?;
+    match subscription.sources().count() {
+        0 => {
+            let help = "add `stream`, `message_tag` or `message_channel`";
+            report.error(node.position, "this subscription names no stream or message", help);
+        }
+        1 => {}
+        _ => report.error(
+            node.position,
+            "a subscription can have only one of `stream`, `message_tag` and `message_channel`",
+            "write a separate subscription for each key",
+        ),
+    }
+    Some(subscription)
+}

@@ -1,0 +1,287 @@
+//! `daemons`: reads every ldmsd and the endpoints that it listens on.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use super::daemon_options::expected;
+use super::endpoints::{EndpointEntry, EndpointReader, stretch_or_report};
+use super::environment::Environment;
+use super::workload::WorkloadEntry;
+use crate::config::model::{AggregatorGroup, AuthDomain, Daemon, Endpoint};
+use crate::config::yaml::diagnostic::{DiagnosticLevel, Position, Report};
+use crate::config::yaml::fields::{Fields, Names, abbreviated, list_of, suggestion, text_of};
+use crate::config::yaml::places::ClusterPart;
+use crate::config::yaml::record::Record;
+use crate::config::yaml::tree::{Node, Value};
+use crate::util::{Name, Permission, hostlist};
+
+/// The approximate memory of a daemon, excluding its names and endpoints.
+const DAEMON_BYTES: usize = 1500;
+
+#[derive(Default)]
+pub(super) struct Daemons {
+    pub(super) by_name: BTreeMap<Name, Daemon>,
+    positions: BTreeMap<Name, Position>,
+    /// The daemon of each endpoint, and where the endpoint is named.
+    endpoints: BTreeMap<Name, (Name, Position)>,
+    /// Whether an entry could not be read. Unknown names are then not reported, since that entry may define them.
+    incomplete: bool,
+    /// The `weight` and `drained` of each entry that has one of these keys.
+    pub(super) workloads: Vec<WorkloadEntry>,
+}
+
+impl Daemons {
+    pub(super) fn read(section: Option<&Node>, report: &Report) -> Daemons {
+        let entries = section.and_then(|node| list_of(node, "daemons", report));
+        let mut daemons = Daemons { incomplete: entries.is_none(), ..Daemons::default() };
+        let section = entries.unwrap_or_default();
+        for node in section {
+            match Fields::of(node, Daemon::WHAT, report) {
+                Some(fields) => daemons.read_entry(&fields, report),
+                None => daemons.incomplete = true,
+            }
+        }
+        daemons.warn_about_ambiguous_domains(report);
+        daemons
+    }
+
+    pub(super) fn endpoint(&self, name: &Name) -> Option<(&Daemon, &Endpoint)> {
+        let daemon = self.by_name.get(&self.endpoints.get(name)?.0)?;
+        Some((daemon, daemon.endpoints.iter().find(|endpoint| endpoint.name == *name)?))
+    }
+
+    /// Returns the names that are daemons, and reports the others.
+    pub(super) fn resolve(&self, names: &Names, report: &Report) -> Vec<Name> {
+        self.known(names, "daemon", &self.by_name, report)
+    }
+
+    /// Returns the names that are endpoints, and reports the others.
+    pub(super) fn resolve_endpoints(&self, names: &Names, report: &Report) -> Vec<Name> {
+        self.known(names, "endpoint", &self.endpoints, report)
+    }
+
+    fn known<T>(&self, names: &Names, kind: &str, all: &BTreeMap<Name, T>, report: &Report) -> Vec<Name> {
+        let (known, unknown): (Vec<Name>, Vec<Name>) =
+            names.list.iter().cloned().partition(|name| all.contains_key(name));
+        if self.incomplete {
+            return known;
+        }
+        let Some(first) = unknown.first() else { return known };
+        let message = match unknown.as_slice() {
+            [name] => format!("unknown {kind} `{name}`"),
+            _ => format!("unknown {kind}s {}", abbreviated(&unknown)),
+        };
+        let series: Vec<&Name> = all.keys().filter(|name| without_digits(name).eq(without_digits(first))).collect();
+        let help = if series.is_empty() {
+            let otherwise =
+                format!("correct `{}`, or define each missing {kind} in the `daemons` section", names.written);
+            suggestion(first, all.keys().map(Name::as_str), &otherwise)
+        } else {
+            format!(
+                "the `daemons` section defines `{}`; correct the name, or add the {kind} there",
+                hostlist::fold(&series)
+            )
+        };
+        report.error(names.position, message, help);
+        known
+    }
+
+    /// Returns the default endpoint to collect from for each daemon: its control endpoint, or otherwise its first.
+    pub(super) fn endpoints_to_collect_from(&self, daemons: &Names, report: &Report) -> Option<Names> {
+        let named = self.resolve(daemons, report);
+        let named = named.iter().filter_map(|name| self.by_name.get(name));
+        let endpoints = named.filter_map(|daemon| daemon.control_endpoint().or(daemon.endpoints.first()));
+        let list: Vec<Name> = endpoints.map(|endpoint| endpoint.name.clone()).collect();
+        let names = Names { written: daemons.written.clone(), list, position: daemons.position };
+        Some(names).filter(|names| !names.list.is_empty())
+    }
+
+    /// Warns of different authentication domains with the same name. An aggregator knows a domain by its name only, so
+    /// it cannot collect from endpoints of both.
+    fn warn_about_ambiguous_domains(&self, report: &Report) {
+        let endpoints = self.by_name.values().flat_map(|daemon| &daemon.endpoints);
+        let mut uses: Vec<(Position, &AuthDomain)> =
+            endpoints.filter_map(|endpoint| Some((self.endpoints.get(&endpoint.name)?.1, &endpoint.auth))).collect();
+        uses.sort();
+        // Endpoints that are named at the same place have the same domain.
+        uses.dedup();
+        let mut first_uses: BTreeMap<&Name, (Position, &AuthDomain)> = BTreeMap::new();
+        for (position, domain) in uses {
+            let (first, other) = *first_uses.entry(&domain.name).or_insert((position, domain));
+            if other != domain {
+                let message = format!(
+                    "authentication domain `{}` is defined differently for the endpoints on line {}",
+                    domain.name, first.line
+                );
+                report.warning(
+                    position,
+                    message,
+                    "give each domain a unique name; an aggregator can use only one definition per name",
+                );
+            }
+        }
+    }
+
+    /// Reports daemons that listen on the same address. This is an error if both are collected or both endpoints have
+    /// `maestro_comm`. Otherwise it is a warning, because the file may be valid for other tools.
+    pub(super) fn check_shared_addresses(&self, groups: &BTreeMap<Name, AggregatorGroup>, report: &Report) {
+        let producers = groups.values().flat_map(|group| group.producers.values());
+        let collected: HashSet<&Name> = producers.map(|producer| &producer.daemon).collect();
+        let mut users: HashMap<(&str, u16, &str), (&Daemon, &Endpoint)> = HashMap::new();
+        for daemon in self.by_name.values().filter(|daemon| !daemon.host.is_empty()) {
+            for endpoint in &daemon.endpoints {
+                let address = (daemon.host_of(endpoint), endpoint.port, endpoint.xprt.as_str());
+                let (other, first) = *users.entry(address).or_insert((daemon, endpoint));
+                let position = self.endpoints.get(&endpoint.name).map(|(_, position)| *position);
+                let Some(position) =
+                    position.filter(|position| other.name != daemon.name && !report.has_diagnostic_at(*position))
+                else {
+                    continue;
+                };
+                let (host, port, _) = address;
+                let message = format!(
+                    "endpoints `{}` and `{}` both listen on port {port} of `{host}`",
+                    first.name, endpoint.name
+                );
+                let help = format!(
+                    "give daemons `{}` and `{}` different ports, for example with a range in `ports`",
+                    other.name, daemon.name
+                );
+                let are_collected = collected.contains(&other.name) && collected.contains(&daemon.name);
+                let is_error = are_collected || (first.maestro_comm && endpoint.maestro_comm);
+                report.add(
+                    if is_error { DiagnosticLevel::Error } else { DiagnosticLevel::Warning },
+                    position,
+                    message,
+                    help,
+                );
+            }
+        }
+    }
+
+    fn read_entry(&mut self, fields: &Fields<'_>, report: &Report) {
+        let names = fields.required_names("names");
+        let hosts = fields.required_hosts();
+        let endpoints = fields.require("endpoints").and_then(|node| list_of(node, "endpoints", report));
+        let environment = fields.get("environment");
+        let copied_bytes = environment.map_or(0, Node::bytes);
+        let environment = environment.zip(names.as_ref());
+        let environment =
+            environment.and_then(|(node, names)| Environment::read(node, names, report)).unwrap_or_default();
+        let template = Daemon::of(fields).unwrap_or_default();
+        let workload = WorkloadEntry::read(fields, names.as_ref());
+        let options = read_options(fields, report);
+        let copied_bytes =
+            DAEMON_BYTES + copied_bytes + options.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
+        let Some(names) = names.filter(|names| report.try_reserve(names.list.len(), copied_bytes, names.position))
+        else {
+            self.incomplete = true;
+            return;
+        };
+
+        self.incomplete |= endpoints.is_none();
+        let endpoints = endpoints.unwrap_or_default();
+        let entries = EndpointReader { names: &names, hosts: hosts.as_ref(), report }.read_all(endpoints);
+        self.incomplete |= entries.len() < endpoints.len();
+        for entry in &entries {
+            self.claim_endpoints(entry, &names, report);
+        }
+        let hosts = hosts.and_then(|hosts| stretch_or_report(&hosts, ("daemons", &names), report));
+        let group = &names.written;
+        report.record_position(ClusterPart::Endpoints(group.clone()), fields.position_of("endpoints"));
+        let mut duplicates = Vec::new();
+        for (index, name) in names.list.iter().enumerate() {
+            if let Some(first) = self.positions.get(name) {
+                duplicates.push((name.clone(), *first));
+                continue;
+            }
+            let mut endpoints: Vec<Endpoint> =
+                entries.iter().flat_map(|entry| entry.of_daemons[index].iter().cloned()).collect();
+            endpoints.sort_by(|a, b| a.name.cmp(&b.name));
+            let daemon = Daemon {
+                name: name.clone(),
+                // Without hosts the file has an error, and the daemon is only kept so that references to it are found.
+                host: hosts.as_ref().map_or_else(String::new, |hosts| hosts[index].to_string()),
+                group: group.clone(),
+                endpoints,
+                environment: environment.of(index),
+                drained: workload.drained.contains(name),
+                options: options.clone(),
+                ..template.clone()
+            };
+            self.positions.insert(name.clone(), names.position);
+            self.by_name.insert(name.clone(), daemon);
+        }
+        report_duplicates("daemon", &duplicates, names.position, report);
+        self.workloads.extend(Some(workload).filter(WorkloadEntry::is_specified));
+    }
+
+    fn claim_endpoints(&mut self, entry: &EndpointEntry, daemons: &Names, report: &Report) {
+        let mut duplicates = Vec::new();
+        for (daemon, endpoints) in daemons.list.iter().zip(&entry.of_daemons) {
+            for endpoint in endpoints {
+                match self.endpoints.get(&endpoint.name) {
+                    Some((_, first)) => duplicates.push((endpoint.name.clone(), *first)),
+                    None => {
+                        self.endpoints.insert(endpoint.name.clone(), (daemon.clone(), entry.position));
+                    }
+                }
+            }
+        }
+        report_duplicates("endpoint", &duplicates, entry.position, report);
+    }
+}
+
+fn without_digits(name: &str) -> impl Iterator<Item = u8> {
+    name.bytes().filter(|byte| !byte.is_ascii_digit())
+}
+
+fn report_duplicates(kind: &str, duplicates: &[(Name, Position)], position: Position, report: &Report) {
+    let Some((_, first)) = duplicates.first() else { return };
+    let names: Vec<&Name> = duplicates.iter().map(|(name, _)| name).collect();
+    let (plural, are) = if names.len() == 1 { ("", "is") } else { ("s", "are") };
+    report.error(
+        position,
+        format!("{kind}{plural} {} {are} already defined on line {}", abbreviated(&names), first.line),
+        format!("give each {kind} a unique name"),
+    );
+}
+
+/// Reads all remaining keys as ldmsd options. An option with several parameters may be written as a mapping.
+fn read_options(fields: &Fields<'_>, report: &Report) -> BTreeMap<String, String> {
+    let mut options = BTreeMap::new();
+    for entry in fields.others() {
+        // ldmsd has many options, so a key counts as a typo only if its length differs from that of a known key by at
+        // most one character.
+        if fields.report_if_typo(entry, 1) {
+            continue;
+        }
+        let value = match entry.value.value() {
+            Value::Absent => continue,
+            Value::Map(_) => read_parameters(&entry.value, report),
+            _ => text_of(&entry.value, &entry.key, report).map(str::to_owned),
+        };
+        if let Some((expected, value)) = value.as_ref().and_then(|value| Some((expected(&entry.key, value)?, value))) {
+            let message = format!("`{}`: `{value}` is not {expected}", entry.key);
+            report.error(
+                entry.value.position,
+                message,
+                "correct the value; ldmsd would misinterpret it or fail to start",
+            );
+        }
+        if let Some(value) = value {
+            options.insert(entry.key.to_string(), value);
+        }
+    }
+    options
+}
+
+/// Turns `{uid: 0, perm: "777"}` into `perm=0777 uid=0`.
+fn read_parameters(node: &Node, report: &Report) -> Option<String> {
+    let fields = Fields::of(node, "an option", report)?;
+    let permission = fields.permission("perm").map(|perm: Permission| ("perm".to_owned(), perm.to_string()));
+    let mut parameters: BTreeMap<String, String> = permission.into_iter().collect();
+    for entry in fields.others() {
+        parameters.insert(entry.key.to_string(), text_of(&entry.value, &entry.key, report)?.to_owned());
+    }
+    Some(parameters.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
+}

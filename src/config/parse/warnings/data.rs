@@ -1,0 +1,107 @@
+//! Derives the schemas and metric sets that the samplers of a cluster produce, as far as the file determines them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::config::model::{Cluster, Plugin, PluginConfig};
+use crate::config::yaml::fields::suggestion;
+use crate::util::Name;
+
+/// Plugins whose metric sets have lists. A list may be empty on some daemons.
+const WITH_LISTS: [&str; 5] = ["coretemp", "curated_metrics", "cxi_sampler", "procnetdev2", "procstat2"];
+/// Options that select the metrics of a metric set.
+const CHOOSING_METRICS: [&str; 4] = ["device", "ifaces", "maxcpu", "metrics"];
+
+pub(super) struct SampledData {
+    pub(super) schemas: BTreeSet<String>,
+    /// The schemas whose metric sets contain lists.
+    pub(super) with_lists: BTreeSet<String>,
+    /// For each schema, the distinct combinations of options that select its metrics.
+    metrics: BTreeMap<String, BTreeSet<Vec<String>>>,
+    /// The libraries of the plugins that produce each schema.
+    libraries: BTreeMap<String, BTreeSet<String>>,
+    /// Whether `schemas` is known to contain every schema of the cluster.
+    pub(super) is_complete: bool,
+}
+
+impl SampledData {
+    pub(super) fn of(cluster: &Cluster) -> SampledData {
+        let samplers = cluster.samplers.values().flat_map(|group| &group.plugins);
+        let keys: BTreeSet<&Name> = samplers.chain(cluster.groups.values().flat_map(|group| &group.plugins)).collect();
+        // A daemon without plugins in this file may load some from its own configuration file.
+        let sampling: BTreeSet<&Name> = cluster.samplers.values().flat_map(|group| &group.daemons).collect();
+        let aggregating: BTreeSet<&Name> = cluster.groups.values().flat_map(|group| &group.aggregators).collect();
+        let mut data = SampledData {
+            schemas: BTreeSet::new(),
+            with_lists: BTreeSet::new(),
+            metrics: BTreeMap::new(),
+            libraries: BTreeMap::new(),
+            is_complete: cluster.daemons.keys().all(|name| sampling.contains(name) || aggregating.contains(name)),
+        };
+        for plugin in keys.into_iter().filter_map(|key| cluster.plugins.get(key)) {
+            data.add(plugin);
+        }
+        data
+    }
+
+    fn add(&mut self, plugin: &Plugin) {
+        let configured: Vec<&str> = plugin.config.iter().flat_map(|config| config.values_of("schema")).collect();
+        let produced: Vec<String> = match &configured[..] {
+            [] => vec![plugin.plugin.clone(), plugin.instance.to_string()],
+            configured => configured.iter().map(ToString::to_string).collect(),
+        };
+        if WITH_LISTS.contains(&plugin.plugin.as_str()) {
+            self.with_lists.extend(produced.iter().cloned());
+        }
+        let chosen =
+            plugin.config.iter().flat_map(PluginConfig::others).filter(|(key, _)| CHOOSING_METRICS.contains(key));
+        let chosen: Vec<String> = chosen.map(|(key, value)| format!("`{key}: {value}`")).collect();
+        self.metrics.entry(produced[0].clone()).or_default().insert(chosen);
+        if plugin.makes_sets() {
+            self.libraries.entry(produced[0].clone()).or_default().insert(plugin.plugin.clone());
+        }
+        if configured.is_empty() {
+            self.schemas.insert(plugin.plugin.clone());
+        }
+        self.is_complete &= plugin.has_known_schema() && !configured.iter().any(|schema| schema.contains("${"));
+        self.schemas.extend(configured.into_iter().map(str::to_owned));
+    }
+
+    /// Returns whether the metric sets of a schema have different metrics, because their plugins have different
+    /// options.
+    pub(super) fn differs(&self, schema: &str) -> bool {
+        self.metrics.get(schema).is_some_and(|metrics| metrics.len() > 1)
+    }
+
+    pub(super) fn libraries_of(&self, schema: &str) -> Vec<&str> {
+        self.libraries.get(schema).into_iter().flatten().map(String::as_str).collect()
+    }
+
+    /// Returns the help text for a schema that no sampler produces.
+    pub(super) fn unknown_schema_help(&self, schema: &str) -> String {
+        let listed = self.schemas.iter().map(|schema| format!("`{schema}`")).collect::<Vec<_>>().join(", ");
+        suggestion(
+            schema,
+            self.schemas.iter().map(String::as_str),
+            &format!("use a schema that the samplers produce: {listed}"),
+        )
+    }
+}
+
+/// Returns the metric set names that the file determines, and whether that list is complete.
+pub(super) fn instances(cluster: &Cluster) -> (Vec<String>, bool) {
+    let mut instances = Vec::new();
+    let mut is_complete = true;
+    for group in cluster.samplers.values() {
+        for plugin in group.plugins.iter().filter_map(|key| cluster.plugins.get(key)) {
+            let is_usual = plugin.has_known_schema()
+                && plugin.config.iter().all(|config| {
+                    matches!(config, PluginConfig::Attributes(_)) && config.values_of("instance").is_empty()
+                });
+            is_complete &= is_usual;
+            if is_usual {
+                instances.extend(group.daemons.iter().map(|daemon| format!("{daemon}/{}", plugin.instance)));
+            }
+        }
+    }
+    (instances, is_complete)
+}

@@ -1,0 +1,37 @@
+//! Warns about configurations that are valid but probably unintended, such as data that is never fetched, daemons that
+//! are never configured, and updaters and stores that receive nothing.
+//!
+//! All checks except [`spelling`] examine the finished [`Cluster`]. There is no warning if the file does not determine
+//! the outcome.
+
+mod configuration;
+mod data;
+mod instances;
+mod offsets;
+mod set_names;
+pub(super) mod spelling;
+mod stores;
+mod streams;
+mod unstored;
+mod updaters;
+mod variables;
+
+use crate::config::model::{Cluster, Relations};
+use crate::config::yaml::diagnostic::Report;
+use data::SampledData;
+
+pub(super) fn check(cluster: &Cluster, report: &Report) {
+    let relations = Relations::of(cluster);
+    let data = SampledData::of(cluster);
+    let mut resolved = cluster.clone();
+    resolved.resolve_times();
+    offsets::check(&resolved, report);
+    variables::check(&resolved, report);
+    instances::check(cluster, &relations, report);
+    configuration::check(cluster, &relations, report);
+    updaters::check(cluster, &relations, &data, report);
+    stores::check(cluster, &relations, &data, report);
+    unstored::check(cluster, &relations, &data, report);
+    streams::check(cluster, &relations, report);
+    set_names::check(cluster, &relations, report);
+}

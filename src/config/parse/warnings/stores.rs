@@ -1,0 +1,263 @@
+//! Warns about storage policies that receive nothing, store data twice, or lack something that their plugin needs.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::data::SampledData;
+use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy, StoreProperty};
+use crate::config::yaml::diagnostic::Report;
+use crate::config::yaml::places::ClusterPart;
+use crate::util::address::is_loopback;
+use crate::util::input::{SizeLimit, read_text};
+use crate::util::regex::matches_any;
+use crate::util::{Name, hostlist};
+
+/// Common mount points of shared file systems.
+const SHARED: [&str; 8] = ["/beegfs", "/gpfs", "/home", "/lustre", "/net", "/nfs", "/scratch", "/shared"];
+
+pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
+    for (group_name, group) in &cluster.groups {
+        for policy in group.stores.values() {
+            let Some(plugin) = cluster.plugins.get(&policy.plugin) else { continue };
+            PolicyCheck { cluster, relations, data, report, group_name, group, policy, plugin }.run();
+        }
+    }
+}
+
+/// Everything that is needed to check one storage policy of one group.
+struct PolicyCheck<'a> {
+    cluster: &'a Cluster,
+    relations: &'a Relations,
+    data: &'a SampledData,
+    report: &'a Report,
+    group_name: &'a Name,
+    group: &'a AggregatorGroup,
+    policy: &'a StoragePolicy,
+    plugin: &'a Plugin,
+}
+
+impl PolicyCheck<'_> {
+    fn run(&self) {
+        if !self.plugin.services().is_empty() {
+            self.warn(
+                format!("`{}` stores streams or messages, but a store receives only metric sets", self.plugin.plugin),
+                "remove this store, and list the plugin under `plugins` of the aggregators entry",
+            );
+            return;
+        }
+        self.check_producers();
+        self.check_plugin_requirements();
+        self.check_shared_files();
+        self.check_same_container();
+        self.check_row_identity();
+        if let Some(schema) = self.policy.schema.as_deref().filter(|schema| !schema.contains("${")) {
+            self.check_metrics(schema);
+            self.check_schema(schema);
+        }
+    }
+
+    fn warn(&self, message: impl Into<String>, help: impl Into<String>) {
+        self.report.warn_at(&ClusterPart::Selection(self.group_name.clone(), self.policy.name.clone()), message, help);
+    }
+
+    fn has(&self, property: StoreProperty) -> bool {
+        self.plugin.store_library().has(property)
+    }
+
+    /// Warns if `producers` selects no producer of the group.
+    fn check_producers(&self) {
+        let PolicyCheck { relations, group, policy, .. } = *self;
+        let has_advertisers = !group.listeners.is_empty() || relations.advertising_to(self.group_name).next().is_some();
+        let names = || group.producers.values().flat_map(|producer| [&producer.name, &producer.daemon]);
+        if policy.producers.is_empty()
+            || has_advertisers
+            || policy.producers.iter().any(|regex| matches_any(regex, names()))
+        {
+            return;
+        }
+        let is_sampler = |text: &String| !relations.sampler_groups_of(&Name::from(text.as_str())).is_empty();
+        let help = if policy.producers.iter().any(is_sampler) {
+            "to store only some samplers, move the store to the upstream group that collects directly from them"
+                .to_owned()
+        } else {
+            let producers = hostlist::fold(group.producers.keys());
+            format!("match one of the group's producers (`{producers}`), or remove `producers`")
+        };
+        self.warn("no producer of the group matches `producers`, so this store will receive no data", help);
+    }
+
+    fn check_plugin_requirements(&self) {
+        let name = &self.policy.name;
+        let library = &self.plugin.plugin;
+        for key in self.plugin.store_library().missing_keys(self.policy) {
+            let help = match key {
+                "container" if self.has(StoreProperty::QueuesRows) => "add `container: BROKER:PORT` to the store",
+                "container" => "add `container: NAME` to the store",
+                _ => r#"add `decomposition: FILE` to the store. The simplest such file contains `{ "type": "as_is" }`"#,
+            };
+            self.warn(format!("store `{name}` has no `{key}`, so `{library}` will store nothing"), help);
+        }
+        if self.plugin.store_library().cannot_flush(self.policy) {
+            self.warn(
+                format!("maestro ignores `flush` of store `{name}`, because `{library}` would crash the aggregator"),
+                "remove `flush` from the store",
+            );
+        }
+    }
+
+    /// Warns if several aggregators write to the same file, because they share a host or a file system.
+    fn check_shared_files(&self) {
+        if !self.has(StoreProperty::NeedsOwnFiles) {
+            return;
+        }
+        let Some(path) = self.plugin.data_path() else { return };
+        let count = self.group.aggregators.len();
+        let has_variable =
+            path.contains("${") || self.policy.container.as_ref().is_some_and(|name| name.contains("${"));
+        let daemons = self.group.aggregators.iter().filter_map(|name| self.cluster.daemons.get(name));
+        let shares_host = daemons.map(machine_of).collect::<BTreeSet<_>>().len() < count;
+        let shares_file_system = count > 1 && SHARED.iter().any(|directory| path.starts_with(directory));
+        if (shares_host || shares_file_system) && !has_variable {
+            self.warn(
+                format!(
+                    "the aggregators of group `{}` write to the same file under `{path}`, which corrupts the data",
+                    self.group_name
+                ),
+                format!(
+                    "give each aggregator its own directory. Write `path: {path}/${{STORE}}`, and add \
+                     `environment: {{ STORE: \"store-[1-{count}]\" }}` to the aggregators' daemon entry"
+                ),
+            );
+        }
+    }
+
+    /// Warns if an earlier policy of the group writes the same rows to the same place.
+    fn check_same_container(&self) {
+        let policy = self.policy;
+        let has_same_destination = |other: &StoragePolicy| {
+            let plugin = self.cluster.plugins.get(&other.plugin);
+            other.container == policy.container
+                && plugin.is_some_and(|plugin| {
+                    let is_same_directory =
+                        plugin.data_path().is_some() && plugin.data_path() == self.plugin.data_path();
+                    plugin.plugin == self.plugin.plugin && (is_same_directory || plugin.config == self.plugin.config)
+                })
+        };
+        let has_same_rows = |other: &StoragePolicy| {
+            let has_common_producers =
+                other.producers == policy.producers || other.producers.is_empty() || policy.producers.is_empty();
+            has_common_producers && other.decomposition == policy.decomposition && have_common_schema(policy, other)
+        };
+        let mut earlier = self.group.stores.values().take_while(|other| other.name != policy.name);
+        if let Some(other) = earlier.find(|other| has_same_destination(other) && has_same_rows(other)) {
+            self.warn(
+                format!(
+                    "stores `{}` and `{}` write the same schema to the same container, so rows are stored twice",
+                    other.name, policy.name
+                ),
+                "remove one of the two stores, or give it another `container`",
+            );
+        }
+    }
+
+    fn check_row_identity(&self) {
+        let samplers = self.cluster.unidentified_samplers(self.relations, self.group_name, self.policy);
+        if samplers.is_empty() {
+            return;
+        }
+        let exception = match self.policy.decomposition.as_deref().map(names_node) {
+            Some(Some(true)) => return,
+            Some(None) => ", unless the decomposition has a `producer` column",
+            Some(Some(false)) | None => "",
+        };
+        self.warn(
+            format!(
+                "`{}` share a `component_id`, so the rows of store `{}` will not identify their node{exception}",
+                samplers.excerpt(),
+                self.policy.name
+            ),
+            "add a range such as `component_id: \"[1-4]\"` to the sampler plugin's `config`, with one number per node \
+             and no number twice in the cluster. If each ldmsd has the number in its environment, write \
+             `component_id: ${LDMS_COMPONENT_ID}`",
+        );
+    }
+
+    /// Warns of metric sets that cannot be stored without a decomposition.
+    fn check_metrics(&self, schema: &str) {
+        if self.policy.decomposition.is_some() || self.has(StoreProperty::NeedsDecomposition) {
+            return;
+        }
+        let new_container = if self.has(StoreProperty::KeepsColumns) {
+            ". If the store has already run, also give it a new `container`, because the old one keeps its columns"
+        } else {
+            ""
+        };
+        if self.has(StoreProperty::CrashesOnEmptyList) && self.data.with_lists.contains(schema) {
+            self.warn(
+                format!(
+                    "metric sets of schema `{schema}` contain lists, and an empty list crashes the storing aggregator"
+                ),
+                "add a `decomposition` of type `as_is` to the store",
+            );
+        } else if let [first, second, ..] = self.data.libraries_of(schema)[..] {
+            self.warn(
+                format!("`{first}` and `{second}` both produce schema `{schema}`, so the data of only one is stored"),
+                format!("give each plugin its own `schema`, and add a store for each schema{new_container}"),
+            );
+        } else if self.data.differs(schema) {
+            self.warn(
+                format!(
+                    "metric sets of schema `{schema}` have different metrics, so only those that match \
+                     the first metric set are stored"
+                ),
+                "add a `decomposition`, or give each plugin configuration its own `schema`",
+            );
+        }
+    }
+
+    /// Warns of a schema that no sampler produces, or that an upstream group stores already.
+    fn check_schema(&self, schema: &str) {
+        let data = self.data;
+        if data.is_complete && !data.schemas.is_empty() && !data.schemas.contains(schema) {
+            let message = format!("no sampler plugin produces schema `{schema}`, so this store will receive no data");
+            self.warn(message, data.unknown_schema_help(schema));
+            return;
+        }
+        let stores_schema = |other: &&StoragePolicy| other.schema.as_deref() == Some(schema);
+        let mut upstream = self.relations.all_below(self.group_name).into_iter();
+        let first =
+            upstream.find_map(|name| Some((name, self.cluster.groups.get(name)?.stores.values().find(stores_schema)?)));
+        if let Some((group, other)) = first {
+            self.warn(
+                format!(
+                    "schema `{schema}` is stored twice, by this store and by store `{}` of upstream group `{group}`",
+                    other.name
+                ),
+                "remove one of the two stores; the downstream group receives the data of its upstream groups",
+            );
+        }
+    }
+}
+
+/// Returns whether a decomposition has a column for the name of the producer or the set. Returns `None` if its file
+/// cannot be read here: usually only the aggregators have it.
+fn names_node(decomposition: &str) -> Option<bool> {
+    let path = Some(Path::new(decomposition)).filter(|path| path.is_file())?;
+    let text = read_text(path, SizeLimit::SETTINGS).ok()?;
+    Some(
+        [r#""producer""#, r#""M_producer""#, r#""instance""#, r#""M_instance""#].iter().any(|name| text.contains(name)),
+    )
+}
+
+/// Returns the host of a daemon, with one name for all loopback addresses.
+fn machine_of(daemon: &Daemon) -> &str {
+    if is_loopback(&format!("{}:1", daemon.host)) { "localhost" } else { &daemon.host }
+}
+
+fn have_common_schema(left: &StoragePolicy, right: &StoragePolicy) -> bool {
+    match (&left.schema, &left.regex, &right.schema, &right.regex) {
+        (Some(left), _, Some(right), _) | (_, Some(left), _, Some(right)) => left == right,
+        (Some(schema), _, _, Some(regex)) | (_, Some(regex), Some(schema), _) => matches_any(regex, [schema]),
+        _ => false,
+    }
+}

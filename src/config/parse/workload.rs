@@ -1,0 +1,93 @@
+//! `weight` and `drained`: reads how much the aggregators of a daemon entry collect.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::config::model::{AggregatorGroup, Daemon};
+use crate::config::yaml::diagnostic::{Position, Report};
+use crate::config::yaml::fields::{Fields, Names, abbreviated, names_of};
+use crate::config::yaml::tree::Value;
+use crate::util::{Name, boolean};
+
+pub(super) struct WorkloadEntry {
+    /// The drained daemons of the entry.
+    pub(super) drained: BTreeSet<Name>,
+    /// Which of the two keys the entry has, with the positions of their values.
+    keys: Vec<(&'static str, Position)>,
+    /// The daemons of the entry, as written.
+    written: Name,
+}
+
+impl WorkloadEntry {
+    pub(super) fn read(fields: &Fields<'_>, names: Option<&Names>) -> WorkloadEntry {
+        let locate = |key| fields.get(key).map(|node| (key, node.position));
+        WorkloadEntry {
+            drained: names.and_then(|names| read_drained(fields, names)).unwrap_or_default(),
+            keys: ["weight", "drained"].into_iter().filter_map(locate).collect(),
+            written: names.map_or_else(|| Name::from(""), |names| names.written.clone()),
+        }
+    }
+
+    /// Returns whether the entry specifies `weight` or `drained`.
+    pub(super) fn is_specified(&self) -> bool {
+        !self.keys.is_empty()
+    }
+}
+
+/// Reads `drained`, which is a boolean for all daemons of the entry or a hostlist of some of them.
+fn read_drained(fields: &Fields<'_>, names: &Names) -> Option<BTreeSet<Name>> {
+    let node = fields.get("drained")?;
+    if let Value::Text(text) = node.value()
+        && let Ok(is_drained) = boolean::parse(text)
+    {
+        return is_drained.then(|| names.list.iter().cloned().collect());
+    }
+    let drained = names_of(node, "drained", fields.report)?;
+    let of_entry: BTreeSet<&Name> = names.list.iter().collect();
+    let (known, unknown): (Vec<Name>, Vec<Name>) = drained.list.into_iter().partition(|name| of_entry.contains(name));
+    if !unknown.is_empty() {
+        let message = format!("`drained` lists {}, which this daemon entry does not define", abbreviated(&unknown));
+        let help = format!("write `true` to drain all of `{}`, or list some of these daemons", names.written);
+        fields.report.error(node.position, message, help);
+    }
+    Some(known.into_iter().collect())
+}
+
+/// Warns about keys that have no effect, because the entry has no aggregator or because a whole group is drained.
+pub(super) fn check(
+    workloads: &[WorkloadEntry],
+    daemons: &BTreeMap<Name, Daemon>,
+    groups: &BTreeMap<Name, AggregatorGroup>,
+    report: &Report,
+) {
+    // Another error may have kept an aggregator out of its group.
+    if workloads.is_empty() || report.has_errors() {
+        return;
+    }
+    let aggregators: BTreeSet<&Name> = groups.values().flat_map(|group| &group.aggregators).collect();
+    for workload in workloads {
+        let mut of_entry = daemons.values().filter(|daemon| daemon.group == workload.written);
+        if of_entry.any(|daemon| aggregators.contains(&daemon.name)) {
+            continue;
+        }
+        for (key, position) in &workload.keys {
+            let message = format!("`{key}` has no effect, because `{}` includes no aggregator", workload.written);
+            report.warning(*position, message, "remove the key, or move it to a daemon entry that defines aggregators");
+        }
+    }
+    for (name, group) in groups {
+        let is_drained = |aggregator: &Name| daemons.get(aggregator).is_some_and(|daemon| daemon.drained);
+        if !group.aggregators.iter().all(is_drained) {
+            continue;
+        }
+        let drained_key = group.aggregators.first().and_then(|first| {
+            let workload = workloads.iter().find(|workload| workload.drained.contains(first))?;
+            workload.keys.iter().find(|(key, _)| *key == "drained")
+        });
+        if let Some((_, position)) = drained_key {
+            let message = format!(
+                "all aggregators of group `{name}` are drained, so they keep collecting because none can take over"
+            );
+            report.warning(*position, message, "leave at least one aggregator of the group undrained");
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Represents YAML files and the configuration in etcd as a tree of values with their positions. Also provides
+//! diagnostics, and mappings whose keys are declared once for all readers and writers.
+
+pub(crate) mod diagnostic;
+pub(crate) mod fields;
+pub(crate) mod kinds;
+mod lines;
+pub(crate) mod places;
+pub(crate) mod position;
+pub(crate) mod record;
+mod syntax;
+pub(crate) mod text;
+pub(crate) mod tree;

@@ -1,0 +1,238 @@
+//! Rereads the TLS files for each connection, because they are renewed while maestro runs, and warns about certificates
+//! that expire soon.
+
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use etcd_client::{Certificate, Client, ConnectOptions, Identity, TlsOptions};
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject;
+use tokio::time::Instant;
+use x509_cert::der::Decode;
+
+use super::TlsFiles;
+use super::errors::Cause;
+use crate::config_store::StoreError;
+use crate::report::ClusterEvent;
+use crate::report::catalog::events::service::{CertificateExpiring, TlsFilesInvalid, TlsFilesValid};
+use crate::util::input::{self, SizeLimit};
+
+/// The minimum time between two expiry warnings.
+const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
+
+pub(super) struct Certificates {
+    pub(super) files: TlsFiles,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// The last valid contents of the files.
+    last_valid: Contents,
+    /// The last logged error, while the files are invalid.
+    last_error: Option<String>,
+    /// The time of the last expiry warning.
+    warned_at: Option<Instant>,
+}
+
+/// The contents of the files, in PEM format.
+#[derive(Clone, PartialEq, Eq)]
+struct Contents {
+    ca: Vec<u8>,
+    identity: Option<(Vec<u8>, Vec<u8>)>,
+}
+
+impl Certificates {
+    pub(super) fn new(files: &TlsFiles) -> Result<Certificates, StoreError> {
+        let state = State { last_valid: Contents::read(files)?, last_error: None, warned_at: None };
+        Ok(Certificates { files: files.clone(), state: Mutex::new(state) })
+    }
+
+    /// Returns the TLS options from the current files, or from their last valid contents if they are invalid.
+    pub(super) async fn options(&self) -> TlsOptions {
+        let found = self.read_usable().await;
+        let mut state = self.state();
+        match found {
+            Ok(contents) => {
+                state.last_valid = contents;
+                if state.last_error.take().is_some() {
+                    ClusterEvent::from(TlsFilesValid {}).log();
+                }
+            }
+            Err(error) => {
+                let last_error = error.to_string();
+                if state.last_error.as_ref() != Some(&last_error) {
+                    ClusterEvent::from(TlsFilesInvalid { error: last_error.clone() }).log();
+                    state.last_error = Some(last_error);
+                }
+            }
+        }
+        state.last_valid.options()
+    }
+
+    /// Reads the files, and warns if they are invalid or if a certificate expires soon.
+    pub(super) async fn check_files(&self) {
+        self.options().await;
+        let mut state = self.state();
+        if state.warned_at.is_some_and(|warned_at| warned_at.elapsed() < WARNING_INTERVAL) {
+            return;
+        }
+        let client = match (&self.files.identity, &state.last_valid.identity) {
+            (Some((path, _)), Some((certificate, _))) => Some((path.as_path(), certificate.as_slice())),
+            _ => None,
+        };
+        let warnings = warnings((&self.files.ca, &state.last_valid.ca), client, SystemTime::now());
+        for warning in &warnings {
+            warning.log();
+        }
+        if !warnings.is_empty() {
+            state.warned_at = Some(Instant::now());
+        }
+    }
+
+    /// Returns an error message if the client certificate has expired. In that case etcd closes the connection without
+    /// giving a reason.
+    pub(super) fn client_expiry_message(&self) -> Option<String> {
+        let (path, _) = self.files.identity.as_ref()?;
+        let state = self.state();
+        let expiry = expiry_times(&state.last_valid.identity.as_ref()?.0).min()?;
+        (expiry < SystemTime::now()).then(|| {
+            let date = humantime::format_rfc3339_seconds(expiry);
+            format!("the client certificate in {} expired at {date}. Renew the certificate", path.display())
+        })
+    }
+
+    async fn read_usable(&self) -> Result<Contents, StoreError> {
+        let files = self.files.clone();
+        let contents = match tokio::task::spawn_blocking(move || Contents::read(&files)).await {
+            Ok(read) => read?,
+            // The runtime is shutting down.
+            Err(_) => std::future::pending().await,
+        };
+        let is_new = contents != self.state().last_valid;
+        if is_new {
+            let authorities = Contents { ca: contents.ca.clone(), identity: None };
+            authorities.check().await.map_err(|cause| unusable(&self.files.ca, cause))?;
+            if let Some((certificate, _)) = &self.files.identity {
+                contents.check().await.map_err(|cause| unusable(certificate, cause))?;
+            }
+        }
+        Ok(contents)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        // Poisoning is harmless, because no update can panic halfway.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Contents {
+    fn read(files: &TlsFiles) -> Result<Contents, StoreError> {
+        let identity = match &files.identity {
+            Some((certificate, key)) => Some((read_pem(certificate, "certificate")?, read_pem(key, "private key")?)),
+            None => None,
+        };
+        Ok(Contents { ca: read_pem(&files.ca, "certificate")?, identity })
+    }
+
+    fn options(&self) -> TlsOptions {
+        let options = TlsOptions::new().ca_certificate(Certificate::from_pem(&self.ca));
+        match &self.identity {
+            Some((certificate, key)) => options.identity(Identity::from_pem(certificate, key)),
+            None => options,
+        }
+    }
+
+    /// Checks that the client library accepts the contents. This opens no connection, because the library connects only
+    /// on the first request.
+    async fn check(&self) -> Result<(), Cause> {
+        let options = ConnectOptions::new().with_tls(self.options());
+        match Client::connect(["https://localhost"], Some(options)).await {
+            Ok(_) => Ok(()),
+            Err(error) => Err(Cause::Tls(Box::new(error))),
+        }
+    }
+}
+
+/// Reads a PEM file that must contain the `expected` item: a `certificate` or a `private key`.
+fn read_pem(path: &Path, expected: &str) -> Result<Vec<u8>, StoreError> {
+    let pem = input::read_file(path, SizeLimit::SETTINGS).map_err(|error| unusable(path, Cause::Io(error)))?;
+    let text = String::from_utf8_lossy(&pem);
+    let mut headers = text.lines().filter(|line| line.starts_with("-----BEGIN ")).peekable();
+    if headers.peek().is_none() {
+        return Err(unusable(path, Cause::Message("the file is not in PEM format".to_owned())));
+    }
+    // Keys have different headers: `PRIVATE KEY`, `EC PRIVATE KEY`, …
+    let label = format!("{}-----", expected.to_uppercase());
+    if !headers.any(|header| header.trim_end().ends_with(&label)) {
+        return Err(unusable(path, Cause::Message(format!("the file contains no {expected}"))));
+    }
+    Ok(pem)
+}
+
+fn unusable(path: &Path, cause: Cause) -> StoreError {
+    StoreError::TlsFile { path: path.to_owned(), cause }
+}
+
+/// How long before a certificate expires the warnings start.
+const WARNING_PERIOD: Duration = Duration::from_secs(14 * DAY_S);
+
+const DAY_S: u64 = 24 * 60 * 60;
+
+/// Returns the expiry warnings for the CA bundle and the client certificate, each given as a path and PEM data.
+pub(super) fn warnings(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<ClusterEvent> {
+    // A CA bundle may contain long-expired certificates, and is usable until its last certificate expires. The client's
+    // chain is usable only until its first certificate expires.
+    let last = (ca.0, expiry_times(ca.1).max());
+    let first = client.map(|(path, pem)| (path, expiry_times(pem).min()));
+    let expiries = std::iter::once(last).chain(first).filter_map(|(path, expiry)| Some((path, expiry?)));
+    expiries.filter_map(|(path, expiry)| warning(path, expiry, now)).collect()
+}
+
+fn warning(path: &Path, expiry: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
+    (expiry <= now + WARNING_PERIOD).then(|| CertificateExpiring { path: path.to_owned(), expiry, now }.into())
+}
+
+/// Returns the expiry time of each certificate in the PEM data.
+fn expiry_times(pem: &[u8]) -> impl Iterator<Item = SystemTime> {
+    let certificates = CertificateDer::pem_slice_iter(pem).filter_map(Result::ok);
+    // The TLS library refuses or ignores a certificate that cannot be read here.
+    certificates.filter_map(|der| {
+        let certificate = x509_cert::Certificate::from_der(&der).ok()?;
+        Some(UNIX_EPOCH + certificate.tbs_certificate().validity().not_after.to_unix_duration())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CA: &[u8] = include_bytes!("../../../tests/fixtures/tls/ca.pem");
+    const CLIENT: &[u8] = include_bytes!("../../../tests/fixtures/tls/client.pem");
+
+    fn days(days: u64) -> Duration {
+        Duration::from_secs(days * DAY_S)
+    }
+
+    #[test]
+    fn certificate_that_expires_within_two_weeks_is_reported_with_its_file_and_date() {
+        let expiry = expiry_times(CLIENT).min().unwrap();
+        let reports_own = |now| {
+            let events = warnings((Path::new("ca.pem"), CA), Some((Path::new("client.pem"), CLIENT)), now);
+            let mut entries = events.iter().filter_map(|event| event.details.get::<CertificateExpiring>());
+            entries.any(|entry| entry.path == Path::new("client.pem") && entry.expiry == expiry)
+        };
+        assert!(!reports_own(expiry - days(15)));
+        assert!(reports_own(expiry - days(13)));
+        assert!(reports_own(expiry + days(1)));
+    }
+
+    #[test]
+    fn ca_bundle_expires_with_its_last_certificate() {
+        let other: &[u8] = include_bytes!("../../../tests/fixtures/tls/other-ca.pem");
+        let (one, two) = (expiry_times(CA).max().unwrap(), expiry_times(other).max().unwrap());
+        let both = [CA, other].concat();
+        let warning_count = |now| warnings((Path::new("ca.pem"), &both), None, now).len();
+        assert_eq!((warning_count(one.max(two) - days(15)), warning_count(one.max(two) - days(13))), (0, 1));
+    }
+}

@@ -1,0 +1,152 @@
+//! The members of the etcd cluster: how to connect to each, which one is tried first, and how failures are classified.
+
+use std::error::Error as _;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use etcd_client::{Client, ConnectOptions, Error};
+use tokio::sync::{Notify, watch};
+use tokio::time::sleep;
+
+use super::certificates::Certificates;
+use super::connection::Connection;
+use super::errors::{Cause, ErrorClass, Tls, advice_on, classify, reason, root_cause, server_expiry_message};
+use super::{EtcdOptions, Login};
+use crate::config_store::StoreError;
+
+/// How long a member may take to accept a connection and to report its state.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The idle time after which a connection with a pending request, such as a watch, is pinged. etcd disconnects clients
+/// that ping more often than every five seconds.
+const PING_INTERVAL: Duration = Duration::from_secs(8);
+/// The connection is closed if the member does not answer a ping within this time.
+const PING_TIMEOUT: Duration = Duration::from_secs(4);
+/// How often the TLS files are checked, in addition to the check on each new connection.
+const TLS_CHECK_INTERVAL: Duration = Duration::from_hours(1);
+
+/// The state that all sessions of a store share.
+pub(super) struct Etcd {
+    /// Replaced when etcd.yaml changes.
+    pub(super) members: watch::Sender<Arc<Members>>,
+    /// Notified when etcd has refused a write for lack of space.
+    pub(super) out_of_space: Notify,
+}
+
+/// The etcd members, each identified by its index in `endpoints`.
+pub(super) struct Members {
+    pub(super) endpoints: Vec<String>,
+    certificates: Option<Certificates>,
+    login: Option<Login>,
+    /// The member that is tried first. It changes whenever another member responds instead.
+    pub(super) preferred: watch::Sender<usize>,
+}
+
+/// The reason why a request to one member failed.
+pub(super) enum Fault {
+    /// The member is not responding. Another member may respond.
+    Unresponsive(Cause),
+    /// The member is up but temporarily unable to serve the request. A retry or another member may succeed.
+    Busy(Cause),
+    /// An error that every member would return.
+    Refused(StoreError),
+}
+
+impl fmt::Debug for Etcd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.members().endpoints.fmt(f)
+    }
+}
+
+impl Etcd {
+    pub(super) fn members(&self) -> Arc<Members> {
+        self.members.borrow().clone()
+    }
+
+    /// Checks the TLS files periodically, to warn about problems before a connection needs the files. Never returns.
+    pub(super) async fn monitor_certificates(&self) {
+        loop {
+            if let Some(certificates) = &self.members().certificates {
+                certificates.check_files().await;
+            }
+            sleep(TLS_CHECK_INTERVAL).await;
+        }
+    }
+}
+
+impl Members {
+    pub(super) fn new(options: &EtcdOptions) -> Result<Arc<Members>, StoreError> {
+        let EtcdOptions { endpoints, tls, login } = options.clone();
+        if endpoints.is_empty() {
+            return Err(StoreError::NoMember);
+        }
+        let certificates = tls.as_ref().map(Certificates::new).transpose()?;
+        Ok(Arc::new(Members { endpoints, certificates, login, preferred: watch::Sender::new(0) }))
+    }
+
+    /// Connects to one member, and waits for its first response.
+    pub(super) async fn connect(&self, member: usize) -> Result<Connection, Error> {
+        let mut options = ConnectOptions::new()
+            .with_connect_timeout(CONNECT_TIMEOUT)
+            .with_keep_alive(PING_INTERVAL, PING_TIMEOUT)
+            // A member without a leader then returns an error instead of letting a watch wait forever.
+            .with_require_leader(true);
+        let mut scheme = "http";
+        if let Some(certificates) = &self.certificates {
+            (scheme, options) = ("https", options.with_tls(certificates.options().await));
+        }
+        let url = format!("{scheme}://{}", self.endpoints[member]);
+        Connection::new(Client::connect([url], Some(options)).await?, self.login.clone()).await
+    }
+
+    /// Builds the error for a request that failed on all members, from the cause for each.
+    pub(super) fn unreachable(&self, failures: Vec<(usize, Cause)>) -> StoreError {
+        let failures = failures.into_iter().map(|(member, cause)| (self.endpoints[member].clone(), cause)).collect();
+        StoreError::Unreachable { members: self.endpoints.join(", "), cause: Cause::PerMember(failures) }
+    }
+
+    /// Classifies an error from a request to `member`.
+    pub(super) fn fault(&self, member: usize, error: Error) -> Fault {
+        let member = self.endpoints[member].clone();
+        let error = Box::new(error);
+        let identity = self.certificates.as_ref().and_then(|certificates| certificates.files.identity.as_ref());
+        Fault::Refused(match classify(&error) {
+            // The new token was rejected too, so users or roles are being changed.
+            ErrorClass::LogInAgain if self.login.is_some() => return Fault::Busy(Cause::Etcd(error)),
+            ErrorClass::RetryLater => return Fault::Busy(Cause::Etcd(error)),
+            ErrorClass::TryNextMember => {
+                return Fault::Unresponsive(Cause::Diagnosed { diagnosis: self.diagnose(&error), error });
+            }
+            ErrorClass::LogInAgain | ErrorClass::Denied => StoreError::Denied { member, cause: Cause::Etcd(error) },
+            ErrorClass::NoSpace => StoreError::NoSpace { member },
+            ErrorClass::Corrupt => StoreError::Corrupt { member },
+            ErrorClass::AuthDisabled | ErrorClass::Compacted | ErrorClass::Permanent => match (&*error, identity) {
+                // For example, the certificate does not match the key.
+                (Error::TransportError(_), Some((path, _))) => {
+                    StoreError::TlsFile { path: path.clone(), cause: Cause::Tls(error) }
+                }
+                _ => StoreError::Failed { member, cause: Cause::Etcd(error) },
+            },
+        })
+    }
+
+    /// Explains why a member does not respond, with advice if the TLS settings may be the cause.
+    fn diagnose(&self, error: &Error) -> String {
+        let reason = match error {
+            Error::GRpcStatus(status) => status.source().map_or_else(|| reason(error), root_cause),
+            _ => reason(error),
+        };
+        let certificates = self.certificates.as_ref();
+        let tls = match certificates {
+            None => Tls::Off,
+            Some(certificates) if certificates.files.identity.is_none() => Tls::Anonymous,
+            Some(_) => Tls::WithIdentity,
+        };
+        match advice_on(tls, &reason) {
+            Some(advice) => {
+                certificates.and_then(Certificates::client_expiry_message).unwrap_or(format!("{reason} ({advice})"))
+            }
+            None => server_expiry_message(&reason).unwrap_or(reason),
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Saves a configuration by writing only the keys that differ.
+//!
+//! Readers read at the revision of `last_updated`, so they see a save only when it is complete. The `unfinished-save`
+//! key lets them detect an incomplete save after etcd has compacted that revision.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use etcd_client::TxnOp;
+
+use super::lock::{Progress, SaveLock};
+use super::read::{Contents, count, load, read_current};
+use super::session::Session;
+use super::writer::{Writer, batches};
+use super::{EtcdStore, editions};
+use crate::config::model::Cluster;
+use crate::config_store::etcd_keys::ClusterKeys;
+use crate::config_store::{Difference, EditionDraft, StoreError, Tree, layout};
+
+/// How many keys a save has changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SaveReport {
+    pub added: usize,
+    pub changed: usize,
+    pub removed: usize,
+    pub unchanged: usize,
+    /// The revision at which `last_updated` was written, by this save or, if nothing had to be done, by an earlier one.
+    pub revision: i64,
+}
+
+/// A check that receives the current cluster, and returns a reason if the new configuration must not replace it. An
+/// unreadable configuration can always be replaced.
+pub type SaveCheck<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
+
+/// The preconditions and metadata of a save. By default, the save is unconditional and records no edition.
+#[derive(Clone, Copy, Default)]
+pub struct SaveOptions<'a> {
+    /// A check that can reject the save.
+    pub objection: Option<&'a SaveCheck<'a>>,
+    /// The percentage of a running maestro's configuration that the new one may remove, if the operator specified it.
+    /// If set, `last_updated` is written even when nothing differs, so that every instance is notified.
+    pub max_removed: Option<u8>,
+    /// The edition to record. It is committed atomically with the configuration.
+    pub draft: Option<&'a EditionDraft<'a>>,
+}
+
+impl EtcdStore {
+    /// Saves `tree` as the configuration of the cluster `prefix` if `terms` allow it, writing only the keys that
+    /// differ. If nothing differs, `last_updated` is not written either, so running instances are not notified.
+    ///
+    /// After an aborted save, readers still see the previous configuration, and saving again completes the save. If
+    /// another save of the same cluster is running, this one waits for it for a limited time.
+    ///
+    /// When `stop` resolves, the save is aborted and the lock is released. Readers keep the previous configuration, and
+    /// the next save does not have to wait.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError::Objected`] if the terms forbid it; [`StoreError::Interrupted`] if it was stopped;
+    /// [`StoreError::AnotherSave`], [`StoreError::LockLost`] and [`StoreError::Overtaken`] if programs save at the same
+    /// time; [`StoreError::InvalidPrefix`] and [`StoreError::InvalidKey`]; and connection errors.
+    pub async fn save_with_options(
+        &self,
+        prefix: &str,
+        tree: &Tree,
+        terms: SaveOptions<'_>,
+        mut on_progress: impl FnMut(Progress) + Send,
+        stop: impl Future<Output = ()>,
+    ) -> Result<SaveReport, StoreError> {
+        let session = &self.session();
+        let keys = &ClusterKeys::new(prefix)?;
+        tree.keys().try_for_each(|key| keys.check(key))?;
+        let mut lock = None;
+        let staged = tokio::select! {
+            biased;
+            () = stop => Err(StoreError::Interrupted { prefix: keys.prefix() }),
+            staged = async {
+                let lock = lock.insert(SaveLock::acquire(session, keys, &mut on_progress).await?);
+                write_difference(session, keys, lock, tree, terms, on_progress).await
+            } => staged,
+        };
+        let Some(mut lock) = lock else { return staged.map(|staged| staged.report) };
+        // From here on, `stop` is ignored, because an interrupted save promises that readers do not see it.
+        let outcome = match staged {
+            Ok(StagedSave { mut report, replaces: Some(replaces), mut to_complete }) => {
+                let mut writer = Writer { session, keys, lock: &mut lock, replaces };
+                let max_removed = terms.max_removed.map(|percent| percent.to_string());
+                to_complete.extend(max_removed.map(|percent| TxnOp::put(keys.max_removed(), percent, None)));
+                writer.complete(to_complete).await.map(|revision| {
+                    report.revision = revision;
+                    report
+                })
+            }
+            staged => staged.map(|staged| staged.report),
+        };
+        lock.release(session).await;
+        outcome
+    }
+}
+
+/// A save whose keys are written but not yet visible to readers.
+struct StagedSave {
+    report: SaveReport,
+    /// The revision of the `last_updated` key to replace, or 0 if the key is missing. `None` if readers already see the
+    /// new configuration.
+    replaces: Option<i64>,
+    /// The operations to include in the transaction that completes the save.
+    to_complete: Vec<TxnOp>,
+}
+
+async fn write_difference(
+    session: &Session,
+    keys: &ClusterKeys,
+    lock: &mut SaveLock,
+    tree: &Tree,
+    terms: SaveOptions<'_>,
+    mut on_progress: impl FnMut(Progress) + Send,
+) -> Result<StagedSave, StoreError> {
+    let current = read_current(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;
+    let visible_revision = visible_revision(session, keys, &current).await?;
+    // An earlier save may have been aborted.
+    let previous = match visible_revision {
+        Some(_) => Cow::Borrowed(&current.tree),
+        None => Cow::Owned(load_visible(session, keys).await?),
+    };
+    let is_cluster_needed = terms.objection.is_some() || terms.draft.is_some();
+    let before = if is_cluster_needed { layout::read(&previous).ok() } else { None };
+    if let Some(reason) = terms.objection.zip(before.as_ref()).and_then(|(objection, before)| objection(before)) {
+        return Err(StoreError::Objected { prefix: keys.prefix(), reason });
+    }
+    let difference = Difference::between(&current.tree, tree);
+    let mut report = SaveReport {
+        added: difference.added.len(),
+        changed: difference.changed.len(),
+        removed: difference.removed.len(),
+        unchanged: current.tree.len() - difference.changed.len() - difference.removed.len(),
+        revision: 0,
+    };
+    if difference.is_empty()
+        && terms.max_removed.is_none()
+        && let Some(revision) = visible_revision
+    {
+        report.revision = revision;
+        return Ok(StagedSave { report, replaces: None, to_complete: Vec::new() });
+    }
+
+    // Comparing millions of keys takes several seconds, so the lease may be due for renewal.
+    lock.renew_if_due(session).await?;
+    let replaces = current.last_updated.unwrap_or(0);
+    let mut writer = Writer { session, keys, lock, replaces };
+    writer.begin().await?;
+    let total = difference.len();
+    let mut done = 0;
+    let put = difference.added.iter().copied().chain(difference.changed.iter().map(|change| (change.key, change.new)));
+    let put = put.map(|(key, text)| (keys.absolute(key), Some(text)));
+    let deleted = difference.removed.iter().map(|(key, _)| (keys.absolute(key), None));
+    for batch in batches(put.chain(deleted), None) {
+        done += batch.len();
+        writer.write(batch).await?;
+        on_progress(Progress::Writing { done, total });
+    }
+    let to_complete = match terms.draft {
+        Some(draft) => {
+            let change = if visible_revision.is_some() { difference } else { Difference::between(&previous, tree) };
+            editions::prepare(&mut writer, draft, before.as_ref(), &change).await?
+        }
+        None => Vec::new(),
+    };
+    Ok(StagedSave { report, replaces: Some(replaces), to_complete })
+}
+
+/// Loads the configuration that readers see, which differs from the current keys after an aborted save. Returns an
+/// empty tree if readers see none.
+async fn load_visible(session: &Session, keys: &ClusterKeys) -> Result<Tree, StoreError> {
+    match load(session, keys).await {
+        Ok(seen) => Ok(seen.map(|seen| Arc::unwrap_or_clone(seen.tree)).unwrap_or_default()),
+        Err(StoreError::HalfSaved { .. }) => Ok(Tree::new()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the revision of `last_updated` if the contents at that revision equal `current`.
+async fn visible_revision(
+    session: &Session,
+    keys: &ClusterKeys,
+    current: &Contents,
+) -> Result<Option<i64>, StoreError> {
+    let saved = match current.last_updated {
+        Some(saved) if current.is_unmodified() => saved,
+        _ => return Ok(None),
+    };
+    // Nothing was written since, so if the number of keys is the same, the keys are the same.
+    let then = count(session, keys, saved).await?;
+    let now = count(session, keys, current.revision).await?;
+    Ok((then.is_none() || then == now).then_some(saved))
+}

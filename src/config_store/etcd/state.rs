@@ -1,0 +1,169 @@
+//! Stores maestro's own state of a cluster in etcd: small text values by kind and name, separate from the
+//! configuration.
+
+use std::collections::BTreeMap;
+
+use etcd_client::{Compare, CompareOp, Txn};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use super::EtcdStore;
+use super::changes::KeyWatch;
+use super::pages::read_all;
+use super::session::Session;
+use super::watch::retry_delay;
+use super::writer::batches;
+use crate::config_store::StoreError;
+use crate::config_store::etcd_keys::{ClusterKeys, StateKey, StateKind};
+
+/// The changes to write: the new text of each key, or `None` to delete it.
+pub type StateChanges = BTreeMap<StateKey, Option<String>>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct State {
+    pub entries: BTreeMap<StateKey, String>,
+    /// etcd's revision that the entries belong to.
+    pub revision: i64,
+}
+
+/// A precondition for a write: `key` must exist and must have been created at `create_revision`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FencingToken {
+    /// The absolute etcd key.
+    pub key: String,
+    pub create_revision: i64,
+}
+
+/// maestro's own state of one cluster, over one connection.
+pub struct StateStore {
+    session: Session,
+    keys: ClusterKeys,
+}
+
+impl EtcdStore {
+    /// Returns the store for maestro's own state of the cluster `prefix`.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError::InvalidPrefix`]
+    pub fn state(&self, prefix: &str) -> Result<StateStore, StoreError> {
+        Ok(StateStore { session: self.session(), keys: ClusterKeys::new(prefix)? })
+    }
+
+    /// Watches one kind of state of the cluster `prefix` until the receiver is dropped. Sends all entries immediately,
+    /// and again after each change. Sends nothing while etcd is unreachable.
+    ///
+    /// Needs a running tokio runtime.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError::InvalidPrefix`]
+    pub fn watch_state(&self, prefix: &str, kind: StateKind) -> Result<mpsc::Receiver<State>, StoreError> {
+        let (states, receiver) = mpsc::channel(1);
+        tokio::spawn(self.state(prefix)?.follow(kind, states));
+        Ok(receiver)
+    }
+}
+
+impl StateStore {
+    /// Reads all entries of a kind at one revision. Keys that maestro would not have written are skipped.
+    ///
+    /// # Errors
+    ///
+    /// Connection errors.
+    pub async fn read(&mut self, kind: StateKind) -> Result<State, StoreError> {
+        let (found, revision) = read_all(&self.session, &self.keys.state_root(kind)).await?;
+        let mut state = State { revision, ..State::default() };
+        for (key, text) in found.into_iter().map(etcd_client::KeyValue::into_key_value) {
+            if let Some(entry) = self.keys.read_state_entry(kind, &key) {
+                // One garbled value must not hide the other entries, such as all drains.
+                state.entries.insert(entry, String::from_utf8_lossy(&text).into_owned());
+            }
+        }
+        Ok(state)
+    }
+
+    async fn follow(mut self, kind: StateKind, states: mpsc::Sender<State>) {
+        let mut failures = 0;
+        let receiver = states.clone();
+        loop {
+            let changed = tokio::select! {
+                () = receiver.closed() => return,
+                changed = self.send_and_wait(kind, &states) => changed,
+            };
+            if let Err(error) = changed {
+                tracing::debug!(cluster = self.keys.prefix(), %error, failures, "cannot watch {} keys", kind.word());
+                failures += 1;
+                sleep(retry_delay(failures)).await;
+            } else {
+                failures = 0;
+            }
+        }
+    }
+
+    /// Sends all state of a kind, and waits until it has changed.
+    async fn send_and_wait(&mut self, kind: StateKind, states: &mpsc::Sender<State>) -> Result<(), StoreError> {
+        let state = self.read(kind).await?;
+        let next = state.revision + 1;
+        // If the receiver was dropped, the caller returns.
+        let _ = states.send(state).await;
+        let mut changes = KeyWatch::of(&self.session, &self.keys.state_root(kind), next).await?;
+        while changes.next().await?.events().is_empty() {}
+        Ok(())
+    }
+
+    /// Writes changes in transactions as large as etcd accepts, so a large change is not atomic. If the token becomes
+    /// invalid midway, the earlier transactions stay applied. Each value must be smaller than 1 MiB.
+    ///
+    /// A transaction may reach etcd twice if the first response was lost.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError::Superseded`] if the fencing token is invalid, and connection errors.
+    pub async fn write(&mut self, changes: &StateChanges, token: Option<&FencingToken>) -> Result<(), StoreError> {
+        let changes = changes.iter().map(|(key, text)| (self.keys.state_entry(key), text.as_deref()));
+        let holds =
+            |token: &FencingToken| Compare::create_revision(&*token.key, CompareOp::Equal, token.create_revision);
+        for batch in batches(changes.collect::<Vec<_>>(), None) {
+            let transaction = Txn::new().when(token.map(holds).into_iter().collect::<Vec<_>>()).and_then(batch);
+            let response = self.session.transact(&transaction).await?;
+            if !response.succeeded() {
+                return Err(StoreError::Superseded { prefix: self.keys.prefix() });
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`StateStore::write`], but only while no other client has written any of the changed keys after `revision`.
+    /// With `whole_kind`, the condition covers all entries of that kind instead. Returns whether all changes were
+    /// written. Deletions by other clients are not detected.
+    ///
+    /// # Errors
+    ///
+    /// Connection errors.
+    pub async fn write_if_unchanged(
+        &mut self,
+        changes: &StateChanges,
+        mut revision: i64,
+        whole_kind: Option<StateKind>,
+    ) -> Result<bool, StoreError> {
+        let changes: Vec<_> = changes.iter().map(|(key, text)| (self.keys.state_entry(key), text.as_deref())).collect();
+        let mut keys = changes.iter().map(|(key, _)| key.as_str());
+        for batch in batches(changes.clone(), None) {
+            let unchanged = |key: &str| Compare::mod_revision(key, CompareOp::Less, revision + 1);
+            let conditions: Vec<Compare> = match whole_kind {
+                Some(kind) => vec![unchanged(&self.keys.state_root(kind)).with_prefix()],
+                None => keys.by_ref().take(batch.len()).map(unchanged).collect(),
+            };
+            let response = self.session.transact(&Txn::new().when(conditions).and_then(batch)).await?;
+            if !response.succeeded() {
+                return Ok(false);
+            }
+            if whole_kind.is_some() {
+                // The next transaction must not mistake this one for a write by another client.
+                revision = response.header().map_or(revision, etcd_client::ResponseHeader::revision);
+            }
+        }
+        Ok(true)
+    }
+}

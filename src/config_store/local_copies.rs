@@ -1,0 +1,294 @@
+//! Caches each cluster's configuration in a local directory, for use while etcd is unreachable. When maestro runs
+//! without etcd, the directory also holds the checkpoint.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use nix::unistd::getuid;
+use serde::de::IgnoredAny;
+use sha2::{Digest, Sha256};
+
+use super::{StateKey, Tree};
+
+/// The extension of configuration copies. The file stem is the cluster name.
+const EXTENSION: &str = "json";
+
+/// The extension of the checkpoint files of clusters without etcd.
+const CHECKPOINT: &str = "checkpoint";
+const DAMAGED_CHECKPOINT: &str = "damaged";
+
+/// The extension of the files that list the etcd endpoints of a cluster. Earlier releases did not write these files.
+const ETCD: &str = "etcd";
+
+/// The subdirectory for clusters that have the same name but are in another etcd cluster. It can be nested.
+const ANOTHER_ETCD: &str = "another-etcd";
+
+/// A directory with a file for each cluster. Only its owner can read the files, since a configuration may hold secrets.
+#[derive(Debug, Clone)]
+pub struct LocalCopies {
+    directory: PathBuf,
+    /// The etcd endpoints of the clusters. Empty when running without etcd.
+    etcd: Arc<Mutex<Vec<String>>>,
+}
+
+impl LocalCopies {
+    /// Uses `directory`, which is created when the first copy is written.
+    pub fn in_directory(directory: PathBuf) -> LocalCopies {
+        LocalCopies { directory, etcd: Arc::default() }
+    }
+
+    /// Uses the state directory for clusters in the etcd cluster with the endpoints `addresses`.
+    pub fn of_etcd(state: PathBuf, addresses: &[String]) -> LocalCopies {
+        LocalCopies { directory: state, etcd: Arc::new(Mutex::new(addresses.to_vec())) }
+    }
+
+    /// Replaces the etcd endpoints, and updates the files that list any of the previous endpoints.
+    pub fn set_etcd_endpoints(&self, addresses: &[String]) {
+        let before = std::mem::replace(&mut *self.etcd(), addresses.to_vec());
+        let mut directory = self.directory.clone();
+        while let Ok(files) = fs::read_dir(&directory) {
+            for path in
+                files.flatten().map(|file| file.path()).filter(|path| path.extension().is_some_and(|e| e == ETCD))
+            {
+                if addresses_in(&path).iter().any(|address| before.contains(address)) {
+                    // If the directory is not writable, the next write of a copy reports the error.
+                    let _ = self.replace(&path, &serde_json::to_vec(addresses).unwrap_or_default());
+                }
+            }
+            directory.push(ANOTHER_ETCD);
+        }
+    }
+
+    fn etcd(&self) -> MutexGuard<'_, Vec<String>> {
+        self.etcd.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the directory with the files of a cluster.
+    fn cluster_directory(&self, cluster: &str) -> PathBuf {
+        let etcd = self.etcd();
+        let mut directory = self.directory.clone();
+        let is_of_another = |directory: &Path| {
+            let recorded = addresses_in(&directory.join(format!("{cluster}.{ETCD}")));
+            !recorded.is_empty() && !recorded.iter().any(|address| etcd.contains(address))
+        };
+        while !etcd.is_empty() && is_of_another(&directory) {
+            directory.push(ANOTHER_ETCD);
+        }
+        directory
+    }
+
+    /// Uses the subdirectory of the state directory for clusters that are read from YAML files, which separates them
+    /// from clusters in etcd.
+    pub fn of_files(state: PathBuf) -> LocalCopies {
+        LocalCopies::in_directory(state.join("files"))
+    }
+
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// Returns the cluster name if exactly one cluster has a copy.
+    pub fn only_cluster(&self) -> Option<String> {
+        let [only] = self.clusters().try_into().ok()?;
+        Some(only)
+    }
+
+    /// The names of the clusters that have a copy.
+    pub fn clusters(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        let mut directory = self.directory.clone();
+        while let Ok(files) = fs::read_dir(&directory) {
+            let copies = files.flatten().map(|entry| entry.path());
+            let copies = copies.filter(|path| path.extension().is_some_and(|extension| extension == EXTENSION));
+            let names = copies.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned()));
+            found.extend(names.filter(|name| self.cluster_directory(name) == directory));
+            directory.push(ANOTHER_ETCD);
+        }
+        found
+    }
+
+    /// Reads the copy of a cluster's configuration. Returns `None` if it is missing or unreadable.
+    pub fn read(&self, cluster: &str) -> Option<Tree> {
+        read_copy(&self.path_of(cluster)).ok()
+    }
+
+    /// Returns the path of the copy of a cluster's configuration.
+    pub fn path_of(&self, cluster: &str) -> PathBuf {
+        self.path(cluster, EXTENSION)
+    }
+
+    /// Replaces the copy of a cluster's configuration atomically.
+    ///
+    /// # Errors
+    /// The directory cannot be created, or the file cannot be written.
+    pub fn write(&self, cluster: &str, tree: &Tree) -> io::Result<()> {
+        let recorded = self.path(cluster, ETCD);
+        let etcd = self.etcd().clone();
+        if !etcd.is_empty() && addresses_in(&recorded) != etcd {
+            self.replace(&recorded, &serde_json::to_vec(&etcd)?)?;
+        }
+        self.replace(&self.path_of(cluster), &to_json(tree))
+    }
+
+    /// Reads the checkpoint of a cluster without etcd, skipping invalid lines.
+    pub fn read_checkpoint(&self, cluster: &str) -> BTreeMap<StateKey, String> {
+        let text = fs::read(self.path(cluster, CHECKPOINT)).unwrap_or_default();
+        text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
+    }
+
+    /// If a line of the checkpoint is not JSON, saves the file under another name, which it returns. The next write of
+    /// the checkpoint would destroy the evidence. Valid JSON that this release does not know is not damage.
+    ///
+    /// # Errors
+    /// The errors of [`LocalCopies::write`].
+    pub fn preserve_damaged_checkpoint(&self, cluster: &str) -> io::Result<Option<PathBuf>> {
+        let text = fs::read(self.path(cluster, CHECKPOINT)).unwrap_or_default();
+        let is_intact = |line: &[u8]| line.is_empty() || serde_json::from_slice::<IgnoredAny>(line).is_ok();
+        if text.split(|byte| *byte == b'\n').all(is_intact) {
+            return Ok(None);
+        }
+        let preserved = self.path(cluster, DAMAGED_CHECKPOINT);
+        self.replace(&preserved, &text)?;
+        Ok(Some(preserved))
+    }
+
+    /// Replaces the checkpoint of a cluster without etcd.
+    ///
+    /// # Errors
+    /// The errors of [`LocalCopies::write`].
+    pub fn write_checkpoint(&self, cluster: &str, entries: &BTreeMap<StateKey, String>) -> io::Result<()> {
+        let mut text = Vec::new();
+        for entry in entries {
+            serde_json::to_writer(&mut text, &entry)?;
+            text.push(b'\n');
+        }
+        self.replace(&self.path(cluster, CHECKPOINT), &text)
+    }
+
+    /// Replaces a file in the directory atomically.
+    pub(crate) fn replace(&self, path: &Path, text: &[u8]) -> io::Result<()> {
+        let directory = path.parent().unwrap_or(&self.directory);
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        let mut new = tempfile::NamedTempFile::new_in(directory)?;
+        new.write_all(text)?;
+        new.as_file().sync_all()?;
+        if getuid().is_root() {
+            // An operator may write here for a maestro that runs as another user.
+            let owner = fs::metadata(&self.directory)?;
+            chown(new.path(), Some(owner.uid()), Some(owner.gid()))?;
+        }
+        new.persist(path)?;
+        Ok(())
+    }
+
+    pub(super) fn path(&self, cluster: &str, extension: &str) -> PathBuf {
+        self.cluster_directory(cluster).join(format!("{cluster}.{extension}"))
+    }
+}
+
+/// Reads the etcd endpoints from a file. Returns an empty list if the file is unreadable.
+fn addresses_in(path: &Path) -> Vec<String> {
+    fs::read(path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
+}
+
+/// Reads a configuration copy from a file.
+///
+/// # Errors
+/// The file cannot be read, or is not a configuration copy.
+pub fn read_copy(path: &Path) -> io::Result<Tree> {
+    Ok(serde_json::from_slice(&fs::read(path)?)?)
+}
+
+/// Returns the SHA-256 digest of a configuration, in hexadecimal.
+pub fn digest(tree: &Tree) -> String {
+    Sha256::digest(to_json(tree)).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn to_json(tree: &Tree) -> Vec<u8> {
+    // Serializing a map of strings cannot fail.
+    serde_json::to_vec(tree).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+    use crate::config_store::StateKind;
+
+    fn tree(text: &str) -> Tree {
+        [("daemons/a/addr".to_owned(), text.to_owned())].into()
+    }
+
+    #[test]
+    fn copy_holds_the_last_write_and_is_private() {
+        let directory = tempfile::tempdir().unwrap();
+        let copies = LocalCopies::in_directory(directory.path().join("state/maestro"));
+        assert_eq!((copies.read("orion"), copies.only_cluster()), (None, None));
+        for text in ["node-1", "node-\"2\"\n"] {
+            copies.write("orion", &tree(text)).unwrap();
+            assert_eq!(copies.read("orion"), Some(tree(text)));
+        }
+        let file = copies.directory().join("orion.json");
+        assert_eq!(fs::metadata(file).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(copies.only_cluster().as_deref(), Some("orion"));
+        copies.write("orion.2", &tree("node-3")).unwrap();
+        assert_eq!(copies.only_cluster(), None, "there are two");
+        assert_eq!(fs::read_dir(copies.directory()).unwrap().count(), 2);
+    }
+
+    #[test]
+    fn clusters_of_one_name_in_two_etcds_have_copies_of_their_own() {
+        let directory = tempfile::tempdir().unwrap();
+        let of = |addresses: &[&str]| {
+            let addresses: Vec<String> = addresses.iter().map(|address| (*address).to_owned()).collect();
+            LocalCopies::of_etcd(directory.path().to_owned(), &addresses)
+        };
+        LocalCopies::in_directory(directory.path().to_owned()).write("orion", &tree("earlier")).unwrap();
+        let (one, other) = (of(&["a:2379", "b:2379"]), of(&["x:2379"]));
+        assert_eq!(other.read("orion"), Some(tree("earlier")), "it names no etcd");
+        one.write("orion", &tree("one")).unwrap();
+        assert_eq!((other.read("orion"), other.only_cluster()), (None, None));
+        other.write("orion", &tree("other")).unwrap();
+        assert_eq!(
+            (one.read("orion"), of(&["b:2379", "c:2379"]).read("orion")),
+            (Some(tree("one")), Some(tree("one")))
+        );
+        assert_eq!((other.read("orion"), other.only_cluster()), (Some(tree("other")), Some("orion".to_owned())));
+        other.set_etcd_endpoints(&["y:2379".to_owned()]);
+        assert_eq!((of(&["y:2379"]).read("orion"), of(&["x:2379"]).read("orion")), (Some(tree("other")), None));
+    }
+
+    #[test]
+    fn checkpoint_entry_survives_damage_to_other_lines() {
+        let directory = tempfile::tempdir().unwrap();
+        let copies = LocalCopies::in_directory(directory.path().to_owned());
+        let key = |kind, name: &str, part| StateKey { kind, name: name.to_owned(), part };
+        let daemon = (key(StateKind::Daemons, "node-1", None), r#"{"pid":7}"#.to_owned());
+        let producers = (key(StateKind::Producers, "a", Some(1)), "[]".to_owned());
+        let entries = BTreeMap::from([daemon.clone(), producers]);
+        copies.write_checkpoint("orion", &entries).unwrap();
+        assert_eq!(copies.read_checkpoint("orion"), entries);
+
+        // Existing installations have this format on disk.
+        let line = r#"[{"kind":"Daemons","name":"node-1","part":null},"{\"pid\":7}"]"#;
+        let file = directory.path().join("orion.checkpoint");
+        let text = fs::read_to_string(&file).unwrap();
+        assert_eq!(text.lines().next(), Some(line));
+        let newer = r#"[{"kind":"Unheard","name":"node-1"},"{}"]"#;
+        fs::write(&file, format!("{newer}\n\u{0}\n{line}\n{}", &line[..20])).unwrap();
+        assert_eq!(copies.read_checkpoint("orion"), BTreeMap::from([daemon]));
+        assert_eq!(copies.only_cluster(), None);
+    }
+
+    #[test]
+    fn only_equal_configurations_have_the_same_digest() {
+        assert_eq!(digest(&tree("a")), digest(&tree("a")));
+        assert_ne!(digest(&tree("a")), digest(&tree("b")));
+        assert_eq!(digest(&Tree::new()).len(), 64);
+    }
+}

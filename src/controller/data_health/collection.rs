@@ -1,0 +1,184 @@
+//! Finds the metric sets that a group of aggregators should collect but does not.
+//!
+//! Every set that a sampler has created, and that an updater of the group matches, must be ready in the group. It must
+//! also have at least the sample that the upstream group had one poll ago.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy};
+use crate::desired::Coverage;
+use crate::util::Name;
+
+/// A set is late if it has had no new sample for two periods plus this margin.
+const LATE_MARGIN: Duration = Duration::from_secs(5);
+/// The time that an aggregator may take to look up a set.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time that a set may take to become ready if its updaters have no interval.
+const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// If at most this fraction of an aggregator's set memory is free, lack of memory explains a set that is not ready.
+const LOW_MEMORY_FRACTION: f64 = 1.0 / 8.0;
+
+/// Returns whether a set that should get a sample every `period` is overdue after `stalled_for` without one.
+pub fn is_late(stalled_for: Duration, period: Duration) -> bool {
+    stalled_for > 2 * period + LATE_MARGIN
+}
+
+/// Returns the metric sets that a group lacks, and the sets that have reached it, by name.
+pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
+    let coverages: Vec<Coverage> = level.group.updaters.iter().filter_map(Coverage::of).collect();
+    let mut missing = Vec::new();
+    let mut arrived = Vec::new();
+    for copies in copies_sorted_by_set(level).chunk_by(|left, right| left.set == right.set) {
+        let Some(&LocatedCopy { set, .. }) = copies.first() else { continue };
+        let check = SetCheck { level, set, copies, upstream: level.upstream_sets.get(set) };
+        if check.has_name_conflict() {
+            missing.extend(copies.iter().filter_map(|located| check.missing(Cause::SameName, located.copy)));
+            continue;
+        }
+        let Some(newest) = check.newest_ready_copy() else {
+            missing.extend(check.diagnose_unready(&coverages));
+            continue;
+        };
+        let Some(sampler) = check.sampler_of(newest.copy) else { continue };
+        if check.is_behind_upstream(newest.copy) {
+            missing.extend(check.diagnose_stale(newest, sampler));
+            continue;
+        }
+        let previous_sample = if newest.copy.is_known { newest.copy.previous_sample } else { None };
+        arrived.push((Arc::clone(set), Arrived { sampler: sampler.clone(), previous_sample }));
+    }
+    (missing, arrived.into_iter().collect())
+}
+
+/// A copy of a set, with the aggregator that holds it.
+struct LocatedCopy<'a> {
+    set: &'a Arc<str>,
+    copy: &'a SetCopy,
+    aggregator: &'a Name,
+    aggregator_sets: &'a SetCopies,
+}
+
+impl LocatedCopy<'_> {
+    /// Returns how long the copy had been unchanged at the aggregator's last full poll.
+    fn unchanged_for(&self) -> Duration {
+        self.aggregator_sets.age_at_last_poll(self.copy.since)
+    }
+}
+
+/// Returns the copies on all aggregators of the group, sorted by set name.
+fn copies_sorted_by_set<'a>(level: &Level<'a>) -> Vec<LocatedCopy<'a>> {
+    let mut copies = Vec::new();
+    for &(aggregator, aggregator_sets) in &level.aggregators {
+        copies.extend(aggregator_sets.all().map(|(set, copy)| LocatedCopy { set, copy, aggregator, aggregator_sets }));
+    }
+    // Each aggregator's sets are already in order, so the stable sort only has to merge them.
+    copies.sort_by_key(|located| located.set);
+    copies
+}
+
+/// Everything that is needed to check one set name in a group.
+struct SetCheck<'a> {
+    level: &'a Level<'a>,
+    set: &'a Arc<str>,
+    /// All copies of the set in the group.
+    copies: &'a [LocatedCopy<'a>],
+    upstream: Option<&'a Arrived>,
+}
+
+impl SetCheck<'_> {
+    /// Returns the daemon that samples a copy. Returns `None` for a set that the upstream group has lost or has only
+    /// just received, and for a producer that maestro did not create.
+    fn sampler_of<'c>(&'c self, copy: &'c SetCopy) -> Option<&'c Name> {
+        if self.level.upstream_aggregators.contains(&copy.producer) {
+            return self.upstream.map(|upstream| &upstream.sampler);
+        }
+        let accepts_advertisements = !self.level.group.listeners.is_empty();
+        match self.level.group.producers.get(&copy.producer) {
+            Some(producer) => Some(&producer.daemon),
+            None if accepts_advertisements => {
+                Some(self.level.advertisers.get(&copy.producer).copied().unwrap_or(&copy.producer))
+            }
+            None => None,
+        }
+    }
+
+    /// Describes the set as missing, unless its sampler is unknown.
+    fn missing(&self, cause: Cause, copy: &SetCopy) -> Option<Missing> {
+        let sampler = self.sampler_of(copy)?;
+        Some(self.level.missing(cause, self.set, copy, sampler.clone()))
+    }
+
+    /// Returns whether different samplers have offered the set name in two consecutive polls.
+    fn has_name_conflict(&self) -> bool {
+        if self.copies.len() < 2 {
+            return false;
+        }
+        let mut samplers = self
+            .copies
+            .iter()
+            .filter(|located| located.copy.is_known)
+            .filter_map(|located| self.sampler_of(located.copy));
+        let Some(first) = samplers.next() else { return false };
+        samplers.any(|sampler| sampler != first)
+    }
+
+    fn newest_ready_copy(&self) -> Option<&LocatedCopy<'_>> {
+        self.copies.iter().filter(|located| located.copy.is_ready).max_by_key(|located| located.copy.sampled_at)
+    }
+
+    fn is_behind_upstream(&self, copy: &SetCopy) -> bool {
+        self.upstream.is_some_and(|upstream| copy.sampled_at < upstream.previous_sample)
+    }
+
+    /// Reports a set that is behind the upstream group, once its next sample is overdue.
+    fn diagnose_stale(&self, newest: &LocatedCopy<'_>, sampler: &Name) -> Option<Missing> {
+        let fetch_interval = self.level.fetch_interval_of(Some(sampler), self.set, &newest.copy.schema)?;
+        if !is_late(newest.unchanged_for(), fetch_interval) {
+            return None;
+        }
+        self.missing(Cause::NotFresh { aggregator: newest.aggregator.clone() }, newest.copy)
+    }
+
+    /// Explains why the set is not ready on any aggregator, although it has been offered for at least two polls.
+    /// Returns `None` if the set is not needed, or still has time to become ready.
+    fn diagnose_unready(&self, coverages: &[Coverage]) -> Option<Missing> {
+        let located = self.copies.iter().find(|located| self.is_assigned(located))?;
+        if located.unchanged_for() < self.ready_timeout() {
+            return None;
+        }
+        let copy = located.copy;
+        let has_updater =
+            coverages.iter().any(|coverage| coverage.has(&copy.producer) && coverage.may_fetch(self.set, &copy.schema));
+        if !has_updater {
+            let policy = (self.level.wanted_by)(&copy.schema)?;
+            return self.missing(Cause::NotFetched { policy }, copy);
+        }
+        let aggregator = located.aggregator.clone();
+        let memory = located.aggregator_sets.memory;
+        let is_memory_low = memory.is_some_and(|memory| memory.free_kb <= LOW_MEMORY_FRACTION * memory.total_kb);
+        let cause = if is_memory_low { Cause::NoMemory { aggregator } } else { Cause::NotReady { aggregator } };
+        self.missing(cause, copy)
+    }
+
+    /// Returns the time that the set may take to become ready.
+    fn ready_timeout(&self) -> Duration {
+        let fetch_interval = self
+            .copies
+            .first()
+            .and_then(|first| self.level.fetch_interval_of(self.sampler_of(first.copy), self.set, &first.copy.schema));
+        fetch_interval.map_or(DEFAULT_READY_TIMEOUT, |interval| 2 * interval + LOOKUP_TIMEOUT)
+    }
+
+    /// Returns whether the aggregator that holds a copy is supposed to collect it.
+    fn is_assigned(&self, located: &LocatedCopy<'_>) -> bool {
+        let producer = &located.copy.producer;
+        if !(self.level.collects)(located.aggregator, producer) {
+            return false;
+        }
+        // An aggregator lists all sets of a split sampler, even though it collects only its share.
+        let share = self.level.group.producers.get(producer).and_then(|producer| producer.share.as_ref());
+        share.is_none_or(|share| share.sets.contains_key(&**self.set))
+    }
+}

@@ -1,0 +1,86 @@
+//! Remembers the columns of containers that keep them permanently, and finds the metric sets that no longer fit.
+//!
+//! Such a store drops a set that has more metrics, and writes the values of a set that has fewer into the wrong
+//! columns. ldmsd reports neither. maestro cannot read the container, so it assumes that the columns are those of the
+//! sets that it first saw arrive.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+
+use super::policy_filter::PolicyFilter;
+use super::{Arrived, Columns, Level, SetCopies, SetCopy};
+use crate::config::model::{StoragePolicy, StoreProperty};
+use crate::util::Name;
+
+/// The most tables to remember besides the configured ones. A rollback can bring such a table back.
+const MAX_UNCONFIGURED_TABLES: usize = 256;
+
+/// Returns the columns that an aggregator's tables have now: the recorded ones, and those of new tables. A table whose
+/// sets differ from each other is left out, because it is unknown which set came first.
+pub fn current_columns(
+    level: &Level<'_>,
+    aggregator: &Name,
+    copies: &SetCopies,
+    arrived: &BTreeMap<Arc<str>, Arrived>,
+) -> Columns {
+    let recorded = level.columns.get(aggregator).copied().cloned().unwrap_or_default();
+    let columns_of = |policy: &StoragePolicy| {
+        let table = table_of(level, aggregator, policy)?;
+        let digest = recorded.get(&table).copied().or_else(|| {
+            let mut digests = row_digests(level, copies, policy, arrived).into_iter().map(|(_, _, digest)| digest);
+            digests.next().filter(|first| digests.all(|digest| digest == *first))
+        })?;
+        Some((table, digest))
+    };
+    let mut columns: Columns = level.group.stores.values().filter_map(columns_of).collect();
+    if recorded.len() <= columns.len() + MAX_UNCONFIGURED_TABLES {
+        columns.extend(recorded);
+    }
+    columns
+}
+
+/// Returns the sets of a policy whose metrics differ from the recorded columns of its table.
+pub(super) fn mismatched_sets<'c>(
+    level: &Level<'_>,
+    aggregator: &Name,
+    copies: &'c SetCopies,
+    policy: &StoragePolicy,
+    arrived: &BTreeMap<Arc<str>, Arrived>,
+) -> Vec<(&'c Arc<str>, &'c SetCopy)> {
+    let recorded =
+        table_of(level, aggregator, policy).and_then(|table| level.columns.get(aggregator)?.get(&table).copied());
+    let Some(recorded) = recorded else { return Vec::new() };
+    let sets = row_digests(level, copies, policy, arrived).into_iter();
+    sets.filter(|(_, _, digest)| *digest != recorded).map(|(set, copy, _)| (set, copy)).collect()
+}
+
+/// Names the table of a policy, if that table keeps its columns. A decomposition creates a table for each kind of row.
+fn table_of(level: &Level<'_>, aggregator: &Name, policy: &StoragePolicy) -> Option<String> {
+    let plugin = level.cluster.plugins.get(&policy.plugin)?;
+    if !plugin.store_library().has(StoreProperty::KeepsColumns) || policy.decomposition.is_some() {
+        return None;
+    }
+    let table = [plugin.data_path()?, policy.container.as_deref()?, policy.schema.as_deref()?].join("/");
+    Some(level.cluster.daemons.get(aggregator)?.expand(&table))
+}
+
+/// Returns the sets that a policy stores, each with a digest of the columns of its rows, where that is known.
+fn row_digests<'c>(
+    level: &Level<'_>,
+    copies: &'c SetCopies,
+    policy: &StoragePolicy,
+    arrived: &BTreeMap<Arc<str>, Arrived>,
+) -> Vec<(&'c Arc<str>, &'c SetCopy, u64)> {
+    let selected = (!policy.metrics.is_empty()).then(|| digest_of_names(&policy.metrics));
+    let filter = PolicyFilter::new(policy.schema.as_deref(), None, &policy.producers);
+    let digest_of = |set: &Arc<str>| selected.or_else(|| (level.metrics_of)(&arrived.get(set)?.sampler, set));
+    let sets = copies.all().filter(|(_, copy)| copy.is_ready && filter.matches(&copy.schema, &copy.producer));
+    sets.filter_map(|(set, copy)| Some((set, copy, digest_of(set)?))).collect()
+}
+
+/// The digest goes into the checkpoint, so it must be the same in every release.
+fn digest_of_names(metrics: &[String]) -> u64 {
+    Sha256::digest(metrics.join(",")).into_iter().take(8).fold(0, |digest, byte| digest << 8 | u64::from(byte))
+}

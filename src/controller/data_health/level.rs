@@ -1,0 +1,92 @@
+//! The input and the results of checking one group of aggregators.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{Cause, SetCopies, SetCopy};
+use crate::config::model::{AggregatorGroup, Cluster, Ticks, UpdaterMode};
+use crate::util::Name;
+use crate::util::time::{MonoTime, WallTime};
+
+/// A digest of the columns of each table that an aggregator writes to, by `PATH/CONTAINER/SCHEMA`.
+pub type Columns = BTreeMap<String, u64>;
+
+/// A group of aggregators, with the context that is needed to check its metric sets.
+pub struct Level<'a> {
+    pub cluster: &'a Cluster,
+    pub group: &'a AggregatorGroup,
+    /// The daemon behind each advertised producer that has been identified.
+    pub advertisers: &'a BTreeMap<&'a Name, &'a Name>,
+    /// The members that have been polled, each with its metric sets.
+    pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
+    /// Takes an aggregator and a producer, and returns whether the aggregator should collect the producer.
+    pub collects: &'a dyn Fn(&Name, &Name) -> bool,
+    /// The producers that are aggregators themselves.
+    pub upstream_aggregators: &'a BTreeSet<Name>,
+    /// The sets that have reached the upstream aggregators, by name.
+    pub upstream_sets: &'a BTreeMap<Arc<str>, Arrived>,
+    /// The longest time between two fetches of a set; `None` if that depends on the set's values.
+    pub fetch_interval: Option<Duration>,
+    /// Takes a sampler, a set name and a schema, and returns the set's sampling interval if it is known.
+    pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
+    /// Takes a schema, and names a storage policy, here or downstream, that matches it but receives no set of it.
+    pub wanted_by: &'a dyn Fn(&str) -> Option<String>,
+    /// Takes a schema, and returns whether its sets contain lists.
+    pub has_lists: &'a dyn Fn(&str) -> bool,
+    /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
+    pub metrics_of: &'a dyn Fn(&Name, &str) -> Option<u64>,
+    /// The recorded columns of each aggregator's tables.
+    pub columns: BTreeMap<&'a Name, &'a Columns>,
+}
+
+impl Level<'_> {
+    /// Returns the longest time between two fetches of a set. An updater in `auto` mode uses the sampling interval.
+    pub(super) fn fetch_interval_of(&self, sampler: Option<&Name>, set: &str, schema: &str) -> Option<Duration> {
+        let fetch_interval = self.fetch_interval?;
+        let has_auto_updater = self.group.updaters.iter().any(|updater| updater.mode == UpdaterMode::Auto);
+        if !has_auto_updater {
+            return Some(fetch_interval);
+        }
+        let sampling_interval = sampler.and_then(|sampler| (self.sampling_interval)(sampler, set, schema));
+        Some(fetch_interval.max(sampling_interval.unwrap_or_default()))
+    }
+
+    /// Describes a missing metric set, using the schema and the times of one of its copies.
+    pub(super) fn missing(&self, cause: Cause, set: &Arc<str>, copy: &SetCopy, sampler: Name) -> Missing {
+        let interval = (self.sampling_interval)(&sampler, set, &copy.schema).filter(|interval| !interval.is_zero());
+        Missing {
+            cause,
+            set: Arc::clone(set),
+            schema: Arc::clone(&copy.schema),
+            sampler,
+            policy: None,
+            sampled: interval.map(|interval| copy.ticks(interval)),
+            since: copy.since,
+        }
+    }
+}
+
+/// A metric set that has reached a group.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Arrived {
+    /// The daemon that samples the set.
+    pub sampler: Name,
+    /// The timestamp of the sample that the group had one poll ago. Downstream groups must have at least this sample.
+    pub previous_sample: Option<WallTime>,
+}
+
+/// A metric set that is absent where it is expected, receives no new samples there, or is not stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Missing {
+    pub cause: Cause,
+    pub set: Arc<str>,
+    pub schema: Arc<str>,
+    pub sampler: Name,
+    /// The storage policy that does not store the set, although the set arrives.
+    pub policy: Option<Name>,
+    /// The set's sampling schedule, if it is known.
+    pub sampled: Option<Ticks>,
+    /// Since when polls have shown no change in the set.
+    pub since: MonoTime,
+}

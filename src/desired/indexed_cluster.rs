@@ -1,0 +1,101 @@
+//! Holds a cluster together with the lookup tables that are derived from it once per configuration.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::advertising::advertisers_to_all;
+use super::config::{AdvertiserWanted, ProducerDefinition};
+use super::plugin_config::PerNodeOptions;
+use crate::config::model::{AggregatorGroup, AuthDomain, Cluster, Relations};
+use crate::util::Name;
+use crate::util::shared::ShrinkToFit;
+
+/// A cluster, its cross references, and what all aggregators of a group have in common.
+#[derive(Debug, Clone, Default)]
+pub struct IndexedCluster {
+    pub cluster: Arc<Cluster>,
+    pub relations: Relations,
+    /// The connections by which each daemon advertises itself, by name.
+    pub advertisers: BTreeMap<Name, BTreeMap<Name, AdvertiserWanted>>,
+    groups: BTreeMap<Name, GroupProducers>,
+    /// The producers of each group that are aggregators themselves.
+    aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
+    pub(super) per_node: PerNodeOptions,
+}
+
+/// The producers of a group with their authentication domains.
+#[derive(Debug, Clone, Default)]
+pub(super) struct GroupProducers {
+    pub(super) definitions: BTreeMap<Name, Arc<ProducerDefinition>>,
+    pub(super) auth_domains: BTreeMap<Name, AuthDomain>,
+}
+
+impl IndexedCluster {
+    pub fn of(cluster: Arc<Cluster>) -> IndexedCluster {
+        let relations = Relations::of(&cluster);
+        let advertisers = advertisers_to_all(&cluster, &relations);
+        let groups =
+            cluster.groups.iter().map(|(name, group)| (name.clone(), GroupProducers::of(&cluster, group))).collect();
+        let per_node = PerNodeOptions::of(&cluster);
+        let mut aggregators_below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
+        let aggregators =
+            cluster.groups.values().filter(|group| !group.only_bridges()).flat_map(|group| &group.aggregators);
+        for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
+            aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
+        }
+        IndexedCluster { cluster, relations, advertisers, groups, aggregators_below, per_node }
+    }
+
+    /// Replaces the cluster with one that differs only in the schedules and options of its plugins.
+    pub fn reschedule(&mut self, cluster: Arc<Cluster>) {
+        self.per_node = PerNodeOptions::of(&cluster);
+        self.cluster = cluster;
+    }
+
+    /// Returns the group that an aggregator belongs to.
+    pub fn group_of(&self, aggregator: &Name) -> Option<&AggregatorGroup> {
+        self.cluster.groups.get(self.relations.group_of(aggregator)?)
+    }
+
+    pub fn aggregators_below(&self, group: &Name) -> Option<&BTreeSet<Name>> {
+        self.aggregators_below.get(group)
+    }
+
+    /// Returns whether a daemon is expected to have metric sets of its own: it has sampler plugins in the
+    /// configuration, or it is a sampler that maestro does not manage.
+    pub fn should_sample(&self, daemon: &Name) -> bool {
+        let IndexedCluster { cluster, relations, .. } = self;
+        let has_plugins = relations.plugins_of(cluster, daemon).any(|plugin| !plugin.stores());
+        has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
+    }
+
+    /// Returns whether the configuration leaves open whether a daemon has metric sets of its own. The daemon may load
+    /// plugins from its own configuration file.
+    pub fn may_sample(&self, daemon: &Name) -> bool {
+        self.relations.group_of(daemon).is_none() && self.relations.sampler_groups_of(daemon).is_empty()
+    }
+
+    /// Returns the producers that an aggregator may have.
+    pub(super) fn producers_of(&self, aggregator: &Name) -> Option<&GroupProducers> {
+        self.groups.get(self.relations.group_of(aggregator)?)
+    }
+}
+
+impl GroupProducers {
+    fn of(cluster: &Cluster, group: &AggregatorGroup) -> GroupProducers {
+        let mut producers = GroupProducers::default();
+        for producer in group.producers.values() {
+            let Some((daemon, endpoint)) = cluster.endpoint(&producer.daemon, &producer.endpoint) else { continue };
+            producers.auth_domains.entry(endpoint.auth.name.clone()).or_insert_with(|| endpoint.auth.clone());
+            let definition = ProducerDefinition {
+                producer: producer.clone(),
+                host: daemon.host_of(endpoint).to_owned(),
+                port: endpoint.port,
+                xprt: endpoint.xprt.clone(),
+                auth: endpoint.auth.name.clone(),
+            };
+            producers.definitions.insert(producer.name.clone(), Arc::new(definition));
+        }
+        GroupProducers { definitions: producers.definitions.dense(), ..producers }
+    }
+}

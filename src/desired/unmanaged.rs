@@ -1,0 +1,82 @@
+//! Finds unmanaged objects on an aggregator: objects that maestro did not create, and that fetch the same sets as
+//! maestro's objects.
+//!
+//! maestro never removes them, because the operator may need them. However, they double the cost, and downstream
+//! aggregators may miss samples, because a daemon holds each metric set only once
+//! ([`crate::ldmsd::operations::ticks`]).
+
+use std::cell::LazyCell;
+use std::collections::HashSet;
+
+use super::config::DaemonConfig;
+use super::coverage::{Coverage, SetCoverage};
+use super::indexed_cluster::IndexedCluster;
+use super::updaters::is_made_by_maestro;
+use crate::ldmsd::Observation;
+use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
+use crate::util::{Name, NameSet};
+
+/// The maximum number of producers whose sets are compared. Producers are very similar, so a sample is enough.
+const MAX_COMPARED_PRODUCERS: usize = 1_000;
+
+#[derive(Debug, Default)]
+pub struct UnmanagedObjects {
+    /// Unmanaged updaters that fetch sets that maestro's updaters also fetch.
+    pub updaters: NameSet,
+    /// Unmanaged producers that connect to the same address as a producer of the group.
+    pub producers: NameSet,
+}
+
+impl IndexedCluster {
+    /// Returns the unmanaged objects on an aggregator whose desired state is `config`.
+    pub fn unmanaged_objects(
+        &self,
+        aggregator: &Name,
+        config: &DaemonConfig,
+        observed: &Observation,
+    ) -> UnmanagedObjects {
+        let running = || observed.updaters.iter().filter(|(_, updater)| updater.running);
+        let updaters = running()
+            .filter(|(name, updater)| !is_made_by_maestro(name) && overlaps_managed_updater(updater, config, observed));
+        let updaters = updaters.map(|(name, _)| name.clone()).collect();
+
+        let Some(group) = self.producers_of(aggregator) else {
+            return UnmanagedObjects { updaters, ..UnmanagedObjects::default() };
+        };
+        let is_unknown = |name: &Name, found: &ObservedProducer| {
+            // Advertised producers and the daemon's own advertisers were not added manually, so only `active` ones
+            // count.
+            found.state.is_started()
+                && found.kind == "active"
+                && !group.definitions.contains_key(name)
+                && !config.to_prune.producers.contains(name)
+        };
+        let is_fetched = |name: &Name, found: &ObservedProducer| {
+            found.ready_sets().next().is_some() || running().any(|(_, updater)| updater.producers.contains(name))
+        };
+        let unknown =
+            observed.producers.iter().filter(|(name, found)| is_unknown(name, found) && is_fetched(name, found));
+        let addresses = LazyCell::new(|| {
+            let definitions = group.definitions.values();
+            definitions.map(|definition| (definition.host.as_str(), definition.port)).collect::<HashSet<_>>()
+        });
+        let twins = unknown.filter(|(_, found)| addresses.contains(&(found.host.as_str(), found.port)));
+        UnmanagedObjects { updaters, producers: twins.map(|(name, _)| name.clone()).collect() }
+    }
+}
+
+/// Returns whether an updater fetches a set that a configured updater also fetches.
+fn overlaps_managed_updater(updater: &ObservedUpdater, config: &DaemonConfig, observed: &Observation) -> bool {
+    let Some(sets) = SetCoverage::of_observed(updater) else { return false };
+    let ours: Vec<Coverage> = config.updaters.iter().filter_map(|wanted| Coverage::of(wanted)).collect();
+    let common = updater.producers.iter().filter(|name| config.producers.contains_key(*name));
+    let started = common.filter_map(|name| Some((name, observed.producers.get(name)?)));
+    let mut started = started.filter(|(_, found)| found.state.is_started()).take(MAX_COMPARED_PRODUCERS);
+    started.any(|(name, found)| {
+        let ours: Vec<&Coverage> = ours.iter().filter(|coverage| coverage.has(name)).collect();
+        found
+            .sets
+            .iter()
+            .any(|set| sets.has(&set.instance, &set.schema) && ours.iter().any(|coverage| coverage.fetches(set)))
+    })
+}

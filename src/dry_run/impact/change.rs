@@ -1,0 +1,256 @@
+//! One effect of a new configuration on the running daemons, as typed fields and as text.
+//!
+//! `--diff --json` prints these types, so their field and variant names are a stable interface.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::losses::Loss;
+use crate::desired::Subject;
+use crate::util::{Name, NameSet, serde_hostlist};
+
+/// A change that has the same effect on several daemons or producers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Change {
+    pub kind: ChangeKind,
+    /// Empty if the change is about producers.
+    #[serde(with = "serde_hostlist")]
+    pub daemons: NameSet,
+    /// Empty if the change is about daemons.
+    #[serde(with = "serde_hostlist")]
+    pub producers: NameSet,
+    /// The aggregator groups in which the change happens, or that will collect an added daemon.
+    pub groups: Vec<Name>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub object: Option<Object>,
+    /// The new names of renamed daemons, producers or objects.
+    #[serde(with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub new_names: NameSet,
+    pub options: Vec<OptionChange>,
+    /// How many producers move to another aggregator.
+    pub moved_producers: usize,
+    pub loss: Loss,
+    pub consequences: Vec<Consequence>,
+    /// The human-readable description, without the names of the daemons or producers.
+    pub text: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ChangeKind {
+    /// A daemon other than an aggregator is added.
+    DaemonAdded,
+    /// A daemon other than an aggregator is removed.
+    DaemonRemoved,
+    /// A daemon gets a new name and keeps its address.
+    DaemonRenamed,
+    /// The address or the authentication that maestro uses for a daemon changes.
+    AddressChanged,
+    /// An option changes that ldmsd reads only when it starts.
+    StartupOptionChanged,
+    ManagementStarted,
+    ManagementEnded,
+    GroupAdded,
+    /// Aggregators are removed from the configuration together with their group.
+    GroupRemoved,
+    /// Aggregators lose their group, but stay in the configuration.
+    AggregationEnded,
+    AggregatorAdded,
+    AggregatorRemoved,
+    AggregatorDrained,
+    ProducersRebalanced,
+    /// No aggregator of the group can collect the producers.
+    ProducersUncollected,
+    ProducerAdded,
+    ProducerRemoved,
+    ProducerRenamed,
+    ProducerChanged,
+    ObjectAdded,
+    ObjectRemoved,
+    ObjectRenamed,
+    ObjectChanged,
+}
+
+/// What follows from a change, besides lost samples.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Consequence {
+    CollectionEnds,
+    StorageEnds,
+    SamplingEnds,
+    SamplesSkipped,
+    NoTakeover,
+    MessagesDuplicated,
+    KeepsRunning,
+    StopAfterHandover,
+    OldAddressInUse,
+    OldNamesInData,
+    RestartRequired,
+    NewStartupFileRequired,
+    PluginRestartRequired,
+    ConnectionsKept,
+    ConnectionCloses,
+    ProducersReconnect,
+    SetsRenamed,
+    ProducerNameChanges,
+    ComponentIdChanges,
+    OtherSetsAffected,
+    PathMustBeCreatable,
+    PathMustExist,
+    ColumnsKept,
+    StopBlocks,
+    ServiceDisabled,
+}
+
+/// An object in the configuration of a daemon, such as a plugin.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Object {
+    pub kind: ObjectKind,
+    pub name: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ObjectKind {
+    Advertiser,
+    AuthDomain,
+    EnvironmentVariable,
+    Listener,
+    Plugin,
+    ProducerListener,
+    Service,
+    Setting,
+    StoragePolicy,
+    Subscription,
+    Updater,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct OptionChange {
+    pub name: String,
+    /// `None` if the values are secret, or may differ between the daemons.
+    #[serde(flatten)]
+    pub values: Option<OptionValues>,
+}
+
+/// A value is `None` where the option is not set.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct OptionValues {
+    pub old: Option<String>,
+    pub new: Option<String>,
+}
+
+impl Change {
+    /// Creates a change that affects no daemon or producer yet. `summary` has no final period.
+    pub(super) fn new(kind: ChangeKind, loss: Loss, summary: &str) -> Change {
+        Change {
+            kind,
+            daemons: NameSet::default(),
+            producers: NameSet::default(),
+            groups: Vec::new(),
+            object: None,
+            new_names: NameSet::default(),
+            options: Vec::new(),
+            moved_producers: 0,
+            loss,
+            consequences: Vec::new(),
+            text: format!("{summary}."),
+        }
+    }
+
+    pub(super) fn in_group(mut self, group: &Name) -> Change {
+        self.groups.push(group.clone());
+        self
+    }
+
+    /// Adds the expected loss to the text.
+    pub(super) fn stating_loss(mut self) -> Change {
+        self.text = format!("{} {}", self.text, self.loss);
+        self
+    }
+
+    /// Adds consequences to the fields and to the text.
+    pub(super) fn causing(mut self, consequences: impl IntoIterator<Item = Consequence>) -> Change {
+        for consequence in consequences {
+            self.text = format!("{} {}", self.text, consequence.sentence());
+            self.consequences.push(consequence);
+        }
+        self
+    }
+}
+
+/// `agg-3: added to group agg-[1-2], taking over 90 of 300 producers. No samples are lost.`
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = if self.daemons.is_empty() { &self.producers } else { &self.daemons };
+        write!(f, "{}: {}", names.excerpt(), self.text)
+    }
+}
+
+impl Consequence {
+    fn sentence(self) -> &'static str {
+        match self {
+            Self::CollectionEnds => "Collection of the affected metric sets stops.",
+            Self::StorageEnds => "Storing stops for the previous schemas, unless another storage policy covers them.",
+            Self::SamplingEnds => "Its metric sets are no longer sampled.",
+            Self::SamplesSkipped => "Samples that are taken between two updates are not collected.",
+            Self::NoTakeover => "No other aggregator takes over the producers.",
+            Self::MessagesDuplicated => "Streams and messages are delivered twice for a few seconds during a handover.",
+            Self::KeepsRunning => "ldmsd keeps running with its current configuration until you stop it.",
+            Self::StopAfterHandover => "Stop ldmsd after maestro logs that the daemon was removed (DAEMON_REMOVED).",
+            Self::OldAddressInUse => {
+                "maestro uses the old settings until the new ones work. After that, stop any ldmsd that is still at the \
+                 old address."
+            }
+            Self::OldNamesInData => "The data keeps the old daemon names until ldmsd restarts.",
+            Self::RestartRequired => "The old setting stays active until ldmsd restarts.",
+            Self::NewStartupFileRequired => "To apply it, regenerate the ldmsd configuration file and restart ldmsd.",
+            Self::PluginRestartRequired => "Running plugins see the value only after they restart.",
+            Self::ConnectionsKept => "Existing connections are not affected.",
+            Self::ConnectionCloses => "The loss occurs only if the daemon is being collected through this advertiser.",
+            Self::ProducersReconnect => "The aggregators reconnect to their producers.",
+            Self::SetsRenamed => "The names of the metric sets change.",
+            Self::ProducerNameChanges => "ProducerName changes in the data.",
+            Self::ComponentIdChanges => "component_id changes in the data.",
+            Self::OtherSetsAffected => "With ldmsd 4.5.1, the daemon's other metric sets may also lose a sample.",
+            Self::PathMustExist => "The new path must exist on the aggregator. Otherwise no rows are stored.",
+            Self::ColumnsKept => {
+                "The SOS container keeps its columns, so rows are dropped or misaligned. Also change `container`."
+            }
+            Self::StopBlocks => {
+                "If the broker is unreachable, ldmsd stops responding until `message.timeout.ms` has passed."
+            }
+            Self::ServiceDisabled => "The daemon no longer accepts or forwards the data of this service.",
+            Self::PathMustBeCreatable => {
+                "Make sure that the aggregator can create the new path. Otherwise ldmsd can crash and lose samples."
+            }
+        }
+    }
+}
+
+impl Object {
+    /// Returns `None` for subjects that are not reported as objects: producers have their own kinds of change, and the
+    /// log file and temporary updaters do not affect the data.
+    pub(super) fn of(subject: &Subject) -> Option<Object> {
+        let (kind, name) = match subject {
+            Subject::Advertiser(name) => (ObjectKind::Advertiser, name.to_string()),
+            Subject::AuthDomain(name) => (ObjectKind::AuthDomain, name.to_string()),
+            Subject::Environment(name) => (ObjectKind::EnvironmentVariable, name.clone()),
+            Subject::Listener(address) => (ObjectKind::Listener, address.clone()),
+            Subject::Plugin(name) => (ObjectKind::Plugin, name.to_string()),
+            Subject::ProducerListener(name) => (ObjectKind::ProducerListener, name.to_string()),
+            Subject::Service(service) => (ObjectKind::Service, service.word().to_owned()),
+            Subject::Setting(name) => (ObjectKind::Setting, name.clone()),
+            Subject::StoragePolicy(name) => (ObjectKind::StoragePolicy, name.to_string()),
+            Subject::Subscription(source) => (ObjectKind::Subscription, source.clone()),
+            Subject::Updater(name) => (ObjectKind::Updater, name.to_string()),
+            Subject::LogFile
+            | Subject::Producer(_)
+            | Subject::ProducersStarted(_)
+            | Subject::ProducerStopped(_)
+            | Subject::Boost(_) => return None,
+        };
+        Some(Object { kind, name })
+    }
+}

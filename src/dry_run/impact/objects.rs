@@ -1,0 +1,292 @@
+//! Compares the objects of the daemons that both configurations have, by the commands that an empty daemon would be
+//! sent. Then predicts the consequences of each added, removed or changed object.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{
+    Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
+};
+use crate::desired::{self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, changes};
+use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
+use crate::util::secrets::{hide, is_secret};
+use crate::util::{Name, excerpt};
+
+/// The options of an object, taken from its commands. The values of a repeated option are joined by commas.
+type Options = BTreeMap<String, String>;
+
+/// The option that marks a service as disabled.
+const DISABLED: &str = "disabled";
+pub(super) type Objects = BTreeMap<Subject, Options>;
+
+impl Comparison<'_> {
+    /// Compares the managed daemons that both configurations have. An aggregator is compared only if it stays in its
+    /// group.
+    pub(super) fn compare_objects(&mut self) {
+        let Comparison { before, after, .. } = *self;
+        let sites = [before, after];
+        // Daemons in the same groups whose own definitions are unchanged change alike, so only one of them is compared.
+        let mut alike: BTreeMap<_, Vec<&Name>> = BTreeMap::new();
+        for daemon in after.cluster.daemons.keys() {
+            let previous = after.relations.group_of(daemon).map(|group| self.predecessors.get(group).copied());
+            if previous == before.relations.group_of(daemon).map(Some)
+                && sites.iter().all(|site| site.cluster.is_managed(daemon))
+            {
+                let [was, is] = sites.map(|site| (site.cluster.daemons.get(daemon), site.advertisers.get(daemon)));
+                let groups = sites.map(|IndexedCluster { relations, .. }| {
+                    (
+                        relations.group_of(daemon),
+                        relations.sampler_groups_of(daemon),
+                        Vec::from_iter(relations.groups_above(daemon)),
+                    )
+                });
+                alike.entry(((was != is).then_some(daemon), groups)).or_default().push(daemon);
+            }
+        }
+        for daemons in alike.values() {
+            let [mut was, is] = sites.map(|site| config(site, daemons[0]));
+            // Updaters are numbered across the whole YAML file. A different number is not a change.
+            for (was, is) in was.updaters.iter_mut().zip(&is.updaters) {
+                was.updater.name.clone_from(&is.name);
+            }
+            let was = objects(&was);
+            let mut is = objects(&is);
+            let mut pairs = Vec::new();
+            for (object, options) in &was {
+                // A removed plugin counts as renamed if a plugin with the same options is added.
+                let is_alike = |other: &Subject, now: &mut Options| {
+                    matches!((object, other), (Subject::Plugin(_), Subject::Plugin(_)))
+                        && !was.contains_key(other)
+                        && differing(options, now).iter().all(|option| *option == "instance")
+                };
+                pairs.push((
+                    object,
+                    Some(options),
+                    is.remove_entry(object).or_else(|| is.extract_if(.., is_alike).next()),
+                ));
+            }
+            pairs.extend(is.iter().map(|(object, options)| (object, None, Some((object.clone(), options.clone())))));
+            for (object, was, now) in pairs {
+                if let Some(change) = object_change(after, daemons[0], object, was, now.as_ref()) {
+                    self.record(daemons.iter().copied(), change);
+                }
+            }
+        }
+    }
+}
+
+/// Returns the change when the options of an object go from `was` to `now`; `None` if it has no visible effect.
+fn object_change(
+    site: &IndexedCluster,
+    daemon: &Name,
+    object: &Subject,
+    was: Option<&Options>,
+    now: Option<&(Subject, Options)>,
+) -> Option<Change> {
+    let mut new_name = None;
+    let mut options = Vec::new();
+    let is_disabled = |options: &Options| options.contains_key(DISABLED);
+    if matches!(object, Subject::Service(_)) && now.is_some_and(|(_, is)| is_disabled(is) && was != Some(is)) {
+        let loss = if was.is_some() { Loss::Data } else { Loss::Nothing };
+        let change = Change::new(ChangeKind::ObjectChanged, loss, &format!("{object} is disabled"));
+        return Some(Change { object: Object::of(object), ..change }.causing([Consequence::ServiceDisabled]));
+    }
+    // Leaving the disabled state is the same as being enabled for the first time.
+    let was = was.filter(|was| !is_disabled(was) || now.is_some_and(|(_, is)| is == *was));
+    if was.is_none() && now.is_none() {
+        return None;
+    }
+    let (kind, predicate) = match (was, now) {
+        (None, _) => (ChangeKind::ObjectAdded, "is added".to_owned()),
+        (_, None) => (ChangeKind::ObjectRemoved, "is removed".to_owned()),
+        (_, Some((other, _))) if other != object => {
+            let name = Object::of(other)?.name;
+            new_name = Some(Name::from(name.as_str()));
+            (ChangeKind::ObjectRenamed, format!("is renamed to {name}"))
+        }
+        (Some(was), Some((_, is))) if was == is => return None,
+        // A variable has a single value, which often differs per daemon, and the options of a domain are secret.
+        _ if matches!(object, Subject::Environment(_) | Subject::AuthDomain(_)) => {
+            (ChangeKind::ObjectChanged, "changes".to_owned())
+        }
+        (Some(was), Some((_, is))) => {
+            options = option_changes(was, is);
+            (ChangeKind::ObjectChanged, format!("changes ({})", describe_options(&options)))
+        }
+    };
+    let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
+    let (loss, consequences) = for_store.or_else(|| assess(site, daemon, object, was, now))?;
+    let mut change = Change {
+        object: Some(Object::of(object)?),
+        new_names: new_name.into_iter().collect(),
+        options,
+        ..Change::new(kind, loss, &format!("{object} {predicate}"))
+    };
+    let is_harmless_edit = kind != ChangeKind::ObjectAdded && consequences.is_empty();
+    if is_harmless_edit || matches!(loss, Loss::Samples(_) | Loss::QueuedRows) {
+        change = change.stating_loss();
+    }
+    Some(change.causing(consequences))
+}
+
+/// Returns the loss and the consequences when the options of an object go from `was` to `now`; `None` if the change has
+/// no visible effect.
+fn assess(
+    site: &IndexedCluster,
+    daemon: &Name,
+    object: &Subject,
+    was: Option<&Options>,
+    now: Option<&(Subject, Options)>,
+) -> Option<(Loss, Vec<Consequence>)> {
+    use Subject::{
+        Advertiser, AuthDomain, Environment, Listener, LogFile, Plugin, ProducerListener, Service, Setting,
+        StoragePolicy, Subscription, Updater,
+    };
+    let is_renamed = now.is_some_and(|(other, _)| other != object);
+    let is = now.map(|(_, is)| is);
+    let changed = was.zip(is).map(|(was, is)| differing(was, is)).unwrap_or_default();
+    let interval_us = |options: Option<&Options>| options?.get("interval")?.parse::<u64>().ok();
+    let applies_at_runtime =
+        changed == ["perm"] || changed.iter().all(|option| ["interval", "offset"].contains(option));
+    let samples = was.or(is)?.contains_key("interval");
+    let groups = site.relations.groups_above(daemon).chain(site.relations.group_of(daemon));
+    let is_subscribed_to = groups.map(|group| &site.cluster.groups[group]).any(|group| !group.subscriptions.is_empty());
+    let reconnect_loss = losses::of_new_connection(site, daemon);
+    let (loss, consequence) = match (object, was, is) {
+        (Environment(_) | Setting(_) | Listener(_) | Subscription(_), _, None) => {
+            (Loss::Nothing, Some(Consequence::RestartRequired))
+        }
+        (Environment(_), ..) => (Loss::Nothing, Some(Consequence::PluginRestartRequired)),
+        (AuthDomain(_), Some(_), Some(_)) | (ProducerListener(_), _, None) => {
+            (Loss::Nothing, Some(Consequence::ConnectionsKept))
+        }
+        // Subscriptions need a connection that was made after the service was enabled.
+        (Service(_), None, _) if is_subscribed_to => (reconnect_loss, Some(Consequence::ProducersReconnect)),
+        (Setting(_) | LogFile | Service(_) | AuthDomain(_), ..) => return None,
+        // A store is added and removed with its policies, which are reported instead.
+        (Plugin(_), None, _) | (Plugin(_), _, None) if !samples => return None,
+        (_, None, _) => (Loss::Nothing, None),
+        // Stopping the advertiser closes its connection. The daemon may also advertise itself to another aggregator.
+        (Advertiser(_), _, None) if site.relations.groups_above(daemon).next().is_some() => {
+            (reconnect_loss, Some(Consequence::ConnectionCloses))
+        }
+        (StoragePolicy(_), _, None) => (Loss::Data, Some(Consequence::StorageEnds)),
+        (Updater(_), _, None) => (Loss::Data, Some(Consequence::CollectionEnds)),
+        (Plugin(_), _, None) => (Loss::Data, Some(Consequence::SamplingEnds)),
+        (_, _, None) => (Loss::Data, Some(Consequence::CollectionEnds)),
+        (Listener(_) | ProducerListener(_) | Advertiser(_), ..) => (Loss::Nothing, Some(Consequence::RestartRequired)),
+        (StoragePolicy(_), ..) if changed.contains(&"schema") || changed.contains(&"regex") => {
+            (Loss::Data, Some(Consequence::StorageEnds))
+        }
+        (Updater(_), ..) if interval_us(is) > interval_us(was).max(Some(losses::buffered_us(site))) => {
+            (Loss::Data, Some(Consequence::SamplesSkipped))
+        }
+        // A running sampler accepts a new schedule or permission. Any other change reloads it and re-creates its sets.
+        (Plugin(_), ..) if samples && (is_renamed || !applies_at_runtime) => {
+            let loss = losses::of_new_set(site, daemon, interval_us(is));
+            let effects = [
+                (changed.contains(&"instance"), Consequence::SetsRenamed),
+                (changed.contains(&"producer"), Consequence::ProducerNameChanges),
+                (changed.contains(&"component_id"), Consequence::ComponentIdChanges),
+                (site.relations.collected_by(daemon).len() > 1, Consequence::OtherSetsAffected),
+            ];
+            return Some((loss, effects.into_iter().filter_map(|(holds, effect)| holds.then_some(effect)).collect()));
+        }
+        // The file system of the aggregator cannot be checked from here.
+        (Plugin(_), ..) if !samples && changed.contains(&"path") => {
+            (Loss::Nothing, Some(Consequence::PathMustBeCreatable))
+        }
+        // Stores and policies are replaced between two ticks, and a new updater starts before the old one stops.
+        _ => (Loss::Nothing, None),
+    };
+    Some((loss, Vec::from_iter(consequence)))
+}
+
+/// Returns the options that differ, omitting secret values and values that differ per daemon.
+pub(super) fn option_changes(was: &Options, is: &Options) -> Vec<OptionChange> {
+    let change = |option: &str| {
+        let is_duration = ["flush", "interval", "offset", "reconnect"].contains(&option);
+        let shown = |value: &String| match value.parse() {
+            Ok(us) if is_duration => humantime::format_duration(Duration::from_micros(us)).to_string(),
+            _ => value.clone(),
+        };
+        let is_hidden = is_secret(option) || ["component_id", "host", "instance", "producer"].contains(&option);
+        let values = OptionValues { old: was.get(option).map(shown), new: is.get(option).map(shown) };
+        OptionChange { name: option.to_owned(), values: (!is_hidden).then_some(values) }
+    };
+    differing(was, is).into_iter().map(change).collect()
+}
+
+/// Formats option changes, for example as `interval 1s -> 2s, password`.
+pub(super) fn describe_options(options: &[OptionChange]) -> String {
+    let shown = |value: &Option<String>| excerpt(value.as_deref().unwrap_or("unset"));
+    let describe = |OptionChange { name, values }: &OptionChange| match values {
+        Some(OptionValues { old, new }) => format!("{name} {} -> {}", shown(old), shown(new)),
+        None => name.clone(),
+    };
+    options.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the desired state of a daemon, apart from its producers.
+fn config(site: &IndexedCluster, daemon: &Name) -> DaemonConfig {
+    let advertisers = site.advertisers.get(daemon).cloned().unwrap_or_default();
+    let advertising = Some(Advertising { advertisers, auto_starts_producers: false });
+    site.daemon_config(daemon, &Roles { advertising, ..Roles::default() }, &Observation::default())
+}
+
+/// Returns the objects that would be created on an empty daemon.
+pub(super) fn objects(config: &DaemonConfig) -> Objects {
+    let changes = changes(config, &Observation::default(), &LastApplied::default(), Numbering::V45);
+    let object = |change: desired::Change| {
+        let options = options(&change.steps);
+        match (&change.subject, options.get("host"), options.get("port")) {
+            // An advertiser's name begins with its daemon's name, so it is identified by its target instead.
+            (Subject::Advertiser(_), Some(host), Some(port)) => {
+                (Subject::Advertiser(format!("to {host}:{port}").into()), options)
+            }
+            _ => (change.subject, options),
+        }
+    };
+    changes.into_iter().map(object).collect()
+}
+
+fn options(steps: &[Step]) -> Options {
+    let mut options = Options::new();
+    let mut add = |option: &str, value: &str| {
+        let values = options.entry(option.to_owned()).or_default();
+        if !values.is_empty() {
+            values.push(',');
+        }
+        values.push_str(value);
+    };
+    for command in steps.iter().map(|step| &step.command) {
+        if matches!(command.verb, Verb::StreamDisable | Verb::MsgDisable) {
+            add(DISABLED, "true");
+        }
+        for (attribute, value) in &command.attributes {
+            match (command.verb, attribute) {
+                // Every policy covers all producers.
+                (_, Attribute::Name) | (Verb::StrgpPrdcrAdd, _) => {}
+                (Verb::UpdtrPrdcrAdd, _) => add("producers", value),
+                (Verb::UpdtrMatchAdd, _) => add("sets", value),
+                (_, Attribute::String) => {
+                    let public = hide(value, is_secret);
+                    for word in public.split_whitespace() {
+                        let (option, value) = word.split_once('=').unwrap_or((word, ""));
+                        add(option, value);
+                    }
+                    // A changed secret is a change too. A quoted secret may consist of several words.
+                    let mut secret = "";
+                    for word in value.split_whitespace().filter(|word| !public.contains(word)) {
+                        // A later word of a quoted secret may contain `=`, and must not become an option of its own.
+                        let option = word.split_once('=').map(|(option, _)| option);
+                        secret = option.filter(|option| is_secret(option)).unwrap_or(secret);
+                        add(secret, word);
+                    }
+                }
+                _ => add(&attribute.to_string(), value),
+            }
+        }
+    }
+    options
+}

@@ -1,0 +1,50 @@
+//! Predicts the cost of changing a storage policy or a store plugin, where that depends on the kind of store.
+
+use std::collections::BTreeMap;
+
+use super::{Consequence, Loss, differing};
+use crate::config::model::{StoreLibrary, StoreProperty};
+use crate::desired::{IndexedCluster, Subject};
+use crate::util::Name;
+
+/// Returns the loss and the consequences when the options of an object change from `was` to `is`. Returns `None` if the
+/// object is not part of a store, or the store behaves like `store_csv`.
+pub(super) fn assess(
+    site: &IndexedCluster,
+    daemon: &Name,
+    object: &Subject,
+    was: &BTreeMap<String, String>,
+    is: &BTreeMap<String, String>,
+) -> Option<(Loss, Vec<Consequence>)> {
+    let changed = differing(was, is);
+    let has_changed = |options: &[&str]| options.iter().any(|option| changed.contains(option));
+    let (library, is_plugin) = match object {
+        Subject::Plugin(_) => (StoreLibrary::named(was.get("plugin")?), true),
+        Subject::StoragePolicy(name) => {
+            (site.cluster.store_library_of(site.group_of(daemon)?.stores.get(name)?), false)
+        }
+        _ => return None,
+    };
+    if is_plugin && library.has(StoreProperty::ConfiguredOnce) && !has_changed(&["plugin"]) {
+        return (!changed.is_empty()).then(|| (Loss::Nothing, vec![Consequence::RestartRequired]));
+    }
+    if library.has(StoreProperty::QueuesRows) {
+        let ends_storage = has_changed(&["schema", "regex"]);
+        let consequences = [
+            ends_storage.then_some(Consequence::StorageEnds),
+            library.has(StoreProperty::StopWaitsForQueue).then_some(Consequence::StopBlocks),
+        ];
+        return Some((
+            if ends_storage { Loss::Data } else { Loss::QueuedRows },
+            consequences.into_iter().flatten().collect(),
+        ));
+    }
+    if is_plugin && library.has(StoreProperty::NeedsExistingPath) && has_changed(&["path"]) {
+        return Some((Loss::Nothing, vec![Consequence::PathMustExist]));
+    }
+    let keeps_table = !has_changed(&["container", "schema", "plugin"]) && !is.contains_key("decomposition");
+    if library.has(StoreProperty::KeepsColumns) && keeps_table && has_changed(&["metric"]) {
+        return Some((Loss::Data, vec![Consequence::ColumnsKept]));
+    }
+    None
+}

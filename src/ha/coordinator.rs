@@ -1,0 +1,291 @@
+//! Decides the role of this instance, which daemons it manages, and what it publishes to its peers.
+
+use std::collections::BTreeSet;
+use std::mem::Discriminant;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::reachability::Reachability;
+use super::role::{Role, eligible_members, role};
+use super::shard::daemons_of;
+use crate::agent;
+use crate::config::model::{Cluster, Relations};
+use crate::config_store::{Absence, LiveMember};
+use crate::controller::{CheckpointEntries, Event, Shard, SourceView};
+use crate::report::EventRecorder;
+use crate::report::catalog::instances::mismatch_id;
+use crate::util::Name;
+
+/// A snapshot of the membership in etcd.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Liveness {
+    /// The etcd revision since which this instance has been alive without interruption; 0 while it is not alive.
+    pub since_revision: i64,
+    pub live: Vec<LiveMember>,
+    /// Why this instance's registration may have lapsed, or `None` while it is certainly valid.
+    pub doubt: Option<Absence>,
+}
+
+/// The record that a member publishes about itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberRecord {
+    /// The member is isolated: it reaches none of its daemons.
+    pub blind: bool,
+    pub members: Vec<Name>,
+    /// The options that must be the same for all members, as they are written on a command line.
+    #[serde(default)]
+    pub options: String,
+}
+
+/// The actions that the caller must perform after [`Coordinator::review`].
+#[derive(Debug)]
+pub struct CoordinatorActions {
+    /// Events that the controller must handle before any other.
+    pub events: Vec<Event>,
+    /// The record to publish under the current registration.
+    pub statement: Option<MemberRecord>,
+    /// Newly assigned daemons, whose checkpoint must be read and passed to [`Coordinator::recall`].
+    pub arrivals: Option<BTreeSet<Name>>,
+}
+
+/// The number of consecutive successful probes after which an instance is no longer isolated.
+const REQUIRED_PROBE_SUCCESSES: u32 = 3;
+
+/// The interval between two probes of an isolated instance.
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Tracks the role and the daemons of this instance among its peers.
+#[derive(Debug)]
+pub struct Coordinator {
+    /// All members in natural order, so that every member has the same list regardless of the order in its etcd.yaml.
+    pub(super) members: Vec<Name>,
+    pub(super) me: Name,
+    options: String,
+    pub(super) cluster: Arc<Cluster>,
+    relations: Relations,
+    pub(super) role: Role,
+    pub(super) daemons: BTreeSet<Name>,
+    /// The [`Liveness::since_revision`] to which this role and these daemons belong.
+    since_revision: i64,
+    /// The daemons that this instance should manage. `shared_among` lists the members that they were computed for.
+    shard: BTreeSet<Name>,
+    shared_among: Option<Vec<Name>>,
+    /// Whether the checkpoint of newly assigned daemons must be read before this instance manages them.
+    needs_checkpoint: bool,
+    pub(super) reachability: Reachability,
+    /// The number of consecutive successful probes.
+    successes: u32,
+    /// The last published record, with the revision of the registration under which it was published.
+    published: Option<(i64, MemberRecord)>,
+    /// The members whose record in etcd says that they are isolated. This instance is included only once its record is
+    /// visible there, because only then do the others take over its daemons.
+    pub(super) blind: BTreeSet<Name>,
+    pub(super) recorder: EventRecorder,
+    pub(super) logged: LoggedState,
+}
+
+/// The last logged state of this instance and its peers, so that only changes are logged.
+#[derive(Debug, Default)]
+pub(super) struct LoggedState {
+    /// `None` until the first role is logged.
+    pub(super) role: Option<Role>,
+    pub(super) live: BTreeSet<Name>,
+    /// The kind of [`Liveness::doubt`]. Its text may differ with each attempt to reach etcd.
+    pub(super) doubt: Option<Discriminant<Absence>>,
+    pub(super) is_isolated: bool,
+}
+
+impl Coordinator {
+    /// Creates the coordinator for member `me`. `options` are the command-line options that all members must share.
+    pub fn new(mut members: Vec<Name>, me: Name, options: String, recorder: EventRecorder) -> Coordinator {
+        members.sort();
+        Coordinator {
+            members,
+            me,
+            options,
+            cluster: Arc::default(),
+            relations: Relations::default(),
+            role: Role::Suspended,
+            daemons: BTreeSet::new(),
+            since_revision: 0,
+            shard: BTreeSet::new(),
+            shared_among: None,
+            needs_checkpoint: false,
+            reachability: Reachability::default(),
+            successes: 0,
+            published: None,
+            blind: BTreeSet::new(),
+            recorder,
+            logged: LoggedState::default(),
+        }
+    }
+
+    pub fn me(&self) -> &Name {
+        &self.me
+    }
+
+    /// Returns the event that gives the controller this instance's daemons and whether it is suspended. An instance
+    /// starts suspended.
+    pub fn shard_event(&self) -> Event {
+        Event::Sharded(Shard { daemons: Some(self.daemons.clone()), is_suspended: self.role == Role::Suspended })
+    }
+
+    /// Sets a new configuration, which the controller must already have.
+    pub fn configure(&mut self, cluster: &Arc<Cluster>) {
+        self.cluster = Arc::clone(cluster);
+        self.relations = Relations::of(cluster);
+        self.shared_among = None;
+        self.reachability.retain_configured(|daemon| cluster.daemons.contains_key(daemon));
+    }
+
+    /// Records an agent's report about its daemon.
+    pub fn on_report(&mut self, daemon: &Name, event: &agent::Report) {
+        self.reachability.on_report(daemon, event);
+    }
+
+    /// Records the result of probing an address from [`Coordinator::probe_targets`].
+    pub fn on_probe_result(&mut self, is_reached: bool) {
+        self.successes = if is_reached { self.successes + 1 } else { 0 };
+        if self.successes == REQUIRED_PROBE_SUCCESSES {
+            self.successes = 0;
+            self.reachability.end_isolation();
+        }
+    }
+
+    /// Returns the addresses of the daemons that this instance could not reach and has handed over. The caller must
+    /// probe one of them every [`PROBE_INTERVAL`] until the list is empty.
+    pub fn probe_targets(&self) -> Vec<(String, u16)> {
+        let lost = self.reachability.lost().iter().filter(|daemon| !self.daemons.contains(*daemon));
+        let address = |name: &Name| {
+            let daemon = self.cluster.daemons.get(name)?;
+            let endpoint = daemon.control_endpoint()?;
+            Some((daemon.host_of(endpoint).to_owned(), endpoint.port))
+        };
+        lost.filter_map(address).collect()
+    }
+
+    /// Handles the record that a member, possibly this one, has published. `None` means that the member has left.
+    pub fn on_member_record(&mut self, member: &Name, statement: Option<MemberRecord>) {
+        match &statement {
+            Some(statement) if *member != self.me => self.report_member_changes(member, statement),
+            Some(_) => {}
+            None => self.recorder.withdraw(mismatch_id(&self.me, member)),
+        }
+        if statement.is_some_and(|statement| statement.blind) {
+            self.blind.insert(member.clone());
+        } else {
+            self.blind.remove(member);
+        }
+    }
+
+    /// Converts another member's report on a sampler into a controller event. If that member has left, the last known
+    /// state stays until the sampler's next owner reports.
+    pub fn on_sampler_report(&self, daemon: Name, source: Option<SourceView>) -> Option<Event> {
+        if self.daemons.contains(&daemon) {
+            return None;
+        }
+        let source = source?;
+        Some(Event::PeerReport { daemon, source })
+    }
+
+    /// Returns the record that this instance publishes about itself.
+    pub(super) fn statement(&self) -> MemberRecord {
+        MemberRecord {
+            blind: self.reachability.is_isolated(),
+            members: self.members.clone(),
+            options: self.options.clone(),
+        }
+    }
+
+    /// Updates the role and the daemons of this instance from the current membership.
+    ///
+    /// This instance manages a newly assigned daemon only after [`Coordinator::recall`] has received its checkpoint.
+    pub fn review(&mut self, seen: &Liveness) -> CoordinatorActions {
+        let events = self.decide(seen);
+        let arrivals =
+            std::mem::take(&mut self.needs_checkpoint).then(|| self.shard.difference(&self.daemons).cloned().collect());
+        let now = (self.since_revision, self.statement());
+        let has_changed = self.role != Role::Suspended && self.published.as_ref() != Some(&now);
+        let statement = has_changed.then(|| now.1.clone());
+        if has_changed {
+            self.published = Some(now);
+        }
+        CoordinatorActions { events, statement, arrivals }
+    }
+
+    fn decide(&mut self, seen: &Liveness) -> Vec<Event> {
+        let blind = self.blind.clone();
+        let role = match seen.doubt {
+            None => role(&self.members, &seen.live, &blind, &self.me),
+            Some(_) => Role::Suspended,
+        };
+        self.log_changes(role, seen);
+        let mut events = Vec::new();
+        if role == Role::Suspended {
+            // The connections stay open, so that this instance keeps observing its daemons and can resume immediately.
+            if self.role != role {
+                self.role = role;
+                events.push(self.shard_event());
+            }
+            return events;
+        }
+        if seen.since_revision != self.since_revision {
+            // Other instances have managed these daemons meanwhile, so start over as after a restart.
+            self.since_revision = seen.since_revision;
+            self.shared_among = None;
+            if !self.daemons.is_empty() {
+                self.role = Role::Suspended;
+                self.set_daemons(BTreeSet::new());
+                events.push(self.shard_event());
+            }
+        }
+        let has_lost_some = self.distribute_among(eligible_members(&self.members, &seen.live, &blind));
+        let was_suspended = std::mem::replace(&mut self.role, role) == Role::Suspended;
+        if has_lost_some || was_suspended {
+            events.push(self.shard_event());
+        }
+        events
+    }
+
+    /// Distributes the daemons among the members in `able`, if that list has changed. Returns whether this instance
+    /// lost daemons.
+    fn distribute_among(&mut self, eligible: Vec<Name>) -> bool {
+        if self.shared_among.as_ref() == Some(&eligible) {
+            return false;
+        }
+        self.shard = daemons_of(&self.cluster, &self.relations, &self.members, &eligible, &self.me);
+        self.shared_among = Some(eligible);
+        self.needs_checkpoint = !self.shard.is_subset(&self.daemons);
+        let has_lost_some = !self.daemons.is_subset(&self.shard);
+        if has_lost_some {
+            self.set_daemons(self.daemons.intersection(&self.shard).cloned().collect());
+        }
+        has_lost_some
+    }
+
+    /// Accepts the checkpoint of the newly assigned daemons, and starts managing them.
+    pub fn adopt_checkpoint(&mut self, entries: CheckpointEntries) -> Vec<Event> {
+        self.set_daemons(self.shard.clone());
+        vec![Event::CheckpointRead(entries), self.shard_event()]
+    }
+
+    /// Returns the [`Liveness::since_revision`] under which the controller last received its daemons, or 0 initially.
+    pub fn since_revision(&self) -> i64 {
+        self.since_revision
+    }
+
+    pub fn role(&self) -> Role {
+        self.role
+    }
+
+    fn set_daemons(&mut self, daemons: BTreeSet<Name>) {
+        self.daemons = daemons;
+        self.successes = 0;
+        let is_aggregator = |daemon: &&Name| self.relations.group_of(daemon).is_some();
+        let aggregators: BTreeSet<Name> = self.daemons.iter().filter(is_aggregator).cloned().collect();
+        let indicators = if aggregators.is_empty() { self.daemons.clone() } else { aggregators };
+        self.reachability.set_daemons(&self.daemons, indicators);
+    }
+}

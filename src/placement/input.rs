@@ -1,0 +1,344 @@
+//! Defines the complete input for placing one aggregator group, with aggregators and producers identified by name.
+//!
+//! The balancer of a running maestro and `maestro_ctrl plan` both place groups from this input, so predictions match
+//! what happens. In JSON, producers with the same placement share one name list, so that 30,000 producers take little
+//! space.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::balance::{heaviest_from_scratch, is_kept};
+use super::{
+    Advertised, Aggregator, Placement, Readiness, Role, Tolerance, Unit, Weight, place, place_advertised, roles,
+    standbys,
+};
+use crate::config::model::Workload;
+use crate::util::{Name, NameSet};
+
+/// Everything that determines the placement of one group.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "SerializedPlacementInput", try_from = "SerializedPlacementInput")]
+pub struct PlacementInput {
+    /// The aggregators, in natural sort order. Units refer to them by index.
+    pub candidates: Vec<Candidate>,
+    /// The producers or shares of producers, in natural sort order.
+    pub producers: Vec<Name>,
+    /// The weight and the placement of each entry of `producers`.
+    pub units: Vec<Unit>,
+    /// Whether the weights are those of the metric sets. Otherwise all producers have the same weight.
+    pub is_weighed: bool,
+    pub band: Tolerance,
+    /// Additional producers that have advertised themselves.
+    pub advertised: BTreeMap<Name, Advertised>,
+    /// Whether maestro has placed the group before. If not, the owners are not yet known.
+    pub is_placed: bool,
+}
+
+/// An aggregator that may be given producers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Candidate {
+    pub name: Name,
+    /// The relative capacity, in percent of an even share.
+    pub capacity_percent: u32,
+    pub is_up: bool,
+    /// The aggregator has stayed up for long enough to be given producers.
+    pub is_schedulable: bool,
+    pub is_drained: bool,
+    /// The operator has drained the aggregator by command, so it stays drained regardless of the configuration.
+    pub is_drained_by_command: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_paused: bool,
+    /// The aggregator fails to store data that another member of its group can store.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cannot_store: bool,
+    /// A downstream aggregator is not connected to this aggregator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_disconnected: bool,
+    /// How many producers fit into the aggregator's memory; `None` if all producers of the group fit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub most_producers: Option<u32>,
+}
+
+impl Candidate {
+    /// Creates a candidate that is down and has the default capacity.
+    pub fn named(name: &Name) -> Candidate {
+        Candidate {
+            name: name.clone(),
+            capacity_percent: 100,
+            is_up: false,
+            is_schedulable: false,
+            is_drained: false,
+            is_drained_by_command: false,
+            is_paused: false,
+            cannot_store: false,
+            is_disconnected: false,
+            most_producers: None,
+        }
+    }
+
+    pub fn readiness(&self) -> Readiness {
+        Readiness {
+            is_down: !self.is_up,
+            is_paused: self.is_paused,
+            cannot_store: self.cannot_store,
+            is_disconnected: self.is_disconnected,
+            is_returning: !self.is_schedulable,
+            is_drained: self.is_drained,
+        }
+    }
+
+    /// Returns the candidate with the weight and the drain setting of a configuration.
+    pub fn with(self, workload: Workload) -> Candidate {
+        let Workload { weight, drained } = workload;
+        // A drain by command or for a store failure persists regardless of the configuration.
+        let is_drained = drained || self.is_drained_by_command || self.cannot_store;
+        Candidate { capacity_percent: weight.percent(), is_drained, ..self }
+    }
+}
+
+impl PlacementInput {
+    pub fn place(&self) -> Placement {
+        place(&self.units, &self.aggregators(), self.band)
+    }
+
+    /// Decides which aggregator should collect each advertised producer, on top of the loads of `placement`. `None`
+    /// means that the producer stays where it is.
+    pub fn place_advertised(&self, placement: &Placement) -> Vec<Option<u16>> {
+        let mut held = vec![0; self.candidates.len()];
+        for owner in placement.owners.iter().flatten() {
+            if let Some(count) = held.get_mut(usize::from(*owner)) {
+                *count += 1;
+            }
+        }
+        let aggregators = self.aggregators();
+        let is_movable = |producer: &&Advertised| !is_kept(producer.owner, &aggregators);
+        let movable: Vec<&Advertised> = self.advertised.values().filter(is_movable).collect();
+        let mut placed = place_advertised(&movable, &aggregators, &held).into_iter();
+        let mut owners = Vec::new();
+        for producer in self.advertised.values() {
+            let owner = if is_movable(&producer) { placed.next().flatten() } else { producer.owner };
+            owners.push(owner.or_else(|| self.last_resort(producer)));
+        }
+        owners
+    }
+
+    /// Returns the most ready aggregator that is connected to an advertised producer, if no live aggregator owns it.
+    fn last_resort(&self, producer: &Advertised) -> Option<u16> {
+        let readiness = |index: u16| self.candidates.get(usize::from(index)).map(Candidate::readiness);
+        if producer.owner.and_then(readiness).is_some_and(|owner| !owner.is_down) {
+            return None;
+        }
+        let connected = producer.connected_to.iter().filter_map(|index| Some((readiness(*index)?, *index)));
+        connected.filter(|(readiness, _)| readiness.is_available()).min().map(|(_, index)| index)
+    }
+
+    /// Returns the aggregator that would take over each producer.
+    pub fn standbys(&self) -> Vec<Option<u16>> {
+        standbys(&self.units, &self.aggregators_in(standby_roles(&self.candidates)), self.band)
+    }
+
+    /// Applies a placement to the homes and owners of the producers.
+    pub fn take(&mut self, placement: &Placement) {
+        let owners = self.place_advertised(placement);
+        for (advertised, owner) in self.advertised.values_mut().zip(owners) {
+            advertised.owner = owner.or(advertised.owner);
+        }
+        for (unit, (home, owner)) in self.units.iter_mut().zip(placement.homes.iter().zip(&placement.owners)) {
+            unit.home = *home;
+            unit.owner = *owner;
+        }
+    }
+
+    /// Returns by how many percent the heaviest aggregator's load exceeds that of the best placement.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive, and not large")]
+    pub fn above_best_percent(&self) -> u64 {
+        let advertised = self.advertised.values().map(|each| each.owner);
+        let advertised = advertised.map(|owner| Unit { weight: Weight::unit(), owner, ..Unit::default() });
+        let units: Vec<Unit> = self.units.iter().copied().chain(advertised).collect();
+        let best = heaviest_from_scratch(units.iter().map(|unit| unit.weight), &self.aggregators()).bytes_per_s();
+        let carried = |number: u16| -> Weight {
+            units.iter().filter(|unit| unit.owner == Some(number)).map(|unit| unit.weight).sum()
+        };
+        let carrying = (0..).zip(&self.candidates).filter(|(_, each)| each.capacity_percent > 0);
+        let for_a_hundred = carrying.map(|(number, each)| carried(number).scaled(100, each.capacity_percent as usize));
+        let heaviest = for_a_hundred.max().unwrap_or_default().bytes_per_s();
+        if best > 0.0 { ((heaviest / best - 1.0) * 100.0).round() as u64 } else { 0 }
+    }
+
+    pub fn name_of(&self, number: Option<u16>) -> Option<&Name> {
+        self.candidates.get(usize::from(number?)).map(|candidate| &candidate.name)
+    }
+
+    /// Returns the role of each candidate.
+    pub fn roles(&self) -> Vec<Role> {
+        roles(&self.candidates.iter().map(Candidate::readiness).collect::<Vec<_>>())
+    }
+
+    fn aggregators(&self) -> Vec<Aggregator> {
+        self.aggregators_in(self.roles())
+    }
+
+    fn aggregators_in(&self, roles: Vec<Role>) -> Vec<Aggregator> {
+        let aggregator = |(each, role): (&Candidate, Role)| Aggregator {
+            capacity_percent: each.capacity_percent,
+            is_usable: role == Role::Takes,
+            keeps_units: role == Role::Keeps,
+            max_units: each.most_producers,
+        };
+        self.candidates.iter().zip(roles).map(aggregator).collect()
+    }
+}
+
+/// Returns the roles by which standbys are placed. A downstream connection is missing only briefly, so it moves none.
+pub fn standby_roles(candidates: &[Candidate]) -> Vec<Role> {
+    roles(&candidates.iter().map(|candidate| candidate.readiness().once_connected()).collect::<Vec<_>>())
+}
+
+/// The JSON format of [`PlacementInput`].
+#[derive(Serialize, Deserialize)]
+pub(super) struct SerializedPlacementInput {
+    aggregators: Vec<Candidate>,
+    producers: Vec<ProducerBatch>,
+    /// The weight of each producer in natural sort order, or a single weight if all are equal.
+    weights: Vec<Weight>,
+    is_weighed: bool,
+    band_percent: u64,
+    advertised: Vec<AdvertisedAlike>,
+    is_placed: bool,
+}
+
+/// Producers with the same home, owner and standby.
+#[derive(Serialize, Deserialize)]
+struct ProducerBatch {
+    home: Option<u16>,
+    owner: Option<u16>,
+    standby: Option<u16>,
+    names: NameSet,
+}
+
+/// Producers that have advertised themselves to the same aggregators, and have the same owner.
+#[derive(Serialize, Deserialize)]
+struct AdvertisedAlike {
+    #[serde(flatten)]
+    each: Advertised,
+    names: NameSet,
+}
+
+impl From<PlacementInput> for SerializedPlacementInput {
+    fn from(situation: PlacementInput) -> SerializedPlacementInput {
+        let mut alike: BTreeMap<_, NameSet> = BTreeMap::new();
+        for (name, unit) in situation.producers.into_iter().zip(&situation.units) {
+            alike.entry((unit.home, unit.owner, unit.standby)).or_default().insert(name);
+        }
+        let mut weights: Vec<Weight> = situation.units.iter().map(|unit| unit.weight).collect();
+        if weights.iter().all(|weight| Some(weight) == weights.first()) {
+            weights.truncate(1);
+        }
+        let producers =
+            alike.into_iter().map(|((home, owner, standby), names)| ProducerBatch { home, owner, standby, names });
+        let mut advertised: BTreeMap<Advertised, NameSet> = BTreeMap::new();
+        for (name, each) in situation.advertised {
+            advertised.entry(each).or_default().insert(name);
+        }
+        SerializedPlacementInput {
+            aggregators: situation.candidates,
+            producers: producers.collect(),
+            weights,
+            is_weighed: situation.is_weighed,
+            band_percent: situation.band.percent,
+            advertised: advertised.into_iter().map(|(each, names)| AdvertisedAlike { each, names }).collect(),
+            is_placed: situation.is_placed,
+        }
+    }
+}
+
+impl TryFrom<SerializedPlacementInput> for PlacementInput {
+    type Error = String;
+
+    fn try_from(serialized: SerializedPlacementInput) -> Result<PlacementInput, String> {
+        let mut units: BTreeMap<Name, Unit> = BTreeMap::new();
+        for ProducerBatch { home, owner, standby, names } in serialized.producers {
+            let unit = Unit { weight: Weight::default(), home, owner, standby };
+            units.extend(names.iter().map(|name| (name.clone(), unit)));
+        }
+        let (producers, mut units): (Vec<Name>, Vec<Unit>) = units.into_iter().unzip();
+        match serialized.weights.as_slice() {
+            [same] => units.iter_mut().for_each(|unit| unit.weight = *same),
+            each if each.len() == units.len() => {
+                units.iter_mut().zip(each).for_each(|(unit, weight)| unit.weight = *weight);
+            }
+            each => return Err(format!("{} weights for {} producers", each.len(), units.len())),
+        }
+        let advertised = serialized.advertised.into_iter().flat_map(|AdvertisedAlike { each, names }| {
+            names.iter().map(|name| (name.clone(), each.clone())).collect::<Vec<_>>()
+        });
+        Ok(PlacementInput {
+            candidates: serialized.aggregators,
+            producers,
+            units,
+            is_weighed: serialized.is_weighed,
+            band: Tolerance { percent: serialized.band_percent },
+            advertised: advertised.collect(),
+            is_placed: serialized.is_placed,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn candidate(number: usize) -> Candidate {
+        let name = Name::from(format!("a-{number}"));
+        Candidate { is_up: true, is_schedulable: true, ..Candidate::named(&name) }
+    }
+
+    fn advertised(number: u16) -> (Name, Advertised) {
+        let connected_to = [0, number % 2 + 1].into();
+        (Name::from(format!("node-{number}:411")), Advertised { owner: Some(0), connected_to })
+    }
+
+    /// Returns a group with these numbered producers.
+    fn situation(units: Vec<(usize, Unit)>) -> PlacementInput {
+        let units: BTreeMap<usize, Unit> = units.into_iter().collect();
+        PlacementInput {
+            candidates: (1..=3).map(candidate).collect(),
+            producers: units.keys().map(|number| Name::from(format!("node-{number}-ep"))).collect(),
+            units: units.into_values().collect(),
+            is_weighed: true,
+            band: Tolerance::default(),
+            advertised: (1..=4).map(advertised).collect(),
+            is_placed: true,
+        }
+    }
+
+    #[test]
+    fn thirty_thousand_producers_take_little_space() {
+        let unit = |number: usize| Unit {
+            weight: Weight::unit(),
+            home: Some((number / 10_000) as u16),
+            owner: Some((number / 10_000) as u16),
+            standby: None,
+        };
+        let text = serde_json::to_string(&situation((0..30_000).map(|number| (number, unit(number))).collect()));
+        assert!(text.as_ref().unwrap().len() < 1_000, "{text:?}");
+    }
+
+    proptest! {
+        #[test]
+        fn serialization_round_trips(
+            units in proptest::collection::vec((0..99usize, 0..3u64, any::<Option<u16>>(), 0..3u16, 0..2u16), 0..50)
+        ) {
+            let unit = |weight, home, owner, standby| Unit { weight: Weight(weight), home, owner, standby };
+            let units = units.into_iter().map(|(number, weight, home, owner, standby)| {
+                (number, unit(weight, home, Some(owner), Some(standby).filter(|standby| *standby > 0)))
+            });
+            let situation = situation(units.collect());
+            let text = serde_json::to_string(&situation).unwrap();
+            prop_assert_eq!(serde_json::from_str::<PlacementInput>(&text).unwrap(), situation, "{}", text);
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! Conditions about whether the producers of a group are being collected.
+
+use super::daemons::resume_command;
+use super::declare::conditions;
+use super::reasons::explain_down_reason;
+use super::wording::list;
+use crate::report::{Cases, Condition, MessageTemplate, Severity};
+use crate::util::words::{are, pluralize};
+use crate::util::{Name, NameSet};
+
+/// Why producers are not being collected.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CollectionObstacle {
+    /// maestro has just started, and is querying the aggregators.
+    Discovering,
+    /// The aggregators have just been told to connect.
+    Connecting,
+    NotAssigned,
+    /// No instance that responds manages the group.
+    Unmanaged,
+    NoAggregator {
+        is_only_aggregator: bool,
+    },
+    AggregatorUnresponsive,
+    /// The reason is in its published form.
+    DaemonDown {
+        reason: String,
+    },
+    NotConnected,
+    /// The producers are passive, and their daemons have not connected.
+    AwaitsBridge,
+    NotReady,
+    NoSets,
+    Stale,
+    /// The daemon is paused, so maestro does not configure its plugins.
+    DaemonPaused,
+    /// All daemons are paused, and the aggregator is down.
+    FailoverPaused,
+    /// All daemons are paused, and the aggregator is not responding.
+    UnresponsiveWhilePaused,
+    /// All daemons were paused when maestro started.
+    DiscoveryPaused,
+    /// The samplers advertise only to aggregators that are down.
+    NotAdvertisedToLiveAggregator,
+    MustAdvertiseAgain,
+    /// `filters` are the `regex` and `ip` settings of the group's listeners.
+    NoAdvertisement {
+        group: Name,
+        filters: Vec<String>,
+    },
+    /// `other` has advertised itself with the same host name.
+    HostNameConflict {
+        group: Name,
+        other: Name,
+        host: String,
+    },
+    /// Another producer already delivers the same metric sets.
+    DuplicateSets,
+    /// maestro can connect to the daemons, but their aggregator cannot.
+    AggregatorCannotConnect {
+        uses_munge: bool,
+    },
+    /// All aggregators that are up are paused.
+    OnlyPausedAggregators {
+        paused: NameSet,
+    },
+    /// An obstacle that was received as JSON.
+    Published {
+        text: String,
+        key: String,
+    },
+}
+
+impl CollectionObstacle {
+    /// Returns the cause and the action, as sentences.
+    pub fn explain(&self) -> String {
+        let text = match self {
+            CollectionObstacle::Discovering => "maestro is querying the aggregators. Existing collection continues.",
+            CollectionObstacle::Connecting => {
+                "The aggregators are still connecting, which usually takes a few seconds."
+            }
+            CollectionObstacle::NotAssigned => {
+                "maestro cannot assign producers until it knows the state of the group's aggregators. Check that \
+                 they are reachable."
+            }
+            CollectionObstacle::Unmanaged => {
+                "The maestro instance that manages this group is not responding. The daemons keep running unchanged."
+            }
+            CollectionObstacle::NoAggregator { .. } => {
+                "No aggregator of the group is up. Start one to resume collection."
+            }
+            CollectionObstacle::AggregatorUnresponsive => {
+                "An aggregator is not responding, but may still be collecting. If it stays unresponsive, the rest \
+                 of the group will take over."
+            }
+            CollectionObstacle::DaemonDown { reason } => {
+                let reason = explain_down_reason(reason);
+                return format!("The daemon behind each producer is down ({reason}). Restart its ldmsd.");
+            }
+            CollectionObstacle::AwaitsBridge => {
+                "The producers are passive, so the aggregator is waiting for the daemons to connect. Check that each \
+                 daemon has a `bridge` to this aggregator, and connects from the address in its `hosts`."
+            }
+            CollectionObstacle::NotConnected => {
+                "The aggregator cannot connect, and keeps retrying. Check that the ldmsd on each node is running and \
+                 reachable from the aggregator."
+            }
+            CollectionObstacle::NotReady => {
+                "The aggregator is connected, but has not finished looking up the metric sets. Check its ldmsd log."
+            }
+            CollectionObstacle::NoSets => {
+                "The aggregator is connected, but finds no metric sets. Check the ldmsd log on each node for sampler \
+                 plugins that failed to start, and check that the sets' `perm` lets the aggregator read them."
+            }
+            CollectionObstacle::Stale => {
+                "The aggregator is connected, but receives no new samples. Check for hung sampler plugins or an \
+                 overloaded aggregator."
+            }
+            CollectionObstacle::DaemonPaused => {
+                "The sampler is paused, so maestro cannot start its plugins and it takes no samples. To end all \
+                 pauses, run `maestro_ctrl resume`."
+            }
+            CollectionObstacle::FailoverPaused => {
+                "The aggregator is down, and failover is disabled while all daemons are paused. Run \
+                 `maestro_ctrl resume`."
+            }
+            CollectionObstacle::UnresponsiveWhilePaused => {
+                "The aggregator is not responding, and failover is disabled while all daemons are paused. Run \
+                 `maestro_ctrl resume`."
+            }
+            CollectionObstacle::DiscoveryPaused => {
+                "maestro started while all daemons were paused, so it has not assigned any producers. Existing \
+                 collection continues."
+            }
+            CollectionObstacle::NotAdvertisedToLiveAggregator => {
+                "The samplers advertise only to aggregators that are down. List every aggregator of the group under \
+                 `advertise`."
+            }
+            CollectionObstacle::MustAdvertiseAgain => {
+                "The samplers must advertise again. maestro triggers that as soon as they respond."
+            }
+            CollectionObstacle::NoAdvertisement { group, filters } => {
+                let mut text = format!("{group} has not received an advertisement. ");
+                if !filters.is_empty() {
+                    text += &format!("Check that the samplers match {} in `prdcr_listen`. ", filters.join(" and "));
+                }
+                return text + "Check with `hostname` that no two nodes have the same host name.";
+            }
+            CollectionObstacle::HostNameConflict { group, other, host } => {
+                return format!(
+                    "{other} already advertises with the host name `{host}`, and {group} accepts each name only \
+                     once. Give the nodes unique host names with `hostnamectl`."
+                );
+            }
+            CollectionObstacle::DuplicateSets => {
+                "Another producer already delivers the same metric sets, and an aggregator accepts each set only \
+                 once. Remove the duplicate from `peers`."
+            }
+            CollectionObstacle::OnlyPausedAggregators { paused } => {
+                let verb = are(paused.len());
+                let command = resume_command(paused);
+                return format!("No aggregator can take over while {} {verb} paused. Run {command}.", list(paused));
+            }
+            CollectionObstacle::AggregatorCannotConnect { uses_munge: true } => {
+                "maestro can reach the daemons, but their aggregator cannot. Check that munged is running on the \
+                 aggregator's host, and check its network."
+            }
+            CollectionObstacle::AggregatorCannotConnect { uses_munge: false } => {
+                "maestro can reach the daemons, but their aggregator cannot. Check the aggregator's network, and run \
+                 `getent ahosts HOST` there: ldmsd tries only the first address."
+            }
+            CollectionObstacle::Published { text, .. } => text,
+        };
+        text.to_owned()
+    }
+
+    /// Returns the part of the condition's key that follows the group. These are identifiers, not messages.
+    pub fn key(&self) -> String {
+        let key = match self {
+            CollectionObstacle::Discovering => {
+                "maestro asks the daemons who collects what. What is collected already goes on."
+            }
+            CollectionObstacle::Connecting => "Their aggregators are connecting. That takes a second or two.",
+            CollectionObstacle::NotAssigned => {
+                "maestro has not chosen an aggregator yet. It does so when it has heard of the aggregators."
+            }
+            CollectionObstacle::Unmanaged => {
+                "No maestro that answers looks after the group. The daemons go on as they are."
+            }
+            CollectionObstacle::NoAggregator { is_only_aggregator: true } => {
+                "No aggregator of the group is up. It collects them again as soon as it is back."
+            }
+            CollectionObstacle::NoAggregator { is_only_aggregator: false } => {
+                "No aggregator of the group is up. The first one that is back gets all of them."
+            }
+            CollectionObstacle::AggregatorUnresponsive => {
+                "The aggregator does not answer, and may still collect them or not. Others take over if it stays \
+                 silent."
+            }
+            CollectionObstacle::DaemonDown { reason } => {
+                return format!("Its daemon is down ({reason}). Collected again as soon as it is back.");
+            }
+            CollectionObstacle::NotConnected | CollectionObstacle::AwaitsBridge => {
+                "The aggregator has no connection. It keeps trying."
+            }
+            CollectionObstacle::NotReady => "The aggregator has not prepared the metric sets yet. It keeps trying.",
+            CollectionObstacle::NoSets => {
+                "Connected, but no metric sets are offered. The plugins do not run, or refuse their configuration."
+            }
+            CollectionObstacle::Stale => {
+                "Connected, but no new samples arrive. Either the plugins hang, or the aggregator is overloaded."
+            }
+            CollectionObstacle::DaemonPaused => "paused",
+            CollectionObstacle::FailoverPaused => {
+                "Their aggregator is down, and nobody takes over while all is paused."
+            }
+            CollectionObstacle::UnresponsiveWhilePaused => {
+                "Their aggregator is silent, and nobody takes over while all is paused."
+            }
+            CollectionObstacle::DiscoveryPaused => {
+                "maestro asks nobody while all is paused. What is collected goes on."
+            }
+            CollectionObstacle::NotAdvertisedToLiveAggregator => {
+                "They advertise themselves to none of the aggregators that are up: name all of the group in \
+                 `advertise`."
+            }
+            CollectionObstacle::MustAdvertiseAgain => {
+                "They have to advertise themselves anew. maestro has them do so as soon as they answer."
+            }
+            CollectionObstacle::NoAdvertisement { group, filters } => {
+                let mut key = format!("{group} has no advertisement of theirs");
+                if !filters.is_empty() {
+                    key += &format!(", or no `prdcr_listen` takes them: it has {}", filters.join(" and "));
+                }
+                return key + ". Another host may have the same name: `hostname` tells.";
+            }
+            CollectionObstacle::HostNameConflict { group, other, host } => {
+                return format!(
+                    "{other} calls itself `{host}`, and {group} takes one host of each name: correct the names with \
+                     `hostnamectl`."
+                );
+            }
+            CollectionObstacle::DuplicateSets => {
+                "Another producer brings the metric sets of the same daemons: an aggregator takes each set once only."
+            }
+            CollectionObstacle::OnlyPausedAggregators { .. } => "only paused aggregators",
+            CollectionObstacle::AggregatorCannotConnect { .. } => {
+                "Their aggregator has no connection, though maestro has: look at its network and, with \
+                 `getent ahosts HOST`, at the first address that it finds for their hosts. It calls no other."
+            }
+            CollectionObstacle::Published { key, .. } => key,
+        };
+        key.to_owned()
+    }
+}
+
+conditions! {
+    /// Producers of a group are not being collected, for the same reason.
+    PRODUCERS_NOT_COLLECTED = ProducersNotCollected {
+        group: Name,
+        producers: Cases,
+        obstacle: CollectionObstacle,
+        severity: Severity,
+        now_ms: u64,
+    } => {
+        let phrase = MessageTemplate::new("producer", "{are} not being collected", "{are} being collected again");
+        Condition::per_daemon(*severity, MessageTemplate { of: format!(" of {group}"), ..phrase }, producers, *now_ms)
+            .advice(obstacle.explain())
+            .in_group(group)
+            .object(group)
+            .key(format!("{group}: {}", obstacle.key()))
+    }
+
+    /// maestro cannot determine whether producers are being collected.
+    COLLECTION_UNKNOWN = CollectionUnknown { group: Name, producers: NameSet, obstacle: CollectionObstacle, severity: Severity } => {
+        Condition::new(*severity, format!("maestro cannot confirm that {group} is collecting its producers"))
+            .advice(obstacle.explain())
+            .resolution(format!("maestro knows the state of {group} again"))
+            .harmless(false)
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("{group}: {}", obstacle.key()))
+    }
+
+    /// A group has just been configured, and has not received samples from these producers yet.
+    WAITING_FOR_SAMPLES = WaitingForSamples { group: Name, producers: NameSet } => {
+        let count = pluralize(producers.len(), "producer");
+        Condition::new(Severity::Moving, format!("{group} is waiting for the first samples from {count}"))
+            .advice("They should arrive within a few seconds or one sampling interval.")
+            .harmless(false)
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("{group}: They come within some seconds, or an interval of their plugins."))
+    }
+
+    /// Producers are moving between aggregators in a planned move.
+    HANDOVER_IN_PROGRESS = HandoverInProgress {
+        group: Name,
+        producers: NameSet,
+        /// The old and the new aggregator, if all producers take the same route.
+        route: Option<(Name, Name)>,
+    } => {
+        let route = match route {
+            Some((from, to)) => format!("from {from} to {to}"),
+            None => format!("within {group}"),
+        };
+        let count = producers.len();
+        Condition::new(Severity::Moving, format!("{} {} being handed over {route}", pluralize(count, "producer"), are(count)))
+            .advice("Collection continues during the handover.")
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("moving {group}"))
+    }
+}

@@ -1,0 +1,123 @@
+//! Conditions about the source of the cluster configuration, and changes that are not in effect.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use super::declare::conditions;
+use super::wording::{list, plural};
+use crate::config::model::Removal;
+use crate::report::{Condition, Severity};
+use crate::util::NameSet;
+use crate::util::printable::shell_quoted;
+use crate::util::words::{are, capitalize};
+
+/// The key of all conditions about the source. The status shows at most one of them.
+pub const SOURCE_KEY: &str = "configuration";
+
+const PREVIOUS_STAYS: &str = "maestro is still using the previous configuration.";
+
+/// Where maestro reads the cluster configuration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ConfigOrigin {
+    File(PathBuf),
+    Etcd { prefix: String },
+}
+
+impl fmt::Display for ConfigOrigin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ConfigOrigin::File(path) => path.display().fmt(f),
+            ConfigOrigin::Etcd { prefix } => write!(f, "the configuration of `{prefix}` in etcd"),
+        }
+    }
+}
+
+conditions! {
+    /// maestro is running, but has no cluster configuration.
+    CONFIG_MISSING = ConfigMissing {} => {
+        Condition::new(Severity::Moving, "maestro is waiting for a configuration")
+            .advice("Load one with `maestro_ctrl --ldms_config FILE`.")
+            .harmless(false)
+            .key(SOURCE_KEY)
+    }
+
+    /// The YAML file has changed while maestro is running, and has errors. Only the log shows the errors themselves,
+    /// because they quote the file, which may contain secrets.
+    CONFIG_INVALID = FileInvalid { path: PathBuf, errors: usize, first_line: usize } => {
+        let path = path.display();
+        let errors = if *errors == 1 { "an error".to_owned() } else { format!("{errors} errors, the first") };
+        Condition::warning(format!("{path} has {errors} at line {first_line}"))
+            .advice(format!(
+                "{PREVIOUS_STAYS} Run `maestro_ctrl --check --ldms_config {}` for details, and fix the file.",
+                shell_quoted(&path)
+            ))
+            .resolution(format!("{path} is valid again"))
+            .key(SOURCE_KEY)
+    }
+
+    /// The configuration in etcd has changed while maestro is running, and is not valid.
+    CONFIG_INVALID = StoredConfigInvalid { prefix: String, error: String } => {
+        let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
+        Condition::warning(format!("{origin} is invalid: {error}"))
+            .advice(format!("{PREVIOUS_STAYS} Load a valid YAML file with `maestro_ctrl --ldms_config FILE`."))
+            .resolution(format!("{origin} is valid again"))
+            .key(SOURCE_KEY)
+    }
+
+    /// The YAML file has become unreadable while maestro is running.
+    CONFIG_UNREADABLE = FileUnreadable {
+        path: PathBuf,
+        /// Names the file and the error of the operating system.
+        reason: String,
+    } => {
+        Condition::warning(reason)
+            .advice(format!("{PREVIOUS_STAYS} Restore the file, or fix its permissions."))
+            .resolution(format!("{} is readable again", path.display()))
+            .key(SOURCE_KEY)
+    }
+
+    /// etcd is responding, but the configuration has been deleted, is incomplete or cannot be read. maestro has a
+    /// configuration from before, or has started from its local copy.
+    CONFIG_UNREADABLE = StoredConfigUnreadable { prefix: String, reason: String } => {
+        let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
+        Condition::warning(format!("cannot read {origin}"))
+            .advice(format!("{}. {PREVIOUS_STAYS}", capitalize(reason)))
+            .resolution(format!("{origin} is readable again"))
+            .key(SOURCE_KEY)
+    }
+
+    /// A new configuration removes more than `--max-removed` allows, and has not been confirmed.
+    CONFIG_HELD_BACK = ConfigHeldBack { origin: ConfigOrigin, removal: Removal, pid: u32 } => {
+        let confirm = match origin {
+            ConfigOrigin::File(_) => format!("send SIGHUP to maestro (process {pid})"),
+            ConfigOrigin::Etcd { .. } => "load the file again with `maestro_ctrl --max-removed 100`".to_owned(),
+        };
+        Condition::warning(format!("a change to {origin} is held back because it would remove {removal}"))
+            .advice(format!("{PREVIOUS_STAYS} To apply the change, {confirm}. Otherwise, revert the change."))
+            .resolution(format!("the change to {origin} is no longer held back"))
+            .key(SOURCE_KEY)
+    }
+
+    /// A new configuration has changed the host, port or authentication of daemons, and they do not accept a connection
+    /// with the new settings yet. The rest of the change is in effect.
+    ADDRESS_CHANGE_PENDING = AddressChangePending {
+        daemons: NameSet,
+        /// The new address of the first daemon, as `HOST:PORT`.
+        address: String,
+    } => {
+        let count = daemons.len();
+        let place = plural(count, "its newly configured address", "their newly configured addresses, such as");
+        Condition::warning(format!("{} {} not responding at {place} {address}", list(daemons), are(count)))
+            .advice(format!(
+                "Collection continues with the previous address and authentication. Fix `hosts`, `ports` or `auth` in \
+                 the YAML file, or restart {} with the new settings.",
+                plural(count, "the ldmsd", "the ldmsds")
+            ))
+            .resolution("no change of address or authentication is pending any more")
+            .affecting(daemons)
+            .key(format!(
+                "found {} do not answer at their new addresses, such as {address}, or not with the new authentication",
+                daemons.excerpt()
+            ))
+    }
+}

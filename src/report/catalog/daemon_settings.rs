@@ -1,0 +1,172 @@
+//! Conditions about daemons whose settings differ from the configuration.
+
+use super::declare::conditions;
+use super::wording::{list, plural};
+use crate::report::{Condition, MessageTemplate, Severity};
+use crate::util::{Name, NameSet};
+
+/// Puts the daemon's text in a reply such as `22 (invalid value) text` in quotes.
+fn quote_text(reply: &str) -> String {
+    match reply.split_once(") ") {
+        Some((error, text)) => format!("{error}): \"{}\"", text.trim_end_matches('.')),
+        None => reply.to_owned(),
+    }
+}
+
+conditions! {
+    /// Daemons reject a command for the same object with the same reply.
+    COMMAND_REJECTED = CommandRejected {
+        daemons: NameSet,
+        /// The object that the command configures, such as `plugin meminfo`.
+        subject: String,
+        command: String,
+        /// The error code, its meaning, and the daemon's text.
+        reply: String,
+        /// Whether the command configures a plugin instance that the daemon does not have.
+        is_plugin_missing: bool,
+        is_losing_rows: bool,
+        since_ms: u64,
+        now_ms: u64,
+    } => {
+        let tone = if *is_losing_rows { Severity::Alarm } else { Severity::Warning };
+        let action = if *is_plugin_missing {
+            "ldmsd did not create the plugin instance. Most plugins allow only one instance per daemon, so give the \
+             instance the name of its plugin."
+        } else if reply.contains("this ldmsd") {
+            // maestro has withheld the command, and the reply says what to do.
+            ""
+        } else if command.starts_with("config ") {
+            "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` \
+             or the file that it names."
+        } else {
+            "maestro retries with backoff. Check the ldmsd log for the cause."
+        };
+        let effect = if *is_losing_rows { " Data is not being stored." } else { "" };
+        let phrase = MessageTemplate::new("daemon", &format!("rejected {subject}"), &format!("{{are}} no longer rejecting {subject}"));
+        Condition::per_daemon(tone, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
+            .advice(format!("`{command}` failed with error {}.{effect} {action}", quote_text(reply)).trim_end())
+            .object(subject)
+            .key(format!("refused {subject}: {command} {reply}"))
+    }
+
+    /// Daemons accept the commands for an object, but the object does not change.
+    COMMAND_INEFFECTIVE = CommandIneffective { daemons: NameSet, subject: String, command: String } => {
+        let places = list(daemons);
+        Condition::advisory(format!("changes to {subject} are not taking effect on {places}"))
+            .advice(format!(
+                "ldmsd accepted `{command}`, but still reports different settings. maestro retries with backoff. \
+                 Check the ldmsd log, and whether another program reverts the change."
+            ))
+            .resolution(format!("changes to {subject} have taken effect"))
+            .affecting(daemons)
+            .object(subject)
+            .key(format!("found commands for {subject} are accepted and have no effect on {places}"))
+    }
+
+    /// Another program keeps reverting maestro's changes.
+    CONFLICTING_WRITER = ConflictingWriter { daemons: NameSet } => {
+        let places = list(daemons);
+        Condition::warning(format!("another program keeps reverting maestro's changes on {places}"))
+            .advice(
+                "Each reversal can lose samples, so maestro reapplies its changes with backoff. The usual cause is a \
+                 second maestro with a different configuration. Stop one of the two.",
+            )
+            .resolution("maestro's changes are no longer being reverted")
+            .losing_samples()
+            .affecting(daemons)
+            .key(format!("found somebody else undoes again and again what maestro does to {places}"))
+    }
+
+    /// Updaters that maestro did not create pull the same metric sets as its own.
+    DUPLICATE_UPDATERS = DuplicateUpdaters { aggregators: NameSet, updaters: NameSet } => {
+        let places = list(aggregators);
+        let names = list(updaters);
+        let subject = plural(updaters.len(), "updater", "updaters");
+        let verb = plural(updaters.len(), "duplicates", "duplicate");
+        Condition::advisory(format!("unmanaged {subject} {names} on {places} {verb} maestro's updaters"))
+            .advice(
+                "The same metric sets are pulled twice. maestro leaves updaters that it did not create unchanged. \
+                 Remove each duplicate with `updtr_stop name=NAME` and `updtr_del name=NAME`.",
+            )
+            .resolution("the duplicate updaters have been removed")
+            .affecting(aggregators)
+            .key(format!("found updaters on {places} fetch what maestro's updaters fetch, too ({names})"))
+    }
+
+    /// Producers that maestro did not create collect from the same daemons as its own.
+    DUPLICATE_PRODUCERS = DuplicateProducers { aggregators: NameSet, producers: NameSet } => {
+        let places = list(aggregators);
+        let names = list(producers);
+        let subject = plural(producers.len(), "producer", "producers");
+        let verb = plural(producers.len(), "duplicates", "duplicate");
+        Condition::advisory(format!("unmanaged {subject} {names} on {places} {verb} maestro's producers"))
+            .advice(
+                "The same daemons are collected twice, and the downstream aggregator may miss samples. maestro does \
+                 not stop producers that it did not create. Stop each duplicate with `prdcr_stop name=NAME`.",
+            )
+            .resolution("the duplicate producers have been stopped")
+            .affecting(aggregators)
+            .key(format!("found producers on {places} collect from the same daemons as maestro's producers ({names})"))
+    }
+
+    /// Metric sets were configured with other names than the configuration gives them.
+    SET_NAMES_WILL_CHANGE = SetNamesWillChange { daemons: NameSet, plugin: Name, current: String, future: String } => {
+        let places = list(daemons);
+        Condition::advisory(format!("metric sets on {places} will be renamed when ldmsd restarts"))
+            .advice(format!(
+                "The YAML file gives the set `{current}` the name `{future}`. To keep the current names, add \
+                 `instance` and `producer` to the `config` of plugin {plugin}."
+            ))
+            .resolution("the names of the metric sets match the configuration")
+            .affecting(daemons)
+            .key(format!("found the metric sets of {places} will get other names when the daemons restart"))
+    }
+
+    /// A plugin hangs, so maestro does not change or remove it.
+    PLUGIN_CHANGE_DEFERRED = PluginChangeDeferred { daemons: NameSet, plugin: Name } => {
+        let places = list(daemons);
+        Condition::advisory(format!("changes to plugin {plugin} are deferred on {places}"))
+            .advice(
+                "The plugin is hung or blocked, and changing it could block the whole ldmsd. maestro will apply the \
+                 changes when the plugin recovers or when you restart the ldmsd.",
+            )
+            .resolution(format!("changes to plugin {plugin} are no longer deferred"))
+            .affecting(daemons)
+            .object(plugin)
+            .key(format!("found changes to plugin {plugin} are withheld on {places}"))
+    }
+
+    /// Re-creating metric sets would deadlock a daemon, and another instance manages some of its collectors.
+    SET_DELETION_DEFERRED = SetDeletionDeferred { daemons: NameSet } => {
+        let places = list(daemons);
+        Condition::advisory(format!("plugins on {places} are still using their previous configuration"))
+            .advice(
+                "The change requires re-creating metric sets, which could deadlock an ldmsd of the development branch. \
+                 Restart the affected ldmsds to apply the new configuration.",
+            )
+            .resolution("the plugins are using the current configuration")
+            .affecting(daemons)
+            .key(format!("found plugins go on as they were configured before on {places}"))
+    }
+
+    /// An option that ldmsd reads only at startup differs from the configuration.
+    OPTION_NEEDS_RESTART = OptionNeedsRestart {
+        daemons: NameSet,
+        option: String,
+        value: String,
+        current: String,
+        /// The line of an ldmsd configuration file that sets the option.
+        line: String,
+    } => {
+        let places = list(daemons);
+        Condition::advisory(format!("option `{option}: {value}` is not in effect on {places}"))
+            .advice(format!(
+                "The current value is {current}, and ldmsd reads this option only at startup. Add `{line}` to its \
+                 configuration file and restart it."
+            ))
+            .resolution(format!("option `{option}` matches the configuration"))
+            .affecting(daemons)
+            .object(format!("{option}={value}"))
+            .key(format!("found the option `{option}: {value}` is not in force on {places}"))
+    }
+}

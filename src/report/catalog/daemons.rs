@@ -1,0 +1,299 @@
+//! Conditions about the availability of daemons: down, drained or paused.
+
+use std::time::Duration;
+
+use super::declare::conditions;
+use super::reasons::explain_down_reason;
+use super::wording::{list, plural};
+use crate::report::{Cases, Condition, MessageTemplate, Severity};
+use crate::util::time::millis;
+use crate::util::words::{are, capitalize, format_elapsed, pluralize};
+use crate::util::{Name, NameSet};
+
+/// What has become of the producers of aggregators that are down.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Failover {
+    /// No aggregator of the group is up, so this number of producers is not being collected.
+    Impossible {
+        uncollected: usize,
+        is_only_aggregator: bool,
+    },
+    /// The aggregators have kept their producers, because they may still be collecting them.
+    Withheld,
+    /// The other aggregators are drained, or have only just returned.
+    NoActiveAggregator,
+    /// All daemons are paused.
+    Paused,
+    /// Every aggregator of the group that is up is paused.
+    RestPaused,
+    /// `last` is the only aggregator that is still working, if there is only one.
+    InProgress {
+        last: Option<Name>,
+    },
+    Complete {
+        last: Option<Name>,
+    },
+}
+
+impl Failover {
+    fn describe(&self, down: usize) -> String {
+        let its = plural(down, "its", "their");
+        match self {
+            Failover::Impossible { uncollected, is_only_aggregator } => {
+                let group =
+                    if *is_only_aggregator { "The group has no other aggregator" } else { "The whole group is down" };
+                format!(
+                    "{group}, so {} {} not being collected.",
+                    pluralize(*uncollected, "producer"),
+                    are(*uncollected)
+                )
+            }
+            Failover::Withheld => "maestro has not started a failover.".to_owned(),
+            Failover::NoActiveAggregator => "No other aggregator of the group is active.".to_owned(),
+            Failover::Paused => format!("All daemons are paused, so {its} producers cannot fail over."),
+            Failover::RestPaused => format!("The rest of the group is paused, so {its} producers cannot fail over."),
+            Failover::InProgress { last: None } => format!("The rest of the group is taking over {its} producers."),
+            Failover::InProgress { last: Some(last) } => {
+                format!("The producers are moving to {last}, the last working aggregator of the group.")
+            }
+            Failover::Complete { last: None } => format!("The rest of the group is collecting {its} producers."),
+            Failover::Complete { last: Some(last) } => {
+                format!("The producers have moved to {last}, the last working aggregator of the group.")
+            }
+        }
+    }
+}
+
+fn count(cases: &Cases) -> usize {
+    cases.iter().map(|(_, names)| names.len()).sum()
+}
+
+fn aggregators_of(group: &Name, state: &str, end: &str) -> MessageTemplate {
+    MessageTemplate { of: format!(" in {group}"), by_name: true, ..MessageTemplate::new("aggregator", state, end) }
+}
+
+/// Returns the key of a drain or a pause, which includes its start time.
+fn exemption_key(daemons: &NameSet, kind: &str, state: &str, since_ms: u64) -> String {
+    let subject = match daemons.first() {
+        Some(name) if daemons.len() == 1 => name.to_string(),
+        _ => pluralize(daemons.len(), kind),
+    };
+    format!("{subject} {} {state} {since_ms}", are(daemons.len()))
+}
+
+/// Adds to a condition whose daemons are all paused that maestro repairs nothing there.
+pub fn while_paused(condition: Condition) -> Condition {
+    let subject = plural(condition.names.len(), "The daemon is", "These daemons are");
+    let advice = &condition.doing;
+    let advice = format!("{advice} {subject} paused, so maestro takes no action until you run `maestro_ctrl resume`.");
+    condition.advice(advice)
+}
+
+/// Returns the command that ends the pause of some daemons, in backticks.
+pub(super) fn resume_command(daemons: &NameSet) -> String {
+    let quote = if daemons.len() > 1 { "'" } else { "" };
+    format!("`maestro_ctrl resume {quote}{}{quote}`", daemons.folded())
+}
+
+fn still_running(paused: &NameSet, producers: &NameSet) -> String {
+    let (verb, count) = (are(paused.len()), pluralize(producers.len(), "producer"));
+    format!("{} {verb} paused, and still running {count} that other aggregators have taken over", list(paused))
+}
+
+conditions! {
+    /// Aggregators of one group are down.
+    AGGREGATOR_DOWN = AggregatorDown {
+        group: Name,
+        aggregators: Cases,
+        /// The distinct reasons, in their published form.
+        reasons: Vec<String>,
+        failover: Failover,
+        is_losing_data: bool,
+        /// Whether the group can survive another failure.
+        has_spare: bool,
+        now_ms: u64,
+    } => {
+        let tone = if *is_losing_data { Severity::Alarm } else { Severity::Warning };
+        let down = count(aggregators);
+        let mut reasons: Vec<String> = reasons.iter().map(|reason| explain_down_reason(reason)).collect();
+        reasons.dedup();
+        let action = if *failover == Failover::Withheld {
+            "Check the load on the host, and the network between it and maestro."
+        } else {
+            plural(down, "Check the host and restart its ldmsd.", "Check the hosts and restart their ldmsds.")
+        };
+        Condition::per_daemon(tone, aggregators_of(group, "{are} down", "{are} up again"), aggregators, *now_ms)
+            .advice(format!("{}. {} {action}", capitalize(&reasons.join("; ")), failover.describe(down)))
+            .harmless(*has_spare)
+            .in_group(group)
+            .object(group)
+            .key(format!("down {group}"))
+    }
+
+    /// Aggregators are up again, and must stay up for a while before they get their producers back.
+    AGGREGATOR_RETURNING = AggregatorReturning { group: Name, aggregators: Cases, remaining_s: u64, now_ms: u64 } => {
+        let its = plural(count(aggregators), "its", "their");
+        Condition::per_daemon(Severity::Moving, aggregators_of(group, "{are} up again", ""), aggregators, *now_ms)
+            .advice(format!("{} producers will move back in {remaining_s} s.", capitalize(its)))
+            .in_group(group)
+            .object(group)
+            .key(format!("back {group}"))
+    }
+
+    /// Aggregators are up, and get no producers until their downstream aggregators have connected to them.
+    AGGREGATOR_RETURNING = AggregatorAwaitsDownstream { group: Name, aggregators: Cases, now_ms: u64 } => {
+        let phrase = aggregators_of(group, "{are} waiting for a downstream connection", "");
+        Condition::per_daemon(Severity::Moving, phrase, aggregators, *now_ms)
+            .advice(
+                "The rest of the group keeps the producers until the downstream aggregator has connected. If this \
+                 takes longer than `reconnect`, check the ldmsd log of the downstream aggregator.",
+            )
+            .in_group(group)
+            .object(format!("{group} downstream"))
+            .key(format!("awaits downstream {group}"))
+    }
+
+    /// maestro has drained aggregators that cannot store data.
+    AGGREGATOR_CANNOT_STORE = AggregatorCannotStore { group: Name, aggregators: Cases, now_ms: u64 } => {
+        let its = plural(count(aggregators), "its", "their");
+        Condition::per_daemon(Severity::Drained, aggregators_of(group, "cannot store data", ""), aggregators, *now_ms)
+            .advice(format!("The rest of the group is collecting {its} producers until storing works again."))
+            .in_group(group)
+            .object(group)
+            .key(format!("without work {group}"))
+    }
+
+    /// An operator or the configuration has drained aggregators.
+    AGGREGATOR_DRAINED = AggregatorDrained {
+        group: Name,
+        aggregators: Cases,
+        /// The number of producers that have not been handed over yet.
+        remaining: usize,
+        /// Who drained them, until when and why, as sentences.
+        terms: Vec<String>,
+        now_ms: u64,
+    } => {
+        let phrase = aggregators_of(group, "{are} drained", "");
+        let condition = if *remaining > 0 {
+            Condition::per_daemon(Severity::Moving, phrase, aggregators, *now_ms)
+                .advice(format!("{} {} not handed over yet.", pluralize(*remaining, "producer"), are(*remaining)))
+        } else {
+            let its = plural(count(aggregators), "its", "their");
+            let advice = format!("The rest of the group is collecting {its} producers. {}", terms.join(" "));
+            Condition::per_daemon(Severity::Drained, phrase, aggregators, *now_ms).advice(advice.trim_end())
+        };
+        condition.in_group(group).object(group).key(format!("drained {group}"))
+    }
+
+    /// Samplers are down for the same reason.
+    SAMPLER_DOWN = SamplerDown {
+        samplers: Cases,
+        /// In its published form.
+        reason: String,
+        is_critical: bool,
+        now_ms: u64,
+    } => {
+        let tone = if *is_critical { Severity::Alarm } else { Severity::Warning };
+        let advice = plural(
+            count(samplers),
+            "Check the node and its ldmsd. Collection resumes automatically when it is back.",
+            "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
+        );
+        Condition::per_daemon(tone, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
+            .advice(format!("{}. {advice}", capitalize(&explain_down_reason(reason))))
+            .key(format!("samplers: {reason}"))
+    }
+
+    /// An operator has drained samplers with one command.
+    SAMPLER_DRAINED = SamplerDrained { samplers: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
+        let phrase = MessageTemplate { by_name: true, ..MessageTemplate::new("sampler", "{are} drained", "") };
+        Condition::per_daemon(Severity::Drained, phrase, &vec![(*since_ms, samplers.clone())], *now_ms)
+            .advice(terms)
+            .key(exemption_key(samplers, "sampler", "out of service", *since_ms))
+    }
+
+    /// An operator has paused daemons with one command.
+    DAEMON_PAUSED = DaemonPaused { daemons: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
+        let phrase = MessageTemplate { by_name: true, ..MessageTemplate::new("daemon", "{are} paused", "") };
+        let target = plural(daemons.len(), "this daemon", "these daemons");
+        Condition::per_daemon(Severity::Drained, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
+            .advice(format!("maestro sends no commands to {target}. {terms}").trim_end())
+            .key(exemption_key(daemons, "daemon", "paused", *since_ms))
+    }
+
+    /// Aggregators are paused, and their group has at most one other aggregator that can take over producers.
+    NO_SPARE_AGGREGATOR = SpareAggregatorPaused { group: Name, paused: NameSet } => {
+        let verb = are(paused.len());
+        Condition::warning(format!("group {group} has no spare aggregator while {} {verb} paused", list(paused)))
+            .advice(format!(
+                "A paused aggregator cannot take over producers, so a failure in the group can stop collection. Run {} \
+                 when the manual work is finished.",
+                resume_command(paused)
+            ))
+            .resolution(format!("a pause no longer leaves group {group} without a spare aggregator"))
+            .in_group(group)
+            .object(group)
+            .key(format!("no spare {group}"))
+    }
+
+    /// Handovers in a group are waiting, because paused downstream aggregators would lose samples.
+    HANDOVER_WAITING = HandoversAwaitResume { group: Name, paused: NameSet } => {
+        let verb = are(paused.len());
+        Condition::new(Severity::Moving, format!("handovers in {group} are waiting while {} {verb} paused", list(paused)))
+            .advice(format!(
+                "A paused downstream aggregator would lose samples in a handover. Run {} to let the producers move.",
+                resume_command(paused)
+            ))
+            .in_group(group)
+            .object(group)
+            .key(format!("handovers wait {group}"))
+    }
+
+    /// Paused aggregators still run producers that others have taken over, but nothing is stored twice.
+    HANDOVER_WAITING = StopsAwaitResume { group: Name, paused: NameSet, producers: NameSet } => {
+        Condition::new(Severity::Moving, still_running(paused, producers))
+            .advice(format!("maestro cannot stop producers on a paused aggregator. Run {}.", resume_command(paused)))
+            .affecting(producers)
+            .in_group(group)
+            .object(format!("{group} paused"))
+            .key(format!("stops wait {group}"))
+    }
+
+    /// Paused aggregators still run producers that others have taken over, and both store the data.
+    STORED_TWICE = StoredTwice { group: Name, paused: NameSet, producers: NameSet } => {
+        Condition::warning(format!("data is being stored twice: {}", still_running(paused, producers)))
+            .advice(format!("maestro cannot stop these producers until you run {}.", resume_command(paused)))
+            .resolution(format!("group {group} no longer stores data twice"))
+            .affecting(producers)
+            .in_group(group)
+            .object(group)
+            .key(format!("stored twice {group}"))
+    }
+
+    /// An operator has paused all daemons.
+    CLUSTER_PAUSED = ClusterPaused { since_ms: Option<u64>, terms: String } => {
+        let advice = "maestro sends no commands, so failover is disabled. Run `maestro_ctrl resume` to end the pause.";
+        Condition { since_ms: *since_ms, ..Condition::warning("all daemons are paused") }
+            .advice(format!("{advice} {terms}").trim_end())
+            .key("all paused")
+    }
+
+    /// The clocks of daemons differ from that of maestro's host.
+    CLOCK_SKEW = ClockSkew { daemons: NameSet, is_ahead: bool, example: Name, skew: Duration } => {
+        let places = list(daemons);
+        let direction = if *is_ahead { "ahead" } else { "behind" };
+        let relation = if *is_ahead { "ahead of" } else { "behind" };
+        let skew_ms = millis(*skew);
+        // `lasting` truncates to minutes or to seconds, so half a unit is added to round it.
+        let skew = format_elapsed(skew_ms + if skew_ms > 120_000 { 30_000 } else { 500 });
+        Condition { is_misdated: true, ..Condition::warning(format!("the clock is wrong on {places}")) }
+            .advice(format!(
+                "{example} is {skew} {relation} maestro's host, so its samples have wrong timestamps. Check the time \
+                 synchronization with `timedatectl`."
+            ))
+            .resolution("the clocks are synchronized again")
+            .affecting(daemons)
+            .object(direction)
+            .key(format!("found the clock of {places} is {direction}"))
+    }
+}

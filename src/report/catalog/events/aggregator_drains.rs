@@ -1,0 +1,125 @@
+//! Events about the progress of an aggregator's drain.
+
+use super::failover::{UNTIL_RESUMED, describe_paused_owners};
+use crate::report::ClusterEvent;
+use crate::report::catalog::declare::events;
+use crate::report::template::clock;
+use crate::util::words::pluralize;
+use crate::util::{Name, NameSet};
+
+/// What happens to the producers of an aggregator when its drain begins. Each number counts those producers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DrainEffect {
+    NoProducers,
+    HandingOver(usize),
+    /// The aggregator is paused, so its producers cannot move.
+    Paused(usize),
+    /// A downstream aggregator is paused, and would lose samples in a handover.
+    DownstreamPaused(usize),
+    /// Every other aggregator of the group is down, drained, paused or unable to store.
+    NoSuccessor(usize),
+}
+
+impl DrainEffect {
+    fn describe(self, aggregator: &Name) -> String {
+        match self {
+            DrainEffect::NoProducers => format!("{aggregator} has no producers, so you can safely stop it."),
+            DrainEffect::HandingOver(count) => {
+                format!(
+                    "Do not stop it yet: maestro is handing over {} to the rest of the group.",
+                    pluralize(count, "producer")
+                )
+            }
+            DrainEffect::Paused(count) => {
+                format!(
+                    "{aggregator} is also paused, so it keeps its {} {UNTIL_RESUMED}.",
+                    pluralize(count, "producer")
+                )
+            }
+            DrainEffect::DownstreamPaused(count) => format!(
+                "A downstream aggregator is paused, so {aggregator} keeps its {} {UNTIL_RESUMED}.",
+                pluralize(count, "producer")
+            ),
+            DrainEffect::NoSuccessor(count) => format!(
+                "No other aggregator of the group is available, so {aggregator} keeps its {} for now.",
+                pluralize(count, "producer")
+            ),
+        }
+    }
+}
+
+/// Whether an aggregator gets its producers back when its drain ends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Refill {
+    /// The producers return, except those that the paused aggregators in `paused_owners` have.
+    Returning {
+        paused_owners: NameSet,
+    },
+    Paused,
+    Down,
+}
+
+impl Refill {
+    fn describe(&self, aggregator: &Name) -> String {
+        match self {
+            Refill::Returning { paused_owners } => {
+                format!("{aggregator} will get its producers back.{}", describe_paused_owners(paused_owners))
+            }
+            Refill::Paused => format!("{aggregator} is still paused, so no producers move to it {UNTIL_RESUMED}."),
+            Refill::Down => format!("{aggregator} will get its producers back after it is up again."),
+        }
+    }
+}
+
+events! {
+    /// An operator or the configuration has drained an aggregator. A maestro instance also reports the drains that
+    /// exist when it starts to manage the group.
+    AGGREGATOR_DRAINED = AggregatorDrainStarted {
+        group: Name,
+        aggregator: Name,
+        /// True for `drained: true` in the configuration, and false for `maestro_ctrl drain`.
+        is_configured: bool,
+        /// In milliseconds since the epoch; `None` if unknown.
+        since_ms: Option<u64>,
+        effect: DrainEffect,
+    } => {
+        let cause = if *is_configured { "`drained: true` in the configuration" } else { "`maestro_ctrl drain`" };
+        let at = since_ms.map(|since_ms| format!(" at {} UTC", clock(since_ms, 0))).unwrap_or_default();
+        ClusterEvent::info(format!("aggregator {aggregator} was drained{at} by {cause}"))
+            .advice(effect.describe(aggregator))
+            .of([aggregator])
+            .in_group(group)
+    }
+
+    /// maestro has drained an aggregator that cannot store data while another aggregator of its group can.
+    AGGREGATOR_CANNOT_STORE = StoreDrainStarted { group: Name, aggregator: Name, effect: DrainEffect } => {
+        ClusterEvent::info(format!("aggregator {aggregator} cannot store data, so maestro has drained it"))
+            .advice(format!("{} Check its disk space and its ldmsd log.", effect.describe(aggregator)))
+            .of([aggregator])
+            .in_group(group)
+    }
+
+    /// A drained aggregator has handed over its last producer.
+    DRAIN_COMPLETE = DrainComplete { group: Name, aggregator: Name } => {
+        ClusterEvent::info(format!("drained aggregator {aggregator} has no producers left"))
+            .advice("You can now safely stop its ldmsd.")
+            .of([aggregator])
+            .in_group(group)
+    }
+
+    /// The drain of an aggregator by an operator or by the configuration has ended.
+    AGGREGATOR_DRAINED = AggregatorDrainEnded { group: Name, aggregator: Name, refill: Refill } => {
+        ClusterEvent::resolved(format!("aggregator {aggregator} is no longer drained"))
+            .advice(refill.describe(aggregator))
+            .of([aggregator])
+            .in_group(group)
+    }
+
+    /// maestro has ended the drain of an aggregator that could not store data. Such a drain lasts at least 10 minutes.
+    AGGREGATOR_CANNOT_STORE = StoreDrainEnded { group: Name, aggregator: Name, refill: Refill } => {
+        ClusterEvent::resolved(format!("aggregator {aggregator} is no longer drained for its store failure"))
+            .advice(refill.describe(aggregator))
+            .of([aggregator])
+            .in_group(group)
+    }
+}

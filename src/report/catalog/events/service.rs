@@ -1,0 +1,69 @@
+//! Events about the maestro process.
+
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use crate::report::ClusterEvent;
+use crate::report::catalog::declare::events;
+use crate::util::words::pluralize;
+
+const DAY: Duration = Duration::from_hours(24);
+
+events! {
+    /// maestro is exiting on request.
+    MAESTRO_STOPPING = MaestroStopping {} => {
+        ClusterEvent::info("maestro is stopping").advice("All ldmsds keep running.")
+    }
+
+    /// maestro or `maestro_ctrl --local` has panicked, and exits with status 101.
+    INTERNAL_ERROR = Panicked { location: String, message: String } => {
+        ClusterEvent::warning(format!("exiting because of an internal error at {location}: {message}"))
+            .advice("All ldmsds keep running. Restart the program, and report this message as a bug.")
+    }
+
+    /// maestro has opened its HTTP port.
+    HTTP_LISTENING = HttpListening { address: String } => {
+        ClusterEvent::info(format!("serving status and metrics at http://{address}/"))
+    }
+
+    /// More than 4 MiB of log messages were waiting for the reader of standard error.
+    LOG_LINES_LOST = LogOverflowed { lines: usize } => {
+        let lines = pluralize(*lines, "log line");
+        ClusterEvent::warning(format!("dropped {lines} because standard error was not read in time"))
+    }
+
+    /// Writing to standard error has failed, and works again.
+    LOG_LINES_LOST = LogWriteFailed { lines: usize } => {
+        let lines = pluralize(*lines, "log line");
+        ClusterEvent::warning(format!("dropped {lines} because writing to standard error failed"))
+    }
+
+    /// Looking up host names has taken more than 10 seconds, while maestro determines which daemons run on its host.
+    HOST_LOOKUP_TIMEOUT = HostLookupTimeout { hosts: usize } => {
+        ClusterEvent::warning(format!("the lookup of {} timed out", pluralize(*hosts, "host name")))
+            .advice("maestro assumes that unresolved names belong to other hosts. Check the name servers.")
+    }
+
+    /// A certificate or key file for etcd has become unreadable or invalid while maestro is running.
+    ETCD_TLS_FILES_INVALID = TlsFilesInvalid { error: String } => {
+        ClusterEvent::warning(error)
+            .advice("maestro connects to etcd with the previous certificates and key until you fix the file.")
+    }
+
+    /// The certificate and key files for etcd are valid again.
+    ETCD_TLS_FILES_INVALID = TlsFilesValid {} => {
+        ClusterEvent::resolved("the TLS files for etcd are valid again")
+    }
+
+    /// A certificate for etcd expires within 14 days, or has expired. The event is repeated once a day.
+    ETCD_CERTIFICATE_EXPIRING = CertificateExpiring { path: PathBuf, expiry: SystemTime, now: SystemTime } => {
+        let date = humantime::format_rfc3339_seconds(*expiry);
+        let when = match expiry.duration_since(*now) {
+            Ok(left) if left < DAY => "expires in less than a day,".to_owned(),
+            Ok(left) => format!("expires in {},", pluralize(left.as_secs() / DAY.as_secs(), "day")),
+            Err(_) => "expired".to_owned(),
+        };
+        ClusterEvent::warning(format!("the certificate in {} {when} at {date}", path.display()))
+            .advice("Renew the certificate. maestro reads the file again for each new connection to etcd.")
+    }
+}

@@ -1,0 +1,134 @@
+//! Conditions about the maestro instances and their leader.
+
+use std::collections::BTreeMap;
+
+use super::declare::conditions;
+use crate::report::{Condition, ConditionId, Severity};
+use crate::util::words::{are, capitalize, pluralize};
+use crate::util::{Name, NameSet};
+
+fn effect(has_leader: bool) -> &'static str {
+    if has_leader {
+        "The other instances are managing the cluster."
+    } else {
+        "Collection continues, but failover is unavailable until an instance becomes the leader."
+    }
+}
+
+/// Returns a subject with its verb, such as `maestro instance adm-1 is`.
+fn instances_are(instances: &NameSet) -> String {
+    match instances.first() {
+        Some(name) if instances.len() == 1 => format!("maestro instance {name} is"),
+        _ => format!("{} {}", pluralize(instances.len(), "maestro instance"), are(instances.len())),
+    }
+}
+
+/// Returns a list such as ``a has `x`, b has `y` ``. Keys contain such lists, so the format must not change.
+fn settings(by_instance: &BTreeMap<Name, String>) -> String {
+    let each: Vec<String> = by_instance.iter().map(|(instance, value)| format!("{instance} has `{value}`")).collect();
+    each.join(", ")
+}
+
+/// Returns the names of instances in order, so that each of them reports the same text.
+fn pair<'n>(instances: impl IntoIterator<Item = &'n Name>) -> String {
+    let mut names: Vec<&str> = instances.into_iter().map(Name::as_str).collect();
+    names.sort_unstable();
+    names.join(" and ")
+}
+
+/// Identifies the difference in options or `maestro_members` between two instances.
+pub fn mismatch_id(one: &Name, other: &Name) -> ConditionId {
+    ConditionId::new(OptionsDiffer::CODE, pair([one, other]))
+}
+
+fn mismatch(what: &str, by_instance: &BTreeMap<Name, String>) -> Condition {
+    let pair = pair(by_instance.keys());
+    let settings = settings(by_instance);
+    Condition::advisory(format!("maestro instances have different {what}: {settings}"))
+        .resolution(format!("maestro instances {pair} now have the same options and `maestro_members`"))
+        .object(pair)
+        .key(format!("found instances of maestro have different {what}: {settings}"))
+}
+
+conditions! {
+    /// Instances are not running.
+    INSTANCE_DOWN = InstanceDown { instances: NameSet, has_leader: bool } => {
+        Condition::warning(format!("{} down", instances_are(instances)))
+            .advice(format!("{} Check `systemctl status maestro` on each affected host.", effect(*has_leader)))
+            .resolution("all maestro instances are up")
+            .harmless(*has_leader)
+            .affecting(instances)
+            .key("dead")
+    }
+
+    /// Instances are running, but send no commands.
+    INSTANCE_SUSPENDED = InstanceSuspended { instances: NameSet, reason: String, has_leader: bool } => {
+        Condition::warning(format!("{} suspended", instances_are(instances)))
+            .advice(format!("{}. {}", capitalize(reason), effect(*has_leader)))
+            .resolution("no maestro instance is suspended")
+            .harmless(*has_leader)
+            .affecting(instances)
+            .key(format!("suspended: {reason}"))
+    }
+
+    /// An instance is running, but does not respond to status requests from the others.
+    INSTANCE_UNREACHABLE = InstanceUnreachable { instance: Name, reason: String, has_leader: bool } => {
+        Condition::warning(format!("cannot get the status of maestro instance {instance}"))
+            .advice(format!(
+                "{}. The daemons that it manages are missing from this status. Check its `--listen` address and the \
+                 firewall.",
+                capitalize(reason)
+            ))
+            .resolution(format!("maestro instance {instance} is reporting its status again"))
+            .harmless(*has_leader)
+            .object(instance)
+            .key(format!("silent {instance}"))
+    }
+
+    /// All instances are running, but none is the leader.
+    NO_LEADER = NoLeader {} => {
+        Condition::warning("no maestro instance is the leader")
+            .advice(format!("{} If this persists, check etcd.", effect(false)))
+            .resolution("the cluster has a leader again")
+            .key("leader")
+    }
+
+    /// Two instances have been started with different values of `--rebalance`, `--band`, `--standby` or
+    /// `--max-removed`.
+    INSTANCE_MISMATCH = OptionsDiffer { options: BTreeMap<Name, String> } => {
+        mismatch("options", options)
+            .advice("maestro's behavior depends on which instance is the leader. Start all with the same options.")
+    }
+
+    /// Two instances have different lists of `maestro_members`.
+    INSTANCE_MISMATCH = MembersDiffer { members: BTreeMap<Name, Vec<Name>> } => {
+        let joined = |names: &[Name]| names.iter().map(Name::as_str).collect::<Vec<_>>().join(" ");
+        let lists = members.iter().map(|(instance, names)| (instance.clone(), joined(names))).collect();
+        mismatch("`maestro_members`", &lists).advice(
+            "Some daemons may be managed by two instances or by none. Use the same list in every etcd.yaml, and \
+             restart the instances whose list changes.",
+        )
+    }
+
+    /// maestro runs without `maestro_members` and manages the cluster, but could not record that in etcd.
+    INSTANCE_NOT_REGISTERED = InstanceNotRegistered { cluster: String, reason: String } => {
+        Condition::advisory(format!("maestro cannot register in etcd as the manager of {cluster}"))
+            .advice(format!(
+                "{}. maestro keeps working, but a second instance would not notice this one. Do not start another \
+                 instance for {cluster}.",
+                capitalize(reason)
+            ))
+            .resolution(format!("maestro has registered in etcd as the manager of {cluster}"))
+            .key(format!("found cannot tell other maestros through etcd that this one manages {cluster}"))
+    }
+
+    /// An instance of a release without codes has reported a condition.
+    UNCLASSIFIED = Unclassified { reported: Box<Condition> } => {
+        let Condition { tone, lost, is_misdated, key, doing, .. } = &**reported;
+        let period = if doing.is_empty() || doing.ends_with(['.', '?']) { "" } else { "." };
+        Condition::clone(reported)
+            .advice(format!("{}{period}", capitalize(doing)))
+            .harmless(*tone != Severity::Alarm && lost.is_none() && !is_misdated)
+            .object(key)
+    }
+}

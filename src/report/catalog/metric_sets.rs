@@ -1,0 +1,243 @@
+//! Conditions about metric sets that do not reach an aggregator, although their producers are collected.
+
+use super::declare::conditions;
+use super::wording::{list, plural};
+use crate::report::Condition;
+use crate::util::words::{are, pluralize};
+use crate::util::{Name, NameSet};
+
+/// The metric sets that a condition affects.
+#[derive(Debug, Clone, Default)]
+pub struct AffectedSets {
+    /// The number of sets, counting each once per storage policy that misses it.
+    pub listed: usize,
+    /// The number of distinct sets that are lost.
+    pub lost: usize,
+    /// Empty if the schemas are unknown.
+    pub schemas: NameSet,
+    pub samplers: NameSet,
+    /// The storage policies that miss the sets.
+    pub policies: NameSet,
+}
+
+impl AffectedSets {
+    /// Creates the critical condition that loses these sets.
+    pub(super) fn critical(&self, what: String) -> Condition {
+        Condition { policies: self.policies.clone(), ..Condition::critical(self.lost, what) }.affecting(&self.samplers)
+    }
+
+    /// Returns a subject for messages, such as `meminfo data from node-[1-4]`.
+    pub(super) fn data(&self) -> String {
+        format!("{} data from {}", list(&self.schemas), list(&self.samplers)).trim_start().to_owned()
+    }
+
+    /// Returns the schemas and samplers as they appear in keys.
+    pub(super) fn in_key(&self) -> String {
+        format!("{} of {}", self.schemas_in_key(), list(&self.samplers))
+    }
+
+    pub(super) fn schemas_in_key(&self) -> String {
+        if self.schemas.is_empty() { "metric sets".to_owned() } else { list(&self.schemas) }
+    }
+}
+
+/// Why an updater or a storage policy matches nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mismatch {
+    pub field: MatchedField,
+    /// The name or regular expression in the configuration.
+    pub pattern: String,
+    /// The existing name that was probably intended.
+    pub suggestion: Option<String>,
+    /// The existing names. Empty if there is a suggestion.
+    pub existing: NameSet,
+}
+
+/// The name that a pattern is compared with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MatchedField {
+    Producer,
+    Schema,
+    Instance,
+}
+
+impl Mismatch {
+    pub(super) fn explain(&self) -> String {
+        let kind = match self.field {
+            MatchedField::Producer => "producer name",
+            MatchedField::Schema => "schema",
+            MatchedField::Instance => "metric set name",
+        };
+        let hint = match &self.suggestion {
+            Some(name) => format!("The closest name is `{name}`."),
+            None => format!("The available names are {}.", list(&self.existing)),
+        };
+        format!("No {kind} matches `{}`. {hint} Correct the YAML file.", self.pattern)
+    }
+}
+
+/// Returns the condition with its group, if there is exactly one.
+pub(super) fn in_groups(condition: Condition, groups: &NameSet) -> Condition {
+    match groups.first() {
+        Some(group) if groups.len() == 1 => condition.in_group(group),
+        _ => condition,
+    }
+}
+
+const MORE_MEMORY: &str = "a larger `-m`, such as `-m 1G`; unused set memory costs nothing";
+
+conditions! {
+    /// Several samplers give their metric sets the same name.
+    SET_NAME_CONFLICT = SetNameConflict { group: Name, name: String, sets: AffectedSets } => {
+        let samplers = list(&sets.samplers);
+        sets.critical(format!("{samplers} all use the metric set name `{name}`"))
+            .advice(
+                "An aggregator accepts each name only once, so the data of only one sampler arrives. Remove \
+                 `instance` from the plugin's `config`, or include the node's name in it.",
+            )
+            .resolution(format!("the metric sets that {group} collects have unique names"))
+            .in_group(group)
+            .object(group)
+            .key(format!(
+                "found one name, `{name}`, is given to metric sets of {samplers}: only those of one of them arrive"
+            ))
+    }
+
+    /// The permissions of metric sets hide them from their aggregator.
+    SETS_NOT_PERMITTED = SetsNotPermitted { group: Name, sets: AffectedSets, uid: u32, gid: u32, mode: u16 } => {
+        let access = format!("user {uid}, group {gid} and permissions 0{mode:03o}");
+        sets.critical(format!("{group} may not read {}", sets.data()))
+            .advice(format!(
+                "This data is not being collected. The metric sets have {access}, so the samplers hide them from an \
+                 aggregator that runs as another user. Set `perm` or `gid` in the plugin's `config`, or set \
+                 `metric_sets_default_authz` for the samplers."
+            ))
+            .resolution(format!("{group} no longer lacks metric sets with {access}"))
+            .in_group(group)
+            .object(format!("{uid}:{gid}:{mode:o} via {group}"))
+            .key(format!("found {group} may not read metric sets with {access}"))
+    }
+
+    /// A storage policy matches metric sets that no updater pulls. `policy` includes the policy's group.
+    SETS_NOT_PULLED = SetsNotPulled { group: Name, policy: String, sets: AffectedSets } => {
+        sets.critical(format!("no updater of {group} pulls {}", sets.data()))
+            .advice(format!(
+                "As a result, storage {policy} does not receive this data. Add the schema to the `sets` of an \
+                 updater, or remove the storage policy."
+            ))
+            .resolution(format!("{group} pulls all metric sets for storage {policy}"))
+            .in_group(group)
+            .object(format!("{policy} via {group}"))
+            .key(format!("found nobody fetches {}, which {policy} is to store", sets.in_key()))
+    }
+
+    /// An aggregator has no set memory left.
+    SET_MEMORY_FULL = SetMemoryFull {
+        group: Name,
+        aggregator: Name,
+        sets: AffectedSets,
+        /// The number of sets that its producers offer.
+        offered: usize,
+        total_kb: f64,
+        needed_kb: f64,
+    } => {
+        let samplers = list(&sets.samplers);
+        let missing = sets.listed;
+        sets.critical(format!("{aggregator} has run out of memory for metric sets"))
+            .advice(format!(
+                "{missing} of {} {} not being collected, from {samplers}. The ldmsd has {total_kb:.0} kB and needs \
+                 about {needed_kb:.0} kB. Restart it with {MORE_MEMORY}.",
+                pluralize(*offered, "set"),
+                are(missing)
+            ))
+            .resolution(format!("{aggregator} has enough memory for its metric sets"))
+            .in_group(group)
+            .on_aggregator(aggregator)
+            .object(aggregator)
+            .key(format!(
+                "found there is no memory left on {aggregator} for metric sets: {missing} of {offered} {} missing, of \
+                 {samplers}",
+                are(missing)
+            ))
+    }
+
+    /// The metric sets of one aggregator would not fit on the rest of its group.
+    SET_MEMORY_LOW = SetMemoryLow { group: Name, aggregator: Name, needed_kb: f64, free_kb: f64 } => {
+        Condition::advisory(format!("{group} does not have enough set memory for a failover"))
+            .advice(format!(
+                "If {aggregator} fails, its metric sets need {needed_kb:.0} kB, but the other aggregators have \
+                 {free_kb:.0} kB free. Restart the aggregators one at a time with {MORE_MEMORY}."
+            ))
+            .resolution(format!("{group} has enough set memory for a failover"))
+            .in_group(group)
+            .object(group)
+            .key(format!(
+                "found the others of {group} cannot take over all from {aggregator}: {needed_kb:.0} kB of metric \
+                 sets, room for {free_kb:.0} kB"
+            ))
+    }
+
+    /// An aggregator does not complete the lookup of metric sets, and reports no reason.
+    SETS_NOT_READY = SetsNotReady { group: Name, aggregator: Name, sets: AffectedSets } => {
+        let samplers = list(&sets.samplers);
+        let count = pluralize(sets.listed, "metric set");
+        let verb = plural(sets.listed, "does", "do");
+        sets.critical(format!("{aggregator} cannot look up {count} from {samplers}"))
+            .advice(format!(
+                "This data is not being collected. Check the ldmsd log of {aggregator}. If it reports that the sets \
+                 already exist, restart that ldmsd."
+            ))
+            .resolution(format!("{aggregator} has looked up all metric sets"))
+            .in_group(group)
+            .on_aggregator(aggregator)
+            .object(aggregator)
+            .key(format!("found {count} of {samplers} {verb} not get ready on {aggregator}"))
+    }
+
+    /// An aggregator has older samples than its upstream aggregator.
+    SETS_STALE = SetsStale { group: Name, aggregator: Name, sets: AffectedSets } => {
+        let samplers = list(&sets.samplers);
+        let count = pluralize(sets.listed, "metric set");
+        sets.critical(format!("{aggregator} is receiving no new samples for {count} from {samplers}"))
+            .advice(format!(
+                "The samples reach the upstream aggregator, so {aggregator} may be overloaded or hold stale \
+                 copies of the sets. Trace a node with `maestro_ctrl status NODE`."
+            ))
+            .resolution(format!("{aggregator} is receiving new samples for all metric sets"))
+            .in_group(group)
+            .on_aggregator(aggregator)
+            .object(aggregator)
+            .key(format!(
+                "found no new samples of {count} of {samplers} arrive on {aggregator}, though they do on the level \
+                 below"
+            ))
+    }
+
+    /// An updater pulls at the same instant as its sources update.
+    UPDATER_OFFSET_CONFLICT = UpdaterOffsetConflict { groups: NameSet } => {
+        let places = list(groups);
+        let condition = Condition::warning(format!("an updater of {places} has the same offset as its sources"))
+            .advice(
+                "The updater often pulls before the new sample is ready, and misses up to 29% of the samples. Remove \
+                 `offset` from the updater, so that maestro chooses one.",
+            )
+            .resolution("the updaters pull after their sources again")
+            .losing_samples()
+            .key(format!(
+                "found an updater of {places} ticks at the same instant as the level below, and misses up to 29 % of \
+                 the samples"
+            ));
+        in_groups(condition, groups)
+    }
+
+    /// An updater matches no metric set.
+    UPDATER_MATCHES_NOTHING = UpdaterMatchesNothing { groups: NameSet, updater: Name, mismatch: Mismatch } => {
+        let places = list(groups);
+        let condition = Condition::advisory(format!("updater {updater} of {places} pulls no metric sets"))
+            .advice(mismatch.explain())
+            .resolution(format!("updater {updater} has been corrected or removed"))
+            .object(updater)
+            .key(format!("found updater {updater} of {places} fetches nothing"));
+        in_groups(condition, groups)
+    }
+}

@@ -1,0 +1,67 @@
+//! The catalog of all conditions and events, with their codes, severities and texts.
+//!
+//! Each entry declares a struct with the typed details, and builds the report from them:
+//!
+//! ```text
+//! conditions! {
+//!     /// The disk of a store is full.
+//!     DISK_FULL = DiskFull { path: PathBuf } => {
+//!         Condition::critical(0, format!("{} is full", path.display()))
+//!             .advice("Rows are being lost. Free some space.")
+//!             .resolution(format!("{} has free space again", path.display()))
+//!             .object(path.display())
+//!     }
+//! }
+//! ```
+//!
+//! The code that detects the condition calls `recorder.raise(DiskFull { path })`. Several entries may share a code, and an
+//! event that starts or ends a condition has the code of that condition. Every code needs a section in the guide.
+//!
+//! Codes and keys are public interfaces. Many keys read like messages, but they are fixed identifiers that scripts and
+//! the stored notification state depend on: never reword one. A new condition needs no key, and gets one from its code.
+
+pub mod collection;
+pub mod configuration;
+pub mod daemon_settings;
+pub mod daemons;
+mod declare;
+pub mod etcd;
+pub mod events;
+pub mod host;
+pub mod instances;
+pub mod metric_sets;
+pub mod notifier;
+pub mod plugins;
+mod reasons;
+pub mod storage;
+mod wording;
+
+use std::collections::BTreeSet;
+
+pub use reasons::explain_down_reason;
+
+use super::code::Code;
+
+/// Returns the codes of all conditions.
+pub fn condition_codes() -> BTreeSet<Code> {
+    let areas = [
+        collection::CODES,
+        configuration::CODES,
+        daemon_settings::CODES,
+        daemons::CODES,
+        etcd::CODES,
+        host::CODES,
+        instances::CODES,
+        metric_sets::CODES,
+        notifier::CODES,
+        plugins::CODES,
+        storage::CODES,
+    ];
+    areas.into_iter().flatten().cloned().collect()
+}
+
+/// Returns the codes that only events have.
+pub fn event_codes() -> BTreeSet<Code> {
+    let conditions = condition_codes();
+    events::codes().filter(|code| !conditions.contains(code)).collect()
+}

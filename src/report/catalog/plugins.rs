@@ -1,0 +1,103 @@
+//! Conditions about sampler plugins that take no samples.
+
+use std::time::Duration;
+
+use super::declare::conditions;
+use super::wording::list;
+use crate::report::{Condition, Severity};
+use crate::util::{Name, NameSet};
+
+/// Adds what all plugin conditions share. `state` is the part of the key between the plugin and the samplers.
+fn about(condition: Condition, plugin: &Name, samplers: &NameSet, state: &str) -> Condition {
+    condition
+        .resolution(format!("plugin {plugin} is sampling again on {}", list(samplers)))
+        .affecting(samplers)
+        .object(plugin)
+        .key(format!("found plugin {plugin} {state} on {}", list(samplers)))
+}
+
+conditions! {
+    /// A plugin was sampling, and ldmsd has stopped it.
+    PLUGIN_STOPPED = PluginStopped { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let condition = Condition::critical(*lost_sets, format!("plugin {plugin} has stopped on {}", list(samplers)))
+            .advice(
+                "The usual cause is a failed sample, after which ldmsd stops the plugin. maestro restarts the plugin \
+                 with backoff. Check the ldmsd log for the error.",
+            );
+        about(condition, plugin, samplers, "has stopped")
+    }
+
+    /// A plugin has begun a sample and does not finish it.
+    PLUGIN_HUNG = PluginHung { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let condition = Condition::critical(*lost_sets, format!("plugin {plugin} is hung on {}", list(samplers)))
+            .advice(
+                "The plugin began a sample and has not finished it. maestro does not stop the plugin, because that \
+                 would block the whole ldmsd. Check the device or file system that the plugin reads, then restart \
+                 the ldmsd.",
+            );
+        about(condition, plugin, samplers, "hangs")
+    }
+
+    /// A plugin is running, but its thread is stuck.
+    PLUGIN_BLOCKED = PluginBlocked { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let condition = Condition::critical(*lost_sets, format!("plugin {plugin} is blocked on {}", list(samplers)))
+            .advice(
+                "The plugin is running but takes no samples, usually because another plugin hangs in the same \
+                 thread. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` for it \
+                 (LDMS 4.5 or later).",
+            );
+        about(condition, plugin, samplers, "is blocked")
+    }
+
+    /// A plugin has not finished its sample when the aggregator fetches it.
+    PLUGIN_TOO_SLOW = PluginTooSlow {
+        plugin: Name,
+        samplers: NameSet,
+        lost_sets: usize,
+        /// How long a sample takes on one of the samplers.
+        duration: Duration,
+        /// How long after the start of a sample the aggregator fetches.
+        fetch_delay: Duration,
+        /// The plugins that run in the same thread.
+        delayed: NameSet,
+    } => {
+        let others = if delayed.is_empty() {
+            String::new()
+        } else {
+            format!(
+                " Other plugins ({}) wait for it and can lose samples too, so set `exclusive_thread: true` for \
+                 {plugin} (LDMS 4.5 or later).",
+                list(delayed)
+            )
+        };
+        let what = format!("plugin {plugin} samples too slowly on {}", list(samplers));
+        let condition = Condition::critical(*lost_sets, what).advice(format!(
+            "A sample takes {} ms, but the aggregator fetches after {} ms and discards the unfinished sample. Give the \
+             updater an `offset` after the end of the sample. An offset can be at most half of the `interval`, so you \
+             may need a longer interval.{others}",
+            duration.as_millis(),
+            fetch_delay.as_millis()
+        ));
+        about(condition, plugin, samplers, "is too slow")
+            .resolution(format!("plugin {plugin} is no longer too slow on {}", list(samplers)))
+    }
+
+    /// A plugin has never taken a sample on any daemon.
+    PLUGIN_NO_SAMPLES = PluginNoSamples { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let what = format!("plugin {plugin} has never taken a sample on {}", list(samplers));
+        let condition = Condition::critical(*lost_sets, what).advice(
+            "ldmsd accepted the plugin's configuration. Check that the nodes have something to sample, and that no \
+             required option is missing (procnetdev needs `ifaces`, for example).",
+        );
+        about(condition, plugin, samplers, "samples nothing")
+    }
+
+    /// A plugin samples on other daemons, but has nothing to sample on these.
+    PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet } => {
+        let what = format!("plugin {plugin} finds nothing to sample on {}", list(samplers));
+        let condition = Condition::new(Severity::Well, what).advice(
+            "The plugin creates metric sets on other nodes. If you expect this data here too, check the ldmsd log.",
+        );
+        about(condition, plugin, samplers, "finds nothing to sample")
+    }
+}

@@ -1,0 +1,245 @@
+//! Conditions about metric sets that reach their aggregator, but are not stored.
+
+use super::declare::conditions;
+use super::metric_sets::{AffectedSets, Mismatch, in_groups};
+use super::wording::{SEE_UNLOCK, list};
+use crate::report::Condition;
+use crate::util::{Name, NameSet};
+
+/// Where metric sets are not stored.
+#[derive(Debug, Clone)]
+pub struct StoreSite {
+    pub group: Name,
+    pub aggregator: Name,
+    /// The store plugin if the fault affects all of its storage policies, and the storage policy otherwise.
+    pub store: Name,
+}
+
+impl StoreSite {
+    /// Creates the condition that this aggregator does not store these sets.
+    fn not_storing(&self, sets: &AffectedSets) -> Condition {
+        let StoreSite { group, aggregator, store } = self;
+        sets.critical(format!("{aggregator} is not storing {}", sets.data()))
+            .resolution(format!("{aggregator} is storing data through {store} again"))
+            .in_group(group)
+            .on_aggregator(aggregator)
+            .object(format!("{store} on {aggregator}"))
+            .key(format!("found {} is not stored on {aggregator}", sets.in_key()))
+    }
+}
+
+const LOCKED: &str = "The SOS container may be locked by an ldmsd that died while writing. A restart does not help.";
+
+/// What is known about why a store writes nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NotWriting {
+    Unknown,
+    MayBeLocked,
+    /// The storage policy lacks this key, which its plugin needs.
+    LacksKey(&'static str),
+}
+
+conditions! {
+    /// A store plugin was storing samples, and has stopped.
+    STORE_STALLED = StoreStalled {
+        site: StoreSite,
+        sets: AffectedSets,
+        /// Whether an empty list in a set may be making the store write endlessly.
+        has_lists: bool,
+    } => {
+        let StoreSite { aggregator, store, .. } = site;
+        let condition = site
+            .not_storing(sets)
+            .key(format!("found no new samples of {} are stored on {aggregator}", sets.in_key()));
+        if *has_lists {
+            condition.object(format!("{store} on {aggregator}, lists")).advice(format!(
+                "Store plugin {store} has stalled. An empty list in a metric set can make it write until the disk is \
+                 full. Add a `decomposition` of type `as_is` to the storage policies for sets with lists, and \
+                 restart {aggregator}."
+            ))
+        } else {
+            condition.advice(format!(
+                "Store plugin {store} has stalled, and samples are queuing in the ldmsd's memory. Check whether its \
+                 disk is full or not responding."
+            ))
+        }
+    }
+
+    /// A store plugin has never stored a sample.
+    STORE_NOT_WRITING = StoreNotWriting { site: StoreSite, sets: AffectedSets, reason: NotWriting } => {
+        let StoreSite { aggregator, store, .. } = site;
+        site.not_storing(sets).advice(match reason {
+            NotWriting::Unknown => format!(
+                "Store plugin {store} has rejected its configuration or cannot write. Check the ldmsd log of \
+                 {aggregator}."
+            ),
+            NotWriting::MayBeLocked => {
+                format!("Store plugin {store} takes no samples. Check the ldmsd log of {aggregator}. {LOCKED} {SEE_UNLOCK}")
+            }
+            NotWriting::LacksKey(key) => {
+                format!("The plugin of storage policy {store} stores nothing without a `{key}`. Add one to the policy.")
+            }
+        })
+    }
+
+    /// An aggregator has stopped responding soon after it began to write to a SOS container.
+    STORE_LOCKED = StoreLocked { aggregators: NameSet } => {
+        let places = list(aggregators);
+        Condition::warning(format!("{places} stopped responding after opening a SOS container"))
+            .advice(format!("{LOCKED} {SEE_UNLOCK}"))
+            .resolution(format!("{places} no longer seems to be blocked by a SOS container"))
+            .affecting(aggregators)
+            .key(format!("found the SOS container of {places} may be locked"))
+    }
+
+    /// The statistics of a store plugin show that its rows do not leave the aggregator.
+    STORE_NOT_SENDING = StoreNotSending { site: StoreSite, sets: AffectedSets } => {
+        site.not_storing(sets).advice(format!(
+            "Storage policy {} is sending no rows to Kafka. Rows wait in the ldmsd's memory, and are lost after \
+             `message.timeout.ms` (default: 5 minutes). Check that the brokers in `container` are reachable from {}, \
+             and that they accept writes to the topic.",
+            site.store, site.aggregator
+        ))
+    }
+
+    /// An aggregator has not responded to the stop of a policy that first delivers its queued rows.
+    STORE_CHANGE_BLOCKED = StoreChangeBlocked { aggregators: NameSet } => {
+        let places = list(aggregators);
+        Condition::warning(format!("a change of a Kafka store is blocking {places}"))
+            .advice(
+                "The Kafka broker is probably unreachable. ldmsd continues when its queued rows are delivered, or are \
+                 lost after `message.timeout.ms` (default: 5 minutes). Check the broker.",
+            )
+            .resolution(format!("the change of the Kafka store is no longer blocking {places}"))
+            .affecting(aggregators)
+            .key(format!("found a change of a store blocks {places}"))
+    }
+
+    /// A store plugin keeps its first configuration, which differs from the configured one.
+    STORE_NEEDS_RESTART = StoreNeedsRestart { aggregators: NameSet, plugin: Name } => {
+        let places = list(aggregators);
+        Condition::advisory(format!("the `config` of store plugin {plugin} is not in effect on {places}"))
+            .advice(
+                "The plugin keeps running with its previous settings. Restart the ldmsd to apply the new ones. All \
+                 instances of this plugin in one ldmsd must have the same `config`.",
+            )
+            .resolution(format!("store plugin {plugin} matches the configuration"))
+            .affecting(aggregators)
+            .object(plugin)
+            .key(format!("found the config of store {plugin} is not in force on {places}"))
+    }
+
+    /// Metric sets have other metrics than the SOS container has columns.
+    STORE_COLUMNS_CHANGED = StoreColumnsChanged { site: StoreSite, sets: AffectedSets } => {
+        site.not_storing(sets).advice(format!(
+            "The metrics have changed, but the SOS container of storage policy {} keeps its first columns. Rows are \
+             dropped, or values are written to the wrong columns. Restarting the ldmsd does not help. Give the policy \
+             a new `container`, or a `decomposition` of type `as_is`.",
+            site.store
+        ))
+    }
+
+    /// A store that omits the producer name receives metric sets of several hosts with the same `component_id`.
+    ROWS_UNIDENTIFIED = RowsUnidentified { groups: NameSet, samplers: NameSet } => {
+        let places = list(groups);
+        let condition = Condition::advisory(format!("the SOS rows of {places} may not identify their node"))
+            .advice(format!(
+                "These rows have no producer name, and the configuration gives {} the same `component_id`. Give each \
+                 node its own, as `maestro_ctrl --check` explains.",
+                list(samplers)
+            ))
+            .resolution("each node has its own `component_id`")
+            .key(format!("found the rows of {places} name no node"));
+        in_groups(condition, groups)
+    }
+
+    /// Metric sets of one schema differ in their metrics, and their storage policy has no decomposition.
+    SCHEMA_MISMATCH = SchemaMismatch {
+        site: StoreSite,
+        sets: AffectedSets,
+        /// False if the daemon does not report which of the sets it stores.
+        is_confirmed: bool,
+    } => {
+        let StoreSite { aggregator, store, .. } = site;
+        let condition = site.not_storing(sets).advice(format!(
+            "Storage policy {store} has no `decomposition`, so it stores only sets with the same metrics as the first \
+             set it received. Give the differing sets their own `schema`, or add a `decomposition`."
+        ));
+        if *is_confirmed {
+            condition
+        } else {
+            let schemas = sets.schemas_in_key();
+            let samplers = list(&sets.samplers);
+            let what = format!(
+                "{aggregator} is storing only some {schemas} data, because some of its metric sets from {samplers} have \
+                 different metrics"
+            );
+            Condition { what, ..condition }.key(format!(
+                "found not all of {schemas} is stored on {aggregator}: {samplers} and the others differ in its metrics"
+            ))
+        }
+    }
+
+    /// A storage policy selects metrics by name, and metric sets lack one of them.
+    STORE_METRIC_MISSING = StoreMetricMissing { site: StoreSite, sets: AffectedSets } => {
+        site.not_storing(sets).advice(format!(
+            "These metric sets lack a metric that storage policy {} lists under `metrics`. Correct that list.",
+            site.store
+        ))
+    }
+
+    /// The decomposition of a storage policy produces no rows for metric sets.
+    DECOMPOSITION_NO_ROWS = DecompositionNoRows { site: StoreSite, sets: AffectedSets } => {
+        site.not_storing(sets).advice(format!(
+            "The decomposition of storage policy {} produces no rows for these metric sets. Check the metrics, \
+             schemas and digests in the decomposition file.",
+            site.store
+        ))
+    }
+
+    /// Metric sets have several lists, and their storage policy has no decomposition.
+    DECOMPOSITION_REQUIRED = DecompositionRequired { site: StoreSite, sets: AffectedSets } => {
+        site.not_storing(sets).advice(format!(
+            "These metric sets contain several lists, which ldmsd cannot store directly. Give storage policy {} a \
+             `decomposition` of type `as_is`.",
+            site.store
+        ))
+    }
+
+    /// A storage policy has crashed ldmsds, so maestro runs them without it.
+    STORAGE_POLICY_CRASHES = StoragePolicyCrashes { aggregators: NameSet, policy: Name } => {
+        let places = list(aggregators);
+        let what = format!("storage policy {policy} crashed ldmsd on {places} and is disabled there");
+        Condition { policies: NameSet::from_iter([policy.clone()]), ..Condition::critical(aggregators.len(), what) }
+            .advice(
+                "Its data is not being stored; other storage policies are unaffected. If its metric sets contain \
+                 lists, add a `decomposition` of type `as_is`. maestro retries after the next configuration change.",
+            )
+            .resolution(format!("storage policy {policy} is no longer disabled"))
+            .affecting(aggregators)
+            .object(policy)
+            .key(format!("found storage policy {policy} kills the ldmsd of {places}, and is left out there"))
+    }
+
+    /// A storage policy matches no metric set.
+    STORAGE_POLICY_MATCHES_NOTHING = StoragePolicyMatchesNothing {
+        groups: NameSet,
+        policy: Name,
+        mismatch: Mismatch,
+        /// The number of sets with the suggested schema that no other policy stores.
+        unstored_sets: usize,
+    } => {
+        let places = list(groups);
+        let what = format!("storage policy {policy} of {places} stores nothing");
+        let condition = if *unstored_sets > 0 {
+            Condition { policies: NameSet::from_iter([policy.clone()]), ..Condition::critical(*unstored_sets, what) }
+        } else {
+            Condition::warning(what).losing_samples()
+        };
+        in_groups(condition, groups)
+            .advice(mismatch.explain())
+            .resolution(format!("storage policy {policy} has been corrected or removed"))
+            .object(policy)
+            .key(format!("found storage policy {policy} of {places} stores nothing"))
+    }
+}

@@ -1,0 +1,235 @@
+//! A condition: a problem or state that lasts until it clears.
+
+use serde::{Deserialize, Serialize};
+
+use super::code::Code;
+use super::details::Details;
+use super::event::{ClusterEvent, join_sentences};
+use super::template::{MessageTemplate, TOGETHER_MS, clock};
+use crate::util::{Name, NameSet, serde_hostlist};
+
+/// The affected daemons, grouped by the time at which the condition began for them. The time is in milliseconds since
+/// the epoch, and 0 if it is unknown.
+pub type Cases = Vec<(u64, NameSet)>;
+
+/// A current condition, as built from an entry of the [`catalog`](super::catalog). Its JSON is a public interface.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Condition {
+    pub code: Code,
+    /// The identifier that scripts use to match notifications. The part after the first `: ` is the cause, which can
+    /// change while the condition lasts.
+    pub key: String,
+    pub tone: Severity,
+    /// The object and the problem, without a final period.
+    pub what: String,
+    /// In milliseconds since the epoch; `None` if unknown.
+    pub since_ms: Option<u64>,
+    /// The cause, the effect and the action, as complete sentences.
+    pub doing: String,
+    /// The affected daemons or producers. Empty if `what` names the only one.
+    #[serde(with = "serde_hostlist")]
+    pub names: NameSet,
+    /// The affected group of aggregators, if there is exactly one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<Name>,
+    /// The aggregator on which metric sets of `names` go missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub aggregator: Option<Name>,
+    /// Distinguishes independent conditions with the same code: a plugin, a storage policy or a path, for example.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub object: String,
+    /// The message for the end of the condition.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub resolution: String,
+    /// The number of metric sets that are lost; 0 if only some samples are lost, and `None` if nothing is lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost: Option<usize>,
+    /// The storage policies that do not store the metric sets, although the sets arrive.
+    #[serde(skip_serializing_if = "serde_hostlist::is_empty", with = "serde_hostlist")]
+    pub policies: NameSet,
+    /// Whether samples get wrong timestamps.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_misdated: bool,
+    /// Whether the overall result stays `OK`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_harmless: bool,
+    /// Empty if the condition has one start time for all its daemons.
+    #[serde(skip)]
+    pub cases: Cases,
+    /// Describes the condition for any subset of its daemons; `None` if the text is fixed.
+    #[serde(skip)]
+    pub phrase: Option<Box<MessageTemplate>>,
+    #[serde(skip)]
+    pub details: Details,
+}
+
+/// Identifies a condition while its daemons and its text change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ConditionId {
+    pub code: Code,
+    pub object: String,
+}
+
+impl ConditionId {
+    pub fn new(code: Code, object: impl Into<String>) -> ConditionId {
+        ConditionId { code, object: object.into() }
+    }
+}
+
+/// Identifies a condition that can exist only once.
+impl From<Code> for ConditionId {
+    fn from(code: Code) -> ConditionId {
+        ConditionId::new(code, "")
+    }
+}
+
+/// The severity, with the most severe first. The names are part of the JSON.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Critical: data is being lost, and the loss will not stop within seconds.
+    Alarm,
+    /// Data is at risk, or something does not work as configured.
+    Warning,
+    /// maestro is making a routine change.
+    Moving,
+    /// Daemons are drained or paused.
+    Drained,
+    Well,
+    #[default]
+    Unknown,
+}
+
+impl Condition {
+    pub fn id(&self) -> ConditionId {
+        ConditionId::new(self.code.clone(), &*self.object)
+    }
+
+    /// Returns whether the condition is a warning or critical.
+    pub fn is_warning(&self) -> bool {
+        self.tone <= Severity::Warning
+    }
+
+    /// Returns all affected daemons, including one that only `what` names.
+    pub fn daemons(&self) -> NameSet {
+        self.names.iter().chain(self.cases.iter().flat_map(|(_, names)| names)).cloned().collect()
+    }
+
+    /// Returns the whole message on one line.
+    pub fn line(&self) -> String {
+        join_sentences(&self.what, &self.doing)
+    }
+
+    /// Returns the event for the start of the condition.
+    pub fn started(&self) -> ClusterEvent {
+        ClusterEvent {
+            code: self.code.clone(),
+            is_warning: self.is_warning(),
+            what: self.what.clone(),
+            doing: self.doing.clone(),
+            daemons: self.daemons(),
+            group: self.group.clone(),
+            details: self.details.clone(),
+            ..ClusterEvent::default()
+        }
+    }
+
+    /// Returns the event for the end of the condition.
+    pub fn resolved(&self) -> ClusterEvent {
+        let what = self.resolution.clone();
+        ClusterEvent { is_warning: false, is_resolved: true, what, doing: String::new(), ..self.started() }
+    }
+}
+
+/// The builder that catalog entries use.
+impl Condition {
+    /// Creates a condition with the given severity. Only critical conditions and warnings affect the overall result.
+    pub(super) fn new(tone: Severity, what: impl Into<String>) -> Condition {
+        Condition { tone, what: what.into(), is_harmless: tone > Severity::Warning, ..Condition::default() }
+    }
+
+    /// Creates a critical condition that loses this number of metric sets, or some samples if the number is 0.
+    pub(super) fn critical(lost_sets: usize, what: impl Into<String>) -> Condition {
+        Condition { lost: Some(lost_sets), ..Condition::new(Severity::Alarm, what) }
+    }
+
+    /// Creates a warning that makes the overall result `WARNING`.
+    pub(super) fn warning(what: impl Into<String>) -> Condition {
+        Condition::new(Severity::Warning, what)
+    }
+
+    /// Creates a warning that leaves the overall result `OK`.
+    pub(super) fn advisory(what: impl Into<String>) -> Condition {
+        Condition::warning(what).harmless(true)
+    }
+
+    /// Creates a condition that began at different times for different daemons.
+    pub(super) fn per_daemon(tone: Severity, phrase: MessageTemplate, cases: &Cases, now_ms: u64) -> Condition {
+        let mut names: NameSet = cases.iter().flat_map(|(_, names)| names).cloned().collect();
+        let first_ms = cases.iter().map(|(since_ms, _)| *since_ms).min().unwrap_or_default();
+        let last_ms = cases.iter().map(|(since_ms, _)| *since_ms).max().unwrap_or_default();
+        let mut what = phrase.begun(&names);
+        let mut since_ms = None;
+        if first_ms > 0 {
+            let first = clock(first_ms, now_ms);
+            let last = clock(last_ms, now_ms);
+            if last_ms - first_ms < TOGETHER_MS {
+                since_ms = Some(first_ms);
+            } else if first == last {
+                what += &format!(" (since {first} UTC)");
+            } else {
+                what += &format!(" (the first since {first}, the latest since {last} UTC)");
+            }
+        }
+        if phrase.has_name_of(&names) {
+            names.clear();
+        }
+        Condition { since_ms, names, cases: cases.clone(), phrase: Some(phrase.into()), ..Condition::new(tone, what) }
+    }
+
+    pub(super) fn advice(self, doing: impl Into<String>) -> Condition {
+        Condition { doing: doing.into(), ..self }
+    }
+
+    pub(super) fn resolution(self, resolution: impl Into<String>) -> Condition {
+        Condition { resolution: resolution.into(), ..self }
+    }
+
+    pub(super) fn key(self, key: impl Into<String>) -> Condition {
+        Condition { key: key.into(), ..self }
+    }
+
+    pub(super) fn object(self, object: impl ToString) -> Condition {
+        Condition { object: object.to_string(), ..self }
+    }
+
+    pub(super) fn affecting(self, daemons: &NameSet) -> Condition {
+        Condition { names: daemons.clone(), ..self }
+    }
+
+    pub(super) fn in_group(self, group: &Name) -> Condition {
+        Condition { group: Some(group.clone()), ..self }
+    }
+
+    pub(super) fn on_aggregator(self, aggregator: &Name) -> Condition {
+        Condition { aggregator: Some(aggregator.clone()), ..self }
+    }
+
+    pub(super) fn harmless(self, is_harmless: bool) -> Condition {
+        Condition { is_harmless, ..self }
+    }
+
+    /// Marks a warning as losing some samples.
+    pub(super) fn losing_samples(self) -> Condition {
+        Condition { lost: Some(0), ..self }
+    }
+
+    /// Completes a catalog entry. Without a key of its own, the entry is identified by its code and object.
+    pub(super) fn declared(mut self, code: Code, details: Details) -> Condition {
+        if self.key.is_empty() {
+            self.key = format!("found {code} {}", self.object).trim_end().to_owned();
+        }
+        Condition { code, details, ..self }
+    }
+}

@@ -1,0 +1,170 @@
+//! An event: something that happens once.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tracing::{info, warn};
+
+use super::code::Code;
+use super::details::Details;
+use crate::util::words::pluralize;
+use crate::util::{Name, NameSet, printable, serde_hostlist};
+
+/// The target of log messages that must not be copied to the event log. They may contain secrets, or are recorded
+/// already.
+pub const LOG_ONLY: &str = "maestro::log_only";
+
+/// An event for operators, as built from an entry of the [`catalog`](super::catalog).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClusterEvent {
+    /// The start and the end of a condition have the code of that condition.
+    pub code: Code,
+    pub is_warning: bool,
+    /// Whether the event is the end of the problem that `code` names.
+    pub is_resolved: bool,
+    /// What happened, without a final period.
+    pub what: String,
+    /// The cause, the effect and the action, as complete sentences.
+    pub doing: String,
+    pub daemons: NameSet,
+    /// The affected group of aggregators, if there is exactly one.
+    pub group: Option<Name>,
+    /// The producers that move because of the event.
+    pub moves: Vec<Moving>,
+    /// The producers that are no longer collected.
+    pub uncollected: NameSet,
+    /// The samples that were lost until the event.
+    pub gap: Option<Box<Gap>>,
+    /// Lines from a file or another program. Only the log gets them, because they may contain secrets.
+    pub quoted: Vec<String>,
+    pub measured: Option<MetricUpdate>,
+    pub details: Details,
+}
+
+/// Producers that move from one aggregator to another.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Moving {
+    pub from: Name,
+    pub to: Name,
+    #[serde(with = "serde_hostlist")]
+    pub producers: NameSet,
+}
+
+/// An estimate of the samples that never arrived.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    pub samples: u64,
+    /// The times of the last sample before the gap and the first one after it, in milliseconds since the epoch.
+    pub from_ms: u64,
+    pub until_ms: u64,
+    #[serde(with = "serde_hostlist")]
+    pub samplers: NameSet,
+}
+
+/// The contribution of an event to the Prometheus metrics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MetricUpdate {
+    /// Producers have moved. The value is the `reason` label.
+    Moves(&'static str),
+    /// A failover has completed after this time.
+    Takeover(Duration),
+    /// A daemon has rejected a command. The value is the `command` label.
+    Refusal(&'static str),
+}
+
+/// Logs an event with its code, daemons and group as fields. A macro, because `tracing` needs a constant target.
+macro_rules! log_event {
+    ($target:expr, $event:expr) => {{
+        let event: &ClusterEvent = $event;
+        let code = event.code.as_str();
+        let daemons = event.daemons.folded();
+        let group = event.group.as_ref().map(Name::as_str);
+        let resolved = event.is_resolved;
+        let text = event.in_log();
+        if event.is_warning {
+            warn!(target: $target, code, daemons, group, resolved, "{text}");
+        } else {
+            info!(target: $target, code, daemons, group, resolved, "{text}");
+        }
+    }};
+}
+
+impl ClusterEvent {
+    /// Returns the message on one line. Control characters are escaped, because a daemon may have supplied a part of
+    /// it.
+    pub fn line(&self) -> String {
+        join_sentences(&self.what, &self.doing)
+    }
+
+    /// Returns the message for the log, with the quoted lines below it.
+    pub fn in_log(&self) -> String {
+        let quoted: String = self.quoted.iter().map(|line| format!("\n    {line}")).collect();
+        self.line() + &quoted
+    }
+
+    /// Logs the event. For code without access to [`EventRecorder`](super::EventRecorder): the [`EventLogLayer`](super::EventLogLayer) layer copies
+    /// the event to the event log.
+    pub fn log(&self) {
+        log_event!(module_path!(), self);
+    }
+
+    /// Logs the event without copying it to the event log.
+    pub fn log_only(&self) {
+        log_event!(LOG_ONLY, self);
+    }
+
+    /// Adds the samples that were lost until the event.
+    pub fn with(mut self, gap: Option<Gap>) -> ClusterEvent {
+        let Some(gap) = gap else { return self };
+        if !self.doing.is_empty() {
+            self.doing.push(' ');
+        }
+        let verb = if gap.samples == 1 { "was" } else { "were" };
+        let samplers = pluralize(gap.samplers.len(), "sampler");
+        self.doing += &format!("About {} from {samplers} {verb} lost.", pluralize(gap.samples, "sample"));
+        ClusterEvent { gap: Some(Box::new(gap)), ..self }
+    }
+
+    /// Sets the affected daemons.
+    pub fn of<'n>(self, daemons: impl IntoIterator<Item = &'n Name>) -> ClusterEvent {
+        ClusterEvent { daemons: daemons.into_iter().cloned().collect(), ..self }
+    }
+
+    pub fn in_group(self, group: &Name) -> ClusterEvent {
+        ClusterEvent { group: Some(group.clone()), ..self }
+    }
+}
+
+/// The builder that catalog entries use.
+impl ClusterEvent {
+    pub(super) fn info(what: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { what: what.into(), ..ClusterEvent::default() }
+    }
+
+    pub(super) fn warning(what: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { is_warning: true, ..ClusterEvent::info(what) }
+    }
+
+    /// Creates the event for the end of a problem.
+    pub(super) fn resolved(what: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { is_resolved: true, ..ClusterEvent::info(what) }
+    }
+
+    pub(super) fn advice(self, doing: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { doing: doing.into(), ..self }
+    }
+
+    pub fn measured(self, measured: MetricUpdate) -> ClusterEvent {
+        ClusterEvent { measured: Some(measured), ..self }
+    }
+
+    pub(super) fn declared(self, code: Code, details: Details) -> ClusterEvent {
+        ClusterEvent { code, details, ..self }
+    }
+}
+
+/// Joins a summary without a final period and the sentences that follow it.
+pub(super) fn join_sentences(what: &str, doing: &str) -> String {
+    let separator = if doing.is_empty() { "" } else { ". " };
+    printable(&format!("{what}{separator}{doing}")).into_owned()
+}

@@ -1,0 +1,141 @@
+//! Filters events by time, by code, or by the daemons, producers and hosts that an operator names.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::catalog::{condition_codes, event_codes};
+use super::code::Code;
+use super::logged_event::{LoggedEvent, in_ms, now_ms};
+use crate::config::model::parse_share_name;
+use crate::config::model::{Cluster, UnknownNames, find_daemons};
+use crate::util::{Name, excerpt};
+
+impl Code {
+    /// Returns the code in the catalog that an operator has typed, in upper or lower case.
+    ///
+    /// # Errors
+    /// The catalog has no such code. The message suggests the most similar code.
+    pub fn lookup(word: &str) -> Result<Code, String> {
+        let typed_code = Code::from(word.trim().to_ascii_uppercase());
+        let mut known = condition_codes();
+        known.extend(event_codes());
+        if known.contains(&typed_code) {
+            return Ok(typed_code);
+        }
+        // Unlike an edit distance, shared letter pairs also find the code for an abbreviation such as AGG_DOWN.
+        let typed_code = excerpt(typed_code.as_str());
+        let scored = known.iter().map(|code| (strsim::sorensen_dice(&typed_code, code.as_str()), code));
+        let nearest = scored.filter(|(score, _)| *score > 0.0).max_by(|one, other| one.0.total_cmp(&other.0));
+        let hint = nearest.map(|(_, code)| format!(" (did you mean `{code}`?)")).unwrap_or_default();
+        Err(format!("unknown code `{}`{hint}", excerpt(word)))
+    }
+}
+
+impl LoggedEvent {
+    /// Returns whether the event has one of these codes. An empty list selects every event.
+    pub(crate) fn matches_codes(&self, codes: &[Code]) -> bool {
+        codes.is_empty() || codes.contains(&self.code)
+    }
+}
+
+/// Selects the events about certain daemons. Holds the names of those daemons and of their producers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EventFilter(BTreeSet<Name>);
+
+impl EventFilter {
+    /// Creates a filter for the daemons that the hostlists match. A hostlist may name daemons, producers or hosts.
+    ///
+    /// # Errors
+    /// [`UnknownNames`]
+    pub fn of<S: AsRef<str>>(cluster: &Cluster, hostlists: &[S]) -> Result<EventFilter, UnknownNames> {
+        let mut names = BTreeSet::new();
+        for daemon in find_daemons(cluster, hostlists)? {
+            names.insert(daemon.name.clone());
+            for endpoint in &daemon.endpoints {
+                names.insert(endpoint.name.clone());
+                // The producer of a daemon that advertises itself is named `host:port`.
+                names.insert(Name::from(format!("{}:{}", daemon.host_of(endpoint), endpoint.port)));
+            }
+        }
+        Ok(EventFilter(names))
+    }
+
+    /// Returns whether an event is about any of the selected daemons.
+    pub fn concerns(&self, event: &LoggedEvent) -> bool {
+        let samplers = event.gap.iter().flat_map(|gap| &gap.samplers);
+        event.daemons.iter().chain(&event.uncollected).chain(samplers).any(|name| self.contains(name))
+            || event.moves.iter().any(|moving| {
+                self.contains(&moving.from)
+                    || self.contains(&moving.to)
+                    || moving.producers.iter().any(|name| self.contains(name))
+            })
+            // Some events have only their log message.
+            || event.text.split_whitespace().any(|word| {
+                self.contains(&Name::from(word.trim_matches([',', ';', ':', '.', '(', ')'])))
+            })
+    }
+
+    fn contains(&self, name: &Name) -> bool {
+        self.0.contains(name) || parse_share_name(name).is_some_and(|(whole, _)| self.0.contains(&whole))
+    }
+}
+
+/// Returns the events that are at most `ago` old and match the filter, if there is one.
+pub fn select(mut events: Vec<LoggedEvent>, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
+    events.retain(predicate(ago, filter));
+    events
+}
+
+pub(super) fn predicate(ago: Duration, filter: Option<&EventFilter>) -> impl Fn(&LoggedEvent) -> bool {
+    let from_ms = now_ms().saturating_sub(in_ms(ago));
+    move |event| event.at_ms >= from_ms && filter.is_none_or(|filter| filter.concerns(event))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::parse;
+    use crate::report::Moving;
+    use crate::util::NameSet;
+
+    fn cluster() -> Cluster {
+        let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");
+        parse::parse_valid(&yaml)
+    }
+
+    fn one(name: &str) -> NameSet {
+        NameSet::from_iter([Name::from(name)])
+    }
+
+    #[test]
+    fn codes_are_found_in_any_case() {
+        assert_eq!(Code::lookup("sampler_Down").unwrap().as_str(), "SAMPLER_DOWN");
+        for code in event_codes() {
+            assert_eq!(Code::lookup(code.as_str()), Ok(code));
+        }
+    }
+
+    #[test]
+    fn unknown_code_gets_the_nearest_code_as_a_hint() {
+        for (word, hint) in [("SAMPLER_DOWM", "SAMPLER_DOWN"), ("agg_down", "AGGREGATOR_DOWN")] {
+            let error = Code::lookup(word).unwrap_err();
+            assert!(error.contains(word) && error.contains(hint), "{error}");
+        }
+        assert!(Code::lookup("").is_err());
+    }
+
+    #[test]
+    fn daemon_is_found_by_each_of_its_names() {
+        let down = LoggedEvent { daemons: one("sampler-4"), ..LoggedEvent::from_text(true, "it is down".into()) };
+        let moving = Moving { from: "agg-2".into(), to: "agg-1".into(), producers: one("sampler-4-ep~2") };
+        let moved = LoggedEvent { moves: vec![moving], ..LoggedEvent::from_text(false, "it moves".into()) };
+        let logged = LoggedEvent::from_text(false, "sampler-4: started again".into());
+        for name in ["sampler-4", "sampler-4-ep", "10.0.0.4", "sampler-[3-5]"] {
+            let filter = EventFilter::of(&cluster(), &[name]).unwrap();
+            assert!([&down, &moved, &logged].into_iter().all(|event| filter.concerns(event)), "{name}");
+        }
+        let filter = EventFilter::of(&cluster(), &["sampler-5,top"]).unwrap();
+        assert!(![&down, &moved, &logged].into_iter().any(|event| filter.concerns(event)));
+        assert!(EventFilter::of(&cluster(), &["agg-1"]).unwrap().concerns(&moved));
+    }
+}

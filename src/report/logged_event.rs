@@ -1,0 +1,78 @@
+//! An entry of the event log. Its JSON is stored in etcd, where other releases of maestro read it.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use serde::{Deserialize, Serialize};
+
+use super::code::Code;
+use super::event::{ClusterEvent, Gap, Moving};
+use crate::util::secrets::{hide, is_secret};
+use crate::util::{Name, NameSet, printable, serde_hostlist};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct LoggedEvent {
+    /// In milliseconds since the epoch.
+    pub at_ms: u64,
+    /// Empty for an event that a release without codes has recorded.
+    #[serde(default)]
+    pub code: Code,
+    pub is_warning: bool,
+    /// Whether the event is the end of the problem that `code` names.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_resolved: bool,
+    /// The message, without secrets.
+    pub text: String,
+    #[serde(with = "serde_hostlist")]
+    pub daemons: NameSet,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<Name>,
+    /// The producers that move because of the event.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moves: Vec<Moving>,
+    /// The producers that are no longer collected.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub uncollected: NameSet,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gap: Option<Box<Gap>>,
+}
+
+impl LoggedEvent {
+    /// Creates an entry for the current time, with only a text.
+    pub fn from_text(is_warning: bool, text: String) -> LoggedEvent {
+        LoggedEvent { at_ms: now_ms(), is_warning, text, ..LoggedEvent::default() }
+    }
+}
+
+impl From<&ClusterEvent> for LoggedEvent {
+    fn from(event: &ClusterEvent) -> LoggedEvent {
+        LoggedEvent {
+            code: event.code.clone(),
+            is_resolved: event.is_resolved,
+            daemons: event.daemons.clone(),
+            group: event.group.clone(),
+            moves: event.moves.clone(),
+            uncollected: event.uncollected.clone(),
+            gap: event.gap.clone(),
+            ..LoggedEvent::from_text(event.is_warning, public(&event.line(), !event.quoted.is_empty()))
+        }
+    }
+}
+
+/// Returns the first line of a message in the form that everybody may read, with secrets hidden.
+pub(super) fn public(line: &str, has_more_lines: bool) -> String {
+    let mut line = line.to_owned();
+    if has_more_lines {
+        line = format!("{} (details are in maestro's log)", line.trim_end_matches([':', ';']));
+    }
+    printable(&hide(&line, is_secret)).into_owned()
+}
+
+/// Returns the time in milliseconds since the epoch.
+pub(crate) fn now_ms() -> u64 {
+    in_ms(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+}
+
+/// Converts a duration to milliseconds, saturating.
+pub(crate) fn in_ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,29 @@
+//! Conditions and events: everything that maestro reports to operators.
+//!
+//! A [`Condition`] is a current problem or state, such as an aggregator that is down. A [`ClusterEvent`] happens once,
+//! such as the start or the end of a condition. Both have a stable [`Code`], and both are declared in the [`catalog`],
+//! which holds their texts. The log, status, web UI, metrics and notifications are views of these two.
+
+pub mod catalog;
+mod code;
+mod condition;
+mod details;
+mod event;
+mod event_filter;
+mod log_layer;
+mod logged_event;
+mod recent;
+mod recorder;
+pub mod status;
+mod template;
+
+pub use code::Code;
+pub use condition::{Cases, Condition, ConditionId, Severity};
+pub use event::{ClusterEvent, Gap, LOG_ONLY, MetricUpdate, Moving};
+pub use event_filter::{EventFilter, select};
+pub use log_layer::EventLogLayer;
+pub use logged_event::LoggedEvent;
+pub(crate) use logged_event::{in_ms, now_ms};
+pub use recorder::EventRecorder;
+pub use template::{MessageTemplate, TOGETHER_MS};
+pub(crate) use template::{clock, utc};

@@ -1,0 +1,346 @@
+//! A bounded buffer of recent events. Similar events are merged and limited per kind, so that frequent events do not
+//! displace rare ones.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use super::{Code, LoggedEvent};
+use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
+use crate::util::{Name, NameSet};
+
+/// The maximum number of events.
+const CAPACITY: usize = 1000;
+/// The maximum number of events of one kind, so that a flapping daemon does not displace one-time events.
+const MAX_PER_KIND: usize = 100;
+/// Events of the same kind on different daemons are merged if they occur within this time.
+pub(super) const MERGE_WINDOW_MS: u64 = 10_000;
+
+/// The recent events, oldest first.
+#[derive(Debug, Default)]
+pub(super) struct RecentEvents {
+    entries: VecDeque<Entry>,
+    /// The events that other instances have recorded.
+    peer_events: Vec<MergedEvent>,
+    /// The serial number of the next entry.
+    next: u64,
+}
+
+/// An event, merged with the events of the same kind on other daemons. Cheap to clone.
+#[derive(Debug, Clone)]
+pub(super) struct MergedEvent {
+    /// The first event, with the daemons of all merged events.
+    pub(super) event: Arc<LoggedEvent>,
+    /// The daemon that the text of the event names.
+    first: Option<Name>,
+    /// The number of daemons that were merged into the first event.
+    joined: usize,
+}
+
+/// What events must have in common to be merged, and to count against one limit.
+#[derive(Debug, PartialEq, Eq)]
+struct Kind {
+    code: Code,
+    is_warning: bool,
+    group: Option<Name>,
+    /// The text without the daemon's name and without words that contain digits, such as addresses and counts. A merged
+    /// event keeps only one text, so events with different reasons must stay separate.
+    text: String,
+}
+
+#[derive(Debug)]
+struct Entry {
+    merged: MergedEvent,
+    kind: Kind,
+    /// Identifies the entry for the lifetime of the process.
+    serial: u64,
+    /// The number in the entry's etcd key. Reused after the entry is evicted.
+    number: u16,
+    is_written: bool,
+}
+
+/// Identifies the entry in which an event was recorded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct EntryRef {
+    serial: u64,
+    /// The number of daemons that have been merged into the entry's first event.
+    pub(super) joined: usize,
+}
+
+impl RecentEvents {
+    /// Records an event, or merges it into a recent event of the same kind on another daemon.
+    pub(super) fn record(&mut self, event: LoggedEvent) -> EntryRef {
+        let kind = kind_of(&event);
+        // The clock may have been set back since the entry was made.
+        let is_recent = |entry: &&mut Entry| event.at_ms.abs_diff(entry.at_ms()) < MERGE_WINDOW_MS;
+        let mut just_now = self.entries.iter_mut().rev().take_while(is_recent);
+        if event.daemons.len() == 1
+            && event.moves.is_empty()
+            && event.uncollected.is_empty()
+            && event.gap.is_none()
+            && let Some(daemon) = event.daemons.first()
+            && let Some(similar) = just_now.find(|entry| entry.kind == kind)
+            // A repetition on the same daemon is a separate event, because its state changed in between.
+            && Arc::make_mut(&mut similar.merged.event).daemons.insert(daemon.clone())
+        {
+            similar.merged.joined += 1;
+            similar.is_written = false;
+            return similar.to_ref();
+        }
+        let mut of_kind = self.entries.iter().enumerate().filter(|(_, entry)| entry.kind == kind);
+        if let Some((oldest, _)) = of_kind.next()
+            && of_kind.count() + 1 >= MAX_PER_KIND
+        {
+            self.entries.remove(oldest);
+        }
+        let entry = self.entry(event, 0, false);
+        let recorded = entry.to_ref();
+        self.push(entry);
+        recorded
+    }
+
+    fn entry(&mut self, event: LoggedEvent, number: u16, is_written: bool) -> Entry {
+        self.next += 1;
+        Entry { kind: kind_of(&event), merged: MergedEvent::from(event), serial: self.next, number, is_written }
+    }
+
+    /// Adds an entry as the newest, under a free number.
+    fn push(&mut self, entry: Entry) {
+        if self.entries.len() >= CAPACITY {
+            self.entries.pop_front();
+        }
+        let used: BTreeSet<u16> = self.entries.iter().map(|entry| entry.number).collect();
+        let number = (0..).find(|number| !used.contains(number)).unwrap_or_default();
+        self.entries.push_back(Entry { number, ..entry });
+    }
+
+    pub(super) fn get(&self, recorded: EntryRef) -> Option<LoggedEvent> {
+        self.entries.iter().find(|entry| entry.serial == recorded.serial).map(|entry| entry.merged.to_event())
+    }
+
+    pub(super) fn all(&self) -> Vec<MergedEvent> {
+        let mut all: Vec<MergedEvent> =
+            self.entries.iter().map(|entry| &entry.merged).chain(&self.peer_events).cloned().collect();
+        all.sort_by_key(|merged| merged.event.at_ms);
+        all
+    }
+
+    /// Returns the events that this instance has recorded.
+    pub(super) fn own(&self) -> impl Iterator<Item = &Arc<LoggedEvent>> {
+        self.entries.iter().map(|entry| &entry.merged.event)
+    }
+
+    pub(super) fn take_unwritten(&mut self) -> Vec<(u16, MergedEvent)> {
+        let unwritten = self.entries.iter_mut().filter(|entry| !entry.is_written);
+        let taken = unwritten.map(|entry| {
+            entry.is_written = true;
+            (entry.number, entry.merged.clone())
+        });
+        taken.collect()
+    }
+
+    pub(super) fn mark_unwritten(&mut self, numbers: &BTreeSet<u16>) {
+        for entry in self.entries.iter_mut().filter(|entry| numbers.contains(&entry.number)) {
+            entry.is_written = false;
+        }
+    }
+
+    pub(super) fn set_peer_events(&mut self, others: Vec<LoggedEvent>) {
+        self.peer_events = others.into_iter().map(MergedEvent::from).collect();
+    }
+
+    pub(super) fn load(&mut self, written: BTreeMap<u16, LoggedEvent>) {
+        let mut own = std::mem::take(&mut self.entries);
+        for (number, event) in written {
+            // Prefer the entry in memory to its stored copy, because more daemons may be merged into it.
+            let same = own.iter().position(|entry| (entry.number, entry.at_ms()) == (number, event.at_ms));
+            let entry = same.and_then(|place| own.remove(place));
+            let entry = entry.unwrap_or_else(|| self.entry(event, number, true));
+            self.entries.push_back(entry);
+        }
+        self.entries.make_contiguous().sort_by_key(Entry::at_ms);
+        own.into_iter().filter(|entry| !entry.is_written).for_each(|entry| self.push(entry));
+    }
+}
+
+impl Entry {
+    fn to_ref(&self) -> EntryRef {
+        EntryRef { serial: self.serial, joined: self.merged.joined }
+    }
+
+    fn at_ms(&self) -> u64 {
+        self.merged.event.at_ms
+    }
+}
+
+impl From<LoggedEvent> for MergedEvent {
+    fn from(event: LoggedEvent) -> MergedEvent {
+        MergedEvent { first: event.daemons.first().cloned(), event: Arc::new(event), joined: 0 }
+    }
+}
+
+impl MergedEvent {
+    /// Returns the event with a text that covers all its daemons.
+    pub(super) fn to_event(&self) -> LoggedEvent {
+        let mut event = LoggedEvent::clone(&self.event);
+        if self.joined > 0 {
+            let others: NameSet =
+                event.daemons.iter().filter(|name| self.first.as_ref() != Some(name)).cloned().collect();
+            // The other daemons belong to the first sentence, which states the problem.
+            let end = event.text.find(". ").unwrap_or(event.text.len());
+            event.text.insert_str(end, &format!(" (also {})", truncated_hostlist(&others, Some(NAMES_WIDTH))));
+        }
+        event
+    }
+}
+
+fn kind_of(event: &LoggedEvent) -> Kind {
+    let text = match event.daemons.first() {
+        Some(daemon) => event.text.replace(daemon.as_str(), ""),
+        None => event.text.clone(),
+    };
+    let words = text.split_whitespace().filter(|word| !word.contains(|character: char| character.is_ascii_digit()));
+    Kind { code: event.code.clone(), is_warning: event.is_warning, group: event.group.clone(), text: words.collect() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn down(sampler: usize, at_ms: u64) -> LoggedEvent {
+        let text = format!("node-{sampler} cannot be reached: cannot connect to [fd00::a{sampler}]:411: refused");
+        let daemons = NameSet::from_iter([Name::from(format!("node-{sampler}"))]);
+        LoggedEvent { at_ms, daemons, ..LoggedEvent::from_text(true, text) }
+    }
+
+    fn info(text: &str, at_ms: u64) -> LoggedEvent {
+        LoggedEvent { at_ms, ..LoggedEvent::from_text(false, text.into()) }
+    }
+
+    fn all(recent: &RecentEvents) -> Vec<LoggedEvent> {
+        recent.all().iter().map(MergedEvent::to_event).collect()
+    }
+
+    #[test]
+    fn simultaneous_failures_of_thousands_of_daemons_are_one_event() {
+        let mut recent = RecentEvents::default();
+        recent.record(info("configuration taken", 0));
+        for sampler in 1..=5_000 {
+            let recorded = recent.record(down(sampler, sampler as u64));
+            assert_eq!(recorded.joined, sampler - 1);
+        }
+        let all = all(&recent);
+        assert_eq!(all.len(), 2);
+        assert_eq!(all[1].daemons.len(), 5_000);
+        let text = "node-1 cannot be reached: cannot connect to [fd00::a1]:411: refused (also node-[2-5000])";
+        assert_eq!(all[1].text, text);
+    }
+
+    #[test]
+    fn events_with_another_reason_or_time_or_the_same_daemon_are_not_merged() {
+        let mut recent = RecentEvents::default();
+        recent.record(down(1, 0));
+        recent.record(LoggedEvent { text: "node-2 does not answer".into(), ..down(2, 1) });
+        recent.record(down(1, 2));
+        recent.record(down(3, MERGE_WINDOW_MS + 2));
+        assert_eq!(all(&recent).len(), 4);
+    }
+
+    #[test]
+    fn warning_does_not_join_the_same_event_of_a_drained_node() {
+        let mut recent = RecentEvents::default();
+        recent.record(LoggedEvent { is_warning: false, ..down(1, 0) });
+        recent.record(down(2, 1));
+        recent.record(down(3, 2));
+        let events: Vec<_> = all(&recent).iter().map(|event| (event.is_warning, event.daemons.folded())).collect();
+        assert_eq!(events, [(false, "node-1".to_owned()), (true, "node-[2-3]".to_owned())]);
+    }
+
+    #[test]
+    fn event_after_the_clock_was_set_back_is_not_merged() {
+        let mut recent = RecentEvents::default();
+        recent.record(down(1, 3_600_000));
+        recent.record(down(2, 0));
+        assert_eq!(all(&recent).iter().map(|event| event.at_ms).collect::<Vec<_>>(), [0, 3_600_000]);
+    }
+
+    #[test]
+    fn events_with_uncollected_producers_are_not_merged() {
+        let mut recent = RecentEvents::default();
+        for sampler in 1..=2 {
+            let uncollected = NameSet::from_iter([Name::from(format!("producer-{sampler}"))]);
+            recent.record(LoggedEvent { uncollected, ..down(sampler, 0) });
+        }
+        assert_eq!(all(&recent).iter().map(|event| event.uncollected.len()).collect::<Vec<_>>(), [1, 1]);
+    }
+
+    #[test]
+    fn flapping_daemon_does_not_displace_a_one_time_event() {
+        let mut recent = RecentEvents::default();
+        recent.record(info("the configuration is held back", 0));
+        for time in 1..=500 {
+            recent.record(down(7, time * MERGE_WINDOW_MS));
+        }
+        let all = all(&recent);
+        assert_eq!(all.len(), 1 + MAX_PER_KIND);
+        assert_eq!(all[0].text, "the configuration is held back");
+        assert_eq!(all[MAX_PER_KIND].at_ms, 500 * MERGE_WINDOW_MS);
+    }
+
+    #[test]
+    fn newest_events_are_kept() {
+        let mut recent = RecentEvents::default();
+        for time in 0..CAPACITY + 7 {
+            let letters: String = time.to_string().bytes().map(|digit| char::from(digit + 49)).collect();
+            recent.record(info(&letters, time as u64));
+        }
+        assert_eq!(all(&recent).len(), CAPACITY);
+        assert_eq!(all(&recent)[0].at_ms, 7);
+    }
+
+    #[test]
+    fn key_numbers_are_reused_and_only_changes_are_written() {
+        let mut recent = RecentEvents::default();
+        recent.record(down(1, 0));
+        recent.record(info("b", 1));
+        assert_eq!(recent.take_unwritten().len(), 2);
+        assert!(recent.take_unwritten().is_empty());
+        recent.record(down(2, 2));
+        let written: Vec<u16> = recent.take_unwritten().into_iter().map(|(number, _)| number).collect();
+        assert_eq!(written, [0], "it has joined the first");
+        recent.mark_unwritten(&written.into_iter().collect());
+        assert_eq!(recent.take_unwritten().len(), 1);
+        for time in 0..3 * MAX_PER_KIND as u64 {
+            recent.record(down(7, 3 * MERGE_WINDOW_MS * time));
+            assert!(recent.take_unwritten().iter().all(|(number, _)| *number <= MAX_PER_KIND as u16 + 1));
+        }
+    }
+
+    #[test]
+    fn restart_appends_to_the_stored_events() {
+        let mut previous = RecentEvents::default();
+        for (time, text) in (0..).zip(["a", "b", "c"]) {
+            previous.record(info(text, time));
+        }
+        let mut recent = RecentEvents::default();
+        let recorded = recent.record(info("maestro starts", 7));
+        recent
+            .load(previous.take_unwritten().into_iter().map(|(number, merged)| (number, merged.to_event())).collect());
+        assert_eq!(recent.get(recorded).map(|event| event.text).as_deref(), Some("maestro starts"));
+        recent.set_peer_events(vec![info("another instance", 1)]);
+        let texts: Vec<String> = all(&recent).into_iter().map(|event| event.text).collect();
+        assert_eq!(texts, ["a", "b", "another instance", "c", "maestro starts"]);
+        let unwritten: Vec<u16> = recent.take_unwritten().into_iter().map(|(number, _)| number).collect();
+        assert_eq!(unwritten, [3]);
+    }
+    #[test]
+    fn daemons_join_an_event_that_was_written_and_reloaded() {
+        let mut recent = RecentEvents::default();
+        let recorded = recent.record(down(1, 0));
+        let written = recent.take_unwritten().into_iter().map(|(number, merged)| (number, merged.to_event())).collect();
+        recent.record(down(2, 1));
+        recent.load(written);
+        recent.record(down(3, 2));
+        assert_eq!(all(&recent).len(), 1);
+        assert_eq!(recent.get(recorded).map(|event| event.daemons.len()), Some(3));
+    }
+}

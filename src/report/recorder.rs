@@ -1,0 +1,264 @@
+//! The table of current conditions and recent events, which all parts of maestro share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::event_filter::predicate;
+use super::logged_event::now_ms;
+use super::recent::{EntryRef, MergedEvent, RecentEvents};
+use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
+
+/// The number of daemons that are logged individually for one merged event. One summary line covers the rest.
+const MAX_LOGGED_INDIVIDUALLY: usize = 5;
+/// The delay before the summary line is logged.
+const SUMMARY_DELAY: Duration = Duration::from_secs(10);
+/// How long a query waits for the events of other instances.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A shared handle to the current conditions and the recent events.
+#[derive(Debug, Clone, Default)]
+pub struct EventRecorder(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// The conditions of the maestro process, which its parts raise and clear one at a time.
+    in_process: Mutex<BTreeMap<ConditionId, Condition>>,
+    /// The conditions of the cluster, which the controller replaces all at once.
+    in_cluster: Mutex<BTreeMap<ConditionId, Condition>>,
+    recent: Mutex<RecentEvents>,
+    /// The serialized notification state, and whether it has unwritten changes.
+    notification_state: Mutex<(Option<String>, bool)>,
+    /// Locked from the start of a notification until its delivery is recorded in `notification_state`.
+    notifications: tokio::sync::Mutex<()>,
+    /// Signals that there is unwritten data.
+    changed: Notify,
+    /// Signals that a client is waiting for the events of other instances.
+    refresh_requested: Notify,
+    /// Signals that the attempt to read the events of other instances has finished.
+    refreshed: Notify,
+}
+
+/// Reporting.
+impl EventRecorder {
+    /// Starts a condition, or updates its details. Only the start is logged.
+    pub fn raise(&self, condition: impl Into<Condition>) {
+        let mut condition = condition.into();
+        let event = condition.started();
+        let mut lasting = lock(&self.0.in_process);
+        let current = lasting.get(&condition.id());
+        let is_new = current.is_none();
+        condition.since_ms = Some(current.and_then(|current| current.since_ms).unwrap_or_else(now_ms));
+        lasting.insert(condition.id(), condition);
+        drop(lasting);
+        if is_new {
+            self.emit(event);
+        }
+    }
+
+    /// Ends a condition and logs its resolution. Does nothing if the condition is not current.
+    pub fn clear(&self, id: impl Into<ConditionId>) {
+        let cleared = lock(&self.0.in_process).remove(&id.into());
+        if let Some(condition) = cleared {
+            self.emit(condition.resolved());
+        }
+    }
+
+    /// Removes a condition without logging a resolution, because it no longer applies or another one replaces it.
+    pub fn withdraw(&self, id: impl Into<ConditionId>) {
+        lock(&self.0.in_process).remove(&id.into());
+    }
+
+    /// Replaces the conditions of the cluster, and logs those that are new.
+    pub fn set_cluster_conditions(&self, all: BTreeMap<ConditionId, Condition>) {
+        let before = std::mem::replace(&mut *lock(&self.0.in_cluster), all.clone());
+        for (id, condition) in all {
+            if !before.contains_key(&id) {
+                self.emit(condition.started());
+            }
+        }
+    }
+
+    /// Records and logs an event. The same event for thousands of daemons takes only a few lines of the log.
+    pub fn emit(&self, event: impl Into<ClusterEvent>) {
+        let event = event.into();
+        let recorded = self.record(LoggedEvent::from(&event));
+        match recorded.joined {
+            0..MAX_LOGGED_INDIVIDUALLY => event.log_only(),
+            MAX_LOGGED_INDIVIDUALLY => {
+                let recorder = self.clone();
+                tokio::spawn(async move {
+                    sleep(SUMMARY_DELAY).await;
+                    let joined = lock(&recorder.0.recent).get(recorded);
+                    if let Some(LoggedEvent { text, daemons, .. }) = joined {
+                        let summary = ClusterEvent { what: text, doing: String::new(), quoted: Vec::new(), ..event };
+                        summary.of(&daemons).log_only();
+                    }
+                });
+            }
+            _ => {}
+        }
+    }
+
+    /// Records an event without logging it.
+    pub(super) fn record(&self, event: LoggedEvent) -> EntryRef {
+        let recorded = lock(&self.0.recent).record(event);
+        self.0.changed.notify_one();
+        recorded
+    }
+}
+
+/// Queries and storage.
+impl EventRecorder {
+    /// Returns a current condition of the maestro process.
+    pub fn condition(&self, id: impl Into<ConditionId>) -> Option<Condition> {
+        lock(&self.0.in_process).get(&id.into()).cloned()
+    }
+
+    /// Returns all current conditions, the oldest first.
+    pub fn conditions(&self) -> Vec<Condition> {
+        let mut all: Vec<Condition> = lock(&self.0.in_process).values().cloned().collect();
+        all.extend(lock(&self.0.in_cluster).values().cloned());
+        all.sort_by_key(|condition| condition.since_ms);
+        all
+    }
+
+    /// Returns the events that are at most `ago` old and match the filter, if there is one. The oldest comes first.
+    pub fn since(&self, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
+        // Matching thousands of names is slow, so release the lock first.
+        let all = lock(&self.0.recent).all();
+        let is_selected = predicate(ago, filter);
+        all.iter().filter(|recorded| is_selected(&recorded.event)).map(MergedEvent::to_event).collect()
+    }
+
+    /// Returns the events of this instance that are at most `ago` old.
+    pub fn own_since(&self, ago: Duration) -> Vec<Arc<LoggedEvent>> {
+        let is_selected = predicate(ago, None);
+        lock(&self.0.recent).own().filter(|event| is_selected(event)).cloned().collect()
+    }
+
+    /// Resolves when there is something to write.
+    pub async fn changed(&self) {
+        self.0.changed.notified().await;
+    }
+
+    /// Requests a new read of the events of other instances, and waits for it for at most [`REFRESH_TIMEOUT`].
+    pub async fn refresh_peer_events(&self) {
+        let refreshed = self.0.refreshed.notified();
+        self.0.refresh_requested.notify_one();
+        // After a timeout, the cached events are used.
+        let _ = timeout(REFRESH_TIMEOUT, refreshed).await;
+    }
+
+    /// Resolves when a new read of the events of other instances is requested.
+    pub async fn refresh_requested(&self) {
+        self.0.refresh_requested.notified().await;
+    }
+
+    /// Replaces the cached events of other instances, and wakes the waiting clients. `None` means that the read failed.
+    pub fn set_peer_events(&self, others: Option<Vec<LoggedEvent>>) {
+        if let Some(others) = others {
+            lock(&self.0.recent).set_peer_events(others);
+        }
+        self.0.refreshed.notify_waiters();
+    }
+
+    /// Returns the events that are new or have changed since the last call, each with its key number.
+    pub fn take_unwritten(&self) -> Vec<(u16, LoggedEvent)> {
+        let unwritten = lock(&self.0.recent).take_unwritten();
+        unwritten.into_iter().map(|(number, event)| (number, event.to_event())).collect()
+    }
+
+    /// Marks the events with these key numbers as unwritten, after a failed write.
+    pub fn mark_unwritten(&self, numbers: &BTreeSet<u16>) {
+        lock(&self.0.recent).mark_unwritten(numbers);
+        self.0.changed.notify_one();
+    }
+
+    /// Returns the serialized notification state.
+    pub fn notification_state(&self) -> Option<String> {
+        lock(&self.0.notification_state).0.clone()
+    }
+
+    /// Waits for the notification in progress, if any. No other notification starts while the guard exists.
+    pub async fn lock_notifications(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.0.notifications.lock().await
+    }
+
+    /// Sets the notification state that was read from the checkpoint.
+    pub fn load_notification_state(&self, notification_state: String) {
+        *lock(&self.0.notification_state) = (Some(notification_state), false);
+    }
+
+    /// Sets the notification state, and schedules a write if it has changed.
+    pub fn set_notification_state(&self, notification_state: String) {
+        let mut known = lock(&self.0.notification_state);
+        if known.0.as_ref() != Some(&notification_state) {
+            *known = (Some(notification_state), true);
+            self.0.changed.notify_one();
+        }
+    }
+
+    /// Returns the notification state if it has unwritten changes, and marks it as written.
+    pub fn take_unwritten_notification_state(&self) -> Option<String> {
+        let mut known = lock(&self.0.notification_state);
+        std::mem::take(&mut known.1).then(|| known.0.clone()).flatten()
+    }
+
+    /// Replaces the written events with the stored ones, given by key number. Unwritten events are kept.
+    pub fn load_events(&self, written: BTreeMap<u16, LoggedEvent>) {
+        lock(&self.0.recent).load(written);
+    }
+}
+
+fn lock<T>(part: &Mutex<T>) -> MutexGuard<'_, T> {
+    // A thread that panics while holding the lock leaves only complete entries behind.
+    part.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::catalog::daemon_settings::ConflictingWriter;
+    use crate::util::Name;
+
+    fn conflict(daemons: &[&str]) -> Condition {
+        ConflictingWriter { daemons: daemons.iter().map(|name| Name::from(*name)).collect() }.into()
+    }
+
+    /// Returns the number of daemons of each event, and whether it is a resolution.
+    fn events(recorder: &EventRecorder) -> Vec<(usize, bool)> {
+        let events = recorder.since(Duration::MAX, None);
+        assert!(events.iter().all(|event| event.code == ConflictingWriter::CODE));
+        events.iter().map(|event| (event.daemons.len(), event.is_resolved)).collect()
+    }
+
+    #[test]
+    fn cluster_condition_is_logged_once_each_time_it_starts() {
+        let recorder = EventRecorder::default();
+        let set_cluster_conditions = |daemons: &[&str]| {
+            recorder.set_cluster_conditions(BTreeMap::from([(conflict(daemons).id(), conflict(daemons))]))
+        };
+        set_cluster_conditions(&["a"]);
+        set_cluster_conditions(&["a", "b"]);
+        assert_eq!(events(&recorder), [(1, false)]);
+        assert_eq!(recorder.conditions()[0].names.len(), 2);
+        recorder.set_cluster_conditions(BTreeMap::new());
+        set_cluster_conditions(&["a", "b", "c"]);
+        assert_eq!(events(&recorder), [(1, false), (3, false)]);
+    }
+
+    #[test]
+    fn raised_condition_logs_its_start_and_its_resolution_once() {
+        let recorder = EventRecorder::default();
+        recorder.raise(conflict(&["a"]));
+        recorder.raise(conflict(&["a", "b"]));
+        recorder.clear(ConflictingWriter::CODE);
+        recorder.clear(ConflictingWriter::CODE);
+        assert_eq!(events(&recorder), [(1, false), (2, true)]);
+        assert_eq!(recorder.conditions(), []);
+    }
+}

@@ -1,0 +1,351 @@
+//! Assesses the overall health of a cluster, for the web UI, `maestro_ctrl status` and monitoring systems.
+
+use serde::{Deserialize, Serialize};
+
+use super::conditions::{conditions, is_lost, lost_stores};
+use super::{CodeSummary, Group, Status, Uncollected, UncollectedReason};
+use crate::report::{Condition, Severity};
+use crate::util::NameSet;
+use crate::util::words::{NAMES_WIDTH, are, pluralize, truncated_hostlist};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Assessment {
+    pub tone: Severity,
+    /// The summary for the first line of the status, without a final period.
+    pub sentence: String,
+    /// The current conditions, the most severe first.
+    pub matters: Vec<Condition>,
+    /// The same conditions with one entry per code. Releases without codes do not send this.
+    #[serde(default)]
+    pub by_code: Vec<CodeSummary>,
+    /// The daemons with a producer that is not being collected, including drained ones.
+    #[serde(skip)]
+    pub uncollected: NameSet,
+}
+
+impl Assessment {
+    pub(super) fn of(status: &Status) -> Assessment {
+        let status = &*status.with_exemptions_applied();
+        let matters = conditions(status);
+        let tone = match matters.iter().map(|condition| condition.tone).min() {
+            _ if status.groups.is_empty() => Severity::Unknown,
+            None | Some(Severity::Drained) => Severity::Well,
+            Some(worst) => worst,
+        };
+        Assessment { tone, sentence: sentence(status), matters, ..Assessment::default() }
+    }
+}
+
+fn sentence(status: &Status) -> String {
+    if status.configuration.daemons == 0 {
+        return "There is no configuration yet".to_owned();
+    }
+    if status.groups.is_empty() {
+        return "The configuration has no aggregators".to_owned();
+    }
+    let (first, downstream): (Vec<&Group>, Vec<&Group>) = status.groups.iter().partition(|group| group.level == 1);
+    let missing = status.findings.iter().filter_map(|condition| condition.lost).reduce(|one, other| one + other);
+    let collected = || describe_collection(&first, status);
+    let stores = lost_stores(status);
+    if !stores.is_empty() {
+        return format!(
+            "nothing is stored: {} {} down",
+            truncated_hostlist(&stores, Some(NAMES_WIDTH)),
+            are(stores.len())
+        );
+    }
+    let collection = match (describe_losses(&downstream, &first, status.at_ms), missing) {
+        (lost, None) => lost.unwrap_or_else(collected),
+        (lost, Some(0)) => format!("{}, but samples are lost", lost.unwrap_or_else(collected)),
+        (lost, Some(sets)) => {
+            let are_stored =
+                |condition: &Condition| condition.lost.is_none_or(|lost| lost == 0) || !condition.policies.is_empty();
+            let verb = if status.findings.iter().all(are_stored) {
+                format!("{} not stored", are(sets))
+            } else if sets == 1 {
+                "does not arrive".to_owned()
+            } else {
+                "do not arrive".to_owned()
+            };
+            let missing = format!("{} {verb}", pluralize(sets, "metric set"));
+            lost.map(|lost| format!("{lost}, ")).unwrap_or_default() + &missing
+        }
+    };
+    let also = |count, thing, state| match count {
+        0 => String::new(),
+        _ => format!(", {} {} {state}", pluralize(count, thing), are(count)),
+    };
+    let down = status.aggregators().filter(|one| one.drained.is_none() && one.is_down()).count();
+    let down = also(down, "aggregator", "down");
+    let refused = also(status.refusals.len(), "command", "refused");
+    let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum();
+    let out_of_service = also(out_of_service, "sampler", "out of service");
+    let leader = if status.leader().is_none() {
+        ", no maestro leads"
+    } else if status.is_paused() {
+        ", maestro is paused"
+    } else {
+        ""
+    };
+    let are_misdated = status.findings.iter().any(|condition| condition.is_misdated);
+    let clocks = if are_misdated { ", with a wrong clock" } else { "" };
+    format!("{collection}{clocks}{down}{out_of_service}{refused}{leader}")
+}
+
+/// Describes how many aggregators and producers are known not to be collected; `None` if there are none. The two are
+/// counted separately, because a missing producer is common and a missing aggregator is more serious.
+fn describe_losses(downstream: &[&Group], first: &[&Group], now_ms: u64) -> Option<String> {
+    let levels = [(downstream, "aggregator"), (first, "producer")].into_iter().map(|(groups, thing)| {
+        let all: usize = groups.iter().map(|group| group.producers).sum();
+        let lost: usize = groups.iter().map(|group| group.count_uncollected(|entry| is_lost(entry, now_ms))).sum();
+        (lost, format!("{lost} of {}", pluralize(all, thing)))
+    });
+    let (counts, words): (Vec<usize>, Vec<String>) = levels.filter(|(lost, _)| *lost > 0).unzip();
+    (!words.is_empty()).then(|| format!("{} {} not collected", words.join(" and "), are(counts.iter().sum())))
+}
+
+/// Describes the state of collection when no producer is known to be lost.
+fn describe_collection(first: &[&Group], status: &Status) -> String {
+    let mut missing = status.groups.iter().flat_map(|group| &group.uncollected);
+    let is_unknown =
+        |entry: &Uncollected| matches!(entry.why, UncollectedReason::Unknown | UncollectedReason::AggregatorSilent);
+    if missing.clone().any(|entry| entry.is_first) {
+        return "waiting for the first samples".to_owned();
+    }
+    if missing.clone().any(|entry| is_unknown(entry) || status.leader().is_none()) {
+        return "It is unknown whether all producers are collected".to_owned();
+    }
+    if missing.next().is_some() {
+        return "maestro is working out who collects what".to_owned();
+    }
+    match first.iter().map(|group| group.producers).sum() {
+        0_usize => "There is nothing to collect".to_owned(),
+        1 => "The only producer is collected".to_owned(),
+        all => format!("All {all} producers are collected"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::Code;
+    use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
+    use crate::report::catalog::daemons::{AggregatorDown, AggregatorDrained, Failover, SamplerDown};
+    use crate::report::catalog::instances::NoLeader;
+    use crate::report::status::{
+        Aggregator, Configuration, DaemonState, Down, Drained, Exempted, Maestro, Refusal, Verdict,
+    };
+    use crate::util::Name;
+
+    const NOW_MS: u64 = 1_000_000;
+    const LONG_AGO_MS: u64 = 400_000;
+
+    fn names(list: &[&str]) -> NameSet {
+        list.iter().map(|name| Name::from(*name)).collect()
+    }
+
+    fn group(name: &str, level: u32, producers: usize, aggregators: &[&str]) -> Group {
+        let aggregator = |name: &&str| Aggregator::new((*name).into(), DaemonState::Up);
+        Group { producers, ..Group::new(name.into(), level, aggregators.iter().map(aggregator).collect()) }
+    }
+
+    /// Returns a healthy cluster: eight producers on three aggregators, from which `top` collects.
+    fn healthy() -> Status {
+        Status {
+            at_ms: NOW_MS,
+            maestros: vec![Maestro { name: "m".into(), is_alive: true, leads: true, suspended: None, silent: None }],
+            configuration: Configuration { daemons: 12, ..Configuration::default() },
+            groups: vec![group("agg-[1-3]", 1, 8, &["agg-1", "agg-2", "agg-3"]), group("top", 2, 3, &["top"])],
+            ..Status::default()
+        }
+    }
+
+    fn missing(why: UncollectedReason, since_ms: u64, producers: &[&str]) -> Uncollected {
+        Uncollected { why, since_ms, producers: names(producers), ..Uncollected::default() }
+    }
+
+    fn down() -> DaemonState {
+        DaemonState::Down { reason: "connection lost".to_owned() }
+    }
+
+    /// Returns the severity, the sentence, and the code and severity of each condition in the order shown.
+    fn assessed(status: &Status) -> (Severity, String, Vec<(Code, Severity)>) {
+        let Assessment { tone, sentence, matters, .. } = Assessment::of(status);
+        (tone, sentence, matters.into_iter().map(|condition| (condition.code, condition.tone)).collect())
+    }
+
+    fn expected(
+        tone: Severity,
+        sentence: &str,
+        matters: &[(Code, Severity)],
+    ) -> (Severity, String, Vec<(Code, Severity)>) {
+        (tone, sentence.to_owned(), matters.to_vec())
+    }
+
+    /// Returns the details of the most severe condition.
+    fn worst<T: Clone + 'static>(status: &Status) -> T {
+        Assessment::of(status).matters[0].details.get::<T>().unwrap().clone()
+    }
+
+    const ALL: &str = "All 8 producers are collected";
+
+    #[test]
+    fn aggregator_that_is_down_is_a_warning_when_its_group_takes_over() {
+        let mut status = healthy();
+        assert_eq!(assessed(&status), expected(Severity::Well, ALL, &[]));
+        status.groups[0].aggregators[1].state = down();
+        let sentence = "All 8 producers are collected, 1 aggregator is down";
+        assert_eq!(
+            assessed(&status),
+            expected(Severity::Warning, sentence, &[(AggregatorDown::CODE, Severity::Warning)])
+        );
+        assert_eq!(worst::<AggregatorDown>(&status).failover, Failover::Complete { last: None });
+        assert_eq!(status.verdict(0), Verdict::Ok);
+        status.groups[0].aggregators[2].state = down();
+        assert_eq!(worst::<AggregatorDown>(&status).failover, Failover::Complete { last: Some("agg-1".into()) });
+        assert_eq!(status.verdict(0), Verdict::Warning);
+    }
+
+    #[test]
+    fn cluster_without_a_store_is_critical_at_once() {
+        let mut status = healthy();
+        status.groups[1].stores = names(&["csv"]);
+        status.groups[1].aggregators[0].state = down();
+        status.groups[1].uncollected =
+            vec![missing(UncollectedReason::NoAggregator, NOW_MS - 1_000, &["agg-1", "agg-2", "agg-3"])];
+        let (tone, sentence, _) = assessed(&status);
+        assert_eq!((tone, sentence.as_str()), (Severity::Alarm, "nothing is stored: top is down"));
+    }
+
+    #[test]
+    fn cluster_is_not_ok_before_its_first_samples() {
+        let mut status = healthy();
+        let first = missing(UncollectedReason::NotReady, LONG_AGO_MS, &["node-1"]);
+        status.groups[0].uncollected = vec![Uncollected { is_first: true, ..first }];
+        status.assessment = Assessment::of(&status);
+        assert_eq!(status.assessment.sentence, "waiting for the first samples");
+        assert_eq!(status.verdict(0), Verdict::Warning);
+    }
+
+    #[test]
+    fn uncollected_producers_are_critical_after_the_grace_period() {
+        let mut status = healthy();
+        let sentence = "2 of 8 producers are not collected";
+        for (since_ms, tone, obstacle) in [
+            (NOW_MS - 2_000, Severity::Warning, CollectionObstacle::Connecting),
+            (LONG_AGO_MS, Severity::Alarm, CollectionObstacle::NotConnected),
+        ] {
+            status.groups[0].uncollected =
+                vec![missing(UncollectedReason::NotConnected, since_ms, &["node-1", "node-2"])];
+            assert_eq!(assessed(&status), expected(tone, sentence, &[(ProducersNotCollected::CODE, tone)]));
+            assert_eq!(worst::<ProducersNotCollected>(&status).obstacle, obstacle);
+        }
+    }
+
+    #[test]
+    fn specific_cause_is_reported_as_soon_as_it_is_known() {
+        let mut status = healthy();
+        let cause = "They have not advertised themselves.".to_owned();
+        let missing = missing(UncollectedReason::NotConnected, NOW_MS - 2_000, &["node-1"]);
+        status.groups[0].uncollected = vec![Uncollected { cause: cause.clone(), ..missing }];
+        let condition = Assessment::of(&status).matters.remove(0);
+        assert_eq!((condition.tone, condition.doing), (Severity::Warning, cause));
+    }
+
+    #[test]
+    fn sampler_that_is_down_has_one_condition() {
+        let mut status = healthy();
+        let reason = "connection refused".to_owned();
+        let why = UncollectedReason::DaemonDown { reason: reason.clone() };
+        status.groups[0].uncollected = vec![missing(why, LONG_AGO_MS, &["node-1-ep"])];
+        status.samplers.down =
+            vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
+        let only = |tone| [(SamplerDown::CODE, tone)];
+        assert_eq!(
+            assessed(&status),
+            expected(Severity::Alarm, "1 of 8 producers is not collected", &only(Severity::Alarm))
+        );
+        // Among many nodes, one is always down.
+        status.groups[0].producers = 10;
+        let sentence = "1 of 10 producers is not collected";
+        assert_eq!(assessed(&status), expected(Severity::Warning, sentence, &only(Severity::Warning)));
+    }
+
+    #[test]
+    fn rejected_command_is_a_warning_unless_its_sampler_is_drained() {
+        let mut status = healthy();
+        let daemons = names(&["node-1", "node-2"]);
+        status.refusals = vec![Refusal { subject: "plugin vmstat".into(), daemons, ..Refusal::default() }];
+        assert_eq!(Assessment::of(&status).sentence, "All 8 producers are collected, 1 command is refused");
+        status.out_of_service = vec![Exempted { daemons: names(&["node-1"]), ..Exempted::default() }];
+        assert_eq!(status.verdict(0), Verdict::Warning);
+        assert_eq!(Assessment::of(&status).matters[0].names, names(&["node-2"]));
+        status.out_of_service[0].daemons.insert("node-2".into());
+        assert_eq!(status.verdict(0), Verdict::Ok);
+    }
+
+    #[test]
+    fn aggregator_and_sampler_with_the_same_reason_have_separate_conditions() {
+        let mut status = healthy();
+        let reason = "connection refused".to_owned();
+        let why = UncollectedReason::DaemonDown { reason: reason.clone() };
+        status.groups[0].producers = 10;
+        status.groups[0].uncollected = vec![missing(why.clone(), LONG_AGO_MS, &["node-1-ep"])];
+        status.groups[1].uncollected = vec![missing(why, LONG_AGO_MS, &["agg-1-ep"])];
+        status.samplers.down =
+            vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
+        let matters = [(ProducersNotCollected::CODE, Severity::Alarm), (SamplerDown::CODE, Severity::Warning)];
+        let sentence = "1 of 3 aggregators and 1 of 10 producers are not collected";
+        assert_eq!(assessed(&status), expected(Severity::Alarm, sentence, &matters));
+    }
+
+    #[test]
+    fn one_dead_node_hides_neither_lost_aggregators_nor_a_missing_leader() {
+        let mut status = healthy();
+        status.groups[0].uncollected = vec![missing(UncollectedReason::NotConnected, LONG_AGO_MS, &["node-1"])];
+        status.groups[1].uncollected =
+            vec![missing(UncollectedReason::NoAggregator, LONG_AGO_MS, &["agg-1", "agg-2", "agg-3"])];
+        status.groups[1].aggregators[0].state = down();
+        status.maestros[0].suspended = Some("etcd is unreachable".to_owned());
+        let sentence =
+            "3 of 3 aggregators and 1 of 8 producers are not collected, 1 aggregator is down, no maestro leads";
+        assert_eq!(assessed(&status).1, sentence);
+    }
+
+    #[test]
+    fn drained_aggregator_is_no_problem_even_if_it_is_stopped() {
+        let mut status = healthy();
+        status.groups[0].aggregators[1].drained = Some(Drained { left: 3, ..Drained::default() });
+        assert_eq!(assessed(&status), expected(Severity::Moving, ALL, &[(AggregatorDrained::CODE, Severity::Moving)]));
+        assert_eq!(worst::<AggregatorDrained>(&status).remaining, 3);
+        status.groups[0].aggregators[1].drained = Some(Drained::default());
+        status.groups[0].aggregators[1].state = down();
+        assert_eq!(assessed(&status), expected(Severity::Well, ALL, &[(AggregatorDrained::CODE, Severity::Drained)]));
+    }
+
+    #[test]
+    fn maestro_that_has_just_started_raises_no_alarm() {
+        let mut status = healthy();
+        status.groups[0].uncollected = vec![missing(UncollectedReason::NotPlanned, NOW_MS - 2_000, &["node-1"])];
+        let (tone, sentence, _) = assessed(&status);
+        assert_eq!((tone, sentence.as_str()), (Severity::Moving, "maestro is working out who collects what"));
+        status.groups[0].uncollected[0].since_ms = LONG_AGO_MS;
+        let (tone, sentence, _) = assessed(&status);
+        assert_eq!((tone, sentence.as_str()), (Severity::Alarm, "1 of 8 producers is not collected"));
+    }
+
+    #[test]
+    fn worst_condition_comes_first_and_a_cluster_without_a_leader_is_a_warning() {
+        let mut status = healthy();
+        status.maestros[0].leads = false;
+        let sentence = format!("{ALL}, no maestro leads");
+        assert_eq!(assessed(&status), expected(Severity::Warning, &sentence, &[(NoLeader::CODE, Severity::Warning)]));
+        status.groups[0].uncollected = vec![
+            missing(UncollectedReason::Stale, LONG_AGO_MS, &["node-1"]),
+            missing(UncollectedReason::NoSets, LONG_AGO_MS, &["node-2", "node-3"]),
+        ];
+        let counts: Vec<usize> =
+            Assessment::of(&status).matters.iter().map(|condition| condition.names.len()).collect();
+        assert_eq!(counts, [2, 1, 0]);
+    }
+}

@@ -1,0 +1,219 @@
+//! The conditions for aggregators that are down, returning or drained, and for handovers between them.
+
+use std::collections::BTreeSet;
+
+use super::collection::is_lost;
+use super::timing::is_recent;
+use crate::placement::Readiness;
+use crate::report::catalog::collection::HandoverInProgress;
+use crate::report::catalog::daemons::{
+    AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
+    Failover, HandoversAwaitResume, SpareAggregatorPaused, StopsAwaitResume, StoredTwice,
+};
+use crate::report::status::exempted::terms_as_sentences;
+use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
+use crate::report::{Cases, Condition, Moving};
+use crate::util::{Name, NameSet};
+
+/// The aggregators of a group by their state. A drained aggregator counts as drained even if it is down.
+#[derive(Default)]
+struct Members<'s> {
+    up: Vec<&'s Aggregator>,
+    down: Vec<&'s Aggregator>,
+    /// The distinct reasons why aggregators are down.
+    reasons: BTreeSet<&'s String>,
+    returning: Vec<&'s Aggregator>,
+    /// The time until the last of the returning aggregators gets its producers.
+    return_delay_s: u64,
+    unable_to_store: Vec<&'s Aggregator>,
+    drained: Vec<&'s Aggregator>,
+}
+
+impl<'s> Members<'s> {
+    fn of(group: &'s Group) -> Members<'s> {
+        let mut members = Members::default();
+        for aggregator in &group.aggregators {
+            match (&aggregator.drained, &aggregator.state) {
+                (Some(drain), _) if drain.is_unable => members.unable_to_store.push(aggregator),
+                (Some(_), _) => members.drained.push(aggregator),
+                (None, DaemonState::Down { reason }) => {
+                    members.down.push(aggregator);
+                    members.reasons.insert(reason);
+                }
+                (None, DaemonState::Returning { in_s }) => {
+                    members.returning.push(aggregator);
+                    members.return_delay_s = members.return_delay_s.max(*in_s);
+                }
+                (None, DaemonState::Up) => members.up.push(aggregator),
+                (None, DaemonState::Unknown) => {}
+            }
+        }
+        members
+    }
+}
+
+pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
+    let members = Members::of(group);
+    let now_ms = status.at_ms;
+    let mut conditions = Vec::new();
+    if !members.down.is_empty() {
+        conditions.push(down(group, &members, status));
+    }
+    if !members.returning.is_empty() {
+        let aggregators = cases(&members.returning);
+        let remaining_s = members.return_delay_s;
+        conditions.push(AggregatorReturning { group: group.name.clone(), aggregators, remaining_s, now_ms }.into());
+    }
+    // A disconnected aggregator that has producers is reported by the downstream group.
+    let is_waiting = |one: &&Aggregator| one.producers.is_empty() && group.disconnected.contains(&one.name);
+    let waiting: Vec<&Aggregator> = members.up.iter().copied().filter(is_waiting).collect();
+    if !waiting.is_empty() {
+        let aggregators = cases(&waiting);
+        conditions.push(AggregatorAwaitsDownstream { group: group.name.clone(), aggregators, now_ms }.into());
+    }
+    if !members.unable_to_store.is_empty() {
+        let aggregators = cases(&members.unable_to_store);
+        conditions.push(AggregatorCannotStore { group: group.name.clone(), aggregators, now_ms }.into());
+    }
+    if !members.drained.is_empty() {
+        conditions.push(drained(group, &members.drained, now_ms));
+    }
+    conditions.extend(spare_paused(group, status));
+    conditions.extend(leftovers_on_paused(group, status));
+    if !group.awaited_pauses.is_empty() {
+        conditions
+            .push(HandoversAwaitResume { group: group.name.clone(), paused: group.awaited_pauses.clone() }.into());
+    }
+    conditions
+}
+
+/// Counts the aggregators that can take over producers. A group survives a failure if it has two.
+fn count_spares(group: &Group, status: &Status) -> usize {
+    let known = group.aggregators.iter().filter(|one| one.state != DaemonState::Unknown);
+    known.filter(|one| status.readiness(group, one).is_spare()).count()
+}
+
+/// Returns a condition if a group would survive a failure only without its pauses.
+fn spare_paused(group: &Group, status: &Status) -> Option<Condition> {
+    let is_paused_spare = |one: &&Aggregator| {
+        let readiness = status.readiness(group, one);
+        readiness.is_paused && Readiness { is_paused: false, ..readiness }.is_spare()
+    };
+    let paused: NameSet = group.aggregators.iter().filter(is_paused_spare).map(|one| one.name.clone()).collect();
+    let spares = count_spares(group, status);
+    (spares < 2 && spares + paused.len() >= 2)
+        .then(|| SpareAggregatorPaused { group: group.name.clone(), paused }.into())
+}
+
+/// Returns whether a move cannot end, because its old aggregator is paused.
+fn is_from_paused(moving: &Moving, group: &Group, status: &Status) -> bool {
+    group.aggregators.iter().any(|one| one.name == moving.from && status.readiness(group, one).is_paused)
+}
+
+/// Returns a condition if paused aggregators still run producers that have moved.
+fn leftovers_on_paused(group: &Group, status: &Status) -> Option<Condition> {
+    let moves = || group.moving.iter().filter(|moving| is_from_paused(moving, group, status));
+    let paused: NameSet = moves().map(|moving| moving.from.clone()).collect();
+    let producers = moves().flat_map(|moving| &moving.producers).cloned().collect();
+    let name = group.name.clone();
+    if paused.is_empty() {
+        None
+    } else if group.stores.is_empty() || group.collected_twice.is_empty() {
+        Some(StopsAwaitResume { group: name, paused, producers }.into())
+    } else {
+        Some(StoredTwice { group: name, paused, producers: group.collected_twice.clone() }.into())
+    }
+}
+
+fn cases(aggregators: &[&Aggregator]) -> Cases {
+    let case = |aggregator: &&Aggregator| {
+        let since_ms = aggregator.drained.as_ref().map_or(aggregator.since_ms, |drain| drain.terms.since_ms);
+        (since_ms.unwrap_or_default(), NameSet::from_iter([aggregator.name.clone()]))
+    };
+    aggregators.iter().map(case).collect()
+}
+
+fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
+    let now_ms = status.at_ms;
+    let uncollected = group.count_uncollected(|entry| entry.why == UncollectedReason::NoAggregator);
+    let is_last_store = !group.stores.is_empty() && !lost_stores(status).is_empty();
+    let is_recent = members.down.iter().all(|down| is_recent(down.since_ms.unwrap_or_default(), now_ms));
+    let failover = if uncollected > 0 {
+        Failover::Impossible { uncollected, is_only_aggregator: group.aggregators.len() == 1 }
+    } else {
+        failover(group, members, status)
+    };
+    Condition::from(AggregatorDown {
+        group: group.name.clone(),
+        aggregators: cases(&members.down),
+        reasons: members.reasons.iter().copied().cloned().collect(),
+        failover,
+        is_losing_data: is_last_store || (uncollected > 0 && !is_recent),
+        has_spare: uncollected == 0 && count_spares(group, status) > 1,
+        now_ms,
+    })
+}
+
+/// Returns the state of the failover in a group that still has an aggregator that is not down.
+fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
+    if members.down.iter().any(|down| !down.producers.is_empty()) {
+        let is_available = |one: &Aggregator| status.readiness(group, one).is_available();
+        let is_stranded = group.count_uncollected(|entry| entry.why == UncollectedReason::NotPlanned) > 0;
+        let is_rest_paused = is_stranded && !group.aggregators.iter().any(is_available);
+        return if is_rest_paused { Failover::RestPaused } else { Failover::Withheld };
+    }
+    let last = match members.up[..] {
+        [] => return Failover::NoActiveAggregator,
+        [last] => Some(last.name.clone()),
+        _ => None,
+    };
+    let is_waiting = |entry: &Uncollected| {
+        is_lost(entry, status.at_ms) && !matches!(entry.why, UncollectedReason::DaemonDown { .. })
+    };
+    if !group.uncollected.iter().any(is_waiting) {
+        Failover::Complete { last }
+    } else if status.is_paused() {
+        Failover::Paused
+    } else {
+        Failover::InProgress { last }
+    }
+}
+
+fn drained(group: &Group, aggregators: &[&Aggregator], now_ms: u64) -> Condition {
+    let drains = || aggregators.iter().filter_map(|aggregator| aggregator.drained.as_ref());
+    let by_command = drains().filter(|drain| !drain.terms.by.is_empty());
+    let terms: BTreeSet<String> = by_command.map(|drain| terms_as_sentences("Drained", &drain.terms, now_ms)).collect();
+    Condition::from(AggregatorDrained {
+        group: group.name.clone(),
+        aggregators: cases(aggregators),
+        remaining: drains().map(|drain| drain.left).sum(),
+        terms: terms.into_iter().collect(),
+        now_ms,
+    })
+}
+
+/// Returns the storing aggregators if all of them are down, and nothing otherwise.
+pub(in crate::report::status) fn lost_stores(status: &Status) -> NameSet {
+    let storing = status.groups.iter().filter(|group| !group.stores.is_empty()).flat_map(|group| &group.aggregators);
+    if !storing.clone().all(Aggregator::is_down) {
+        return NameSet::default();
+    }
+    storing.map(|aggregator| aggregator.name.clone()).collect()
+}
+
+/// Returns the condition for the planned moves in a group. Moves off a drained or paused aggregator have their own.
+pub(super) fn handovers(group: &Group, status: &Status) -> Option<Condition> {
+    let is_drained = |name: &Name| group.aggregators.iter().any(|one| one.name == *name && one.drained.is_some());
+    let moves: Vec<_> = group
+        .moving
+        .iter()
+        .filter(|moving| !is_drained(&moving.from) && !is_from_paused(moving, group, status))
+        .collect();
+    let route = match moves[..] {
+        [] => return None,
+        [only] => Some((only.from.clone(), only.to.clone())),
+        _ => None,
+    };
+    let producers = moves.iter().flat_map(|moving| &moving.producers).cloned().collect();
+    Some(HandoverInProgress { group: group.name.clone(), producers, route }.into())
+}

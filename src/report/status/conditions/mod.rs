@@ -1,0 +1,62 @@
+//! Derives the current conditions from the status, and orders them by severity.
+
+mod aggregators;
+mod collection;
+mod service;
+mod summary;
+mod timing;
+
+use std::cmp::Reverse;
+
+pub(super) use aggregators::lost_stores;
+pub(super) use collection::is_lost;
+pub use summary::CodeSummary;
+pub(super) use summary::summarize;
+
+use self::timing::is_recent;
+use super::{Aggregator, Refusal, Status, exempted};
+use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected, WaitingForSamples};
+use crate::report::catalog::daemons::SamplerDown;
+use crate::report::{Condition, Severity};
+
+/// Returns all conditions, the most severe first.
+pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
+    let mut conditions = service::instances(status);
+    conditions.extend(service::configuration(status));
+    for group in &status.groups {
+        conditions.extend(collection::uncollected(group, status));
+        conditions.extend(aggregators::conditions(group, status));
+    }
+    conditions.extend(collection::samplers_down(status));
+    conditions.extend(exempted::conditions(status));
+    for refusal in &status.refusals {
+        conditions.push(refusal.condition(loses_rows(refusal, status), status.at_ms));
+    }
+    conditions.extend(status.findings.iter().cloned());
+    conditions.extend(status.groups.iter().filter_map(|group| aggregators::handovers(group, status)));
+    conditions.sort_by_key(rank);
+    conditions
+}
+
+/// Orders by severity, with harmless warnings after the other warnings, and critical conditions by their extent.
+fn rank(condition: &Condition) -> (Severity, Reverse<usize>) {
+    match condition.tone {
+        Severity::Alarm => (Severity::Alarm, Reverse(condition.names.len().max(condition.lost.unwrap_or(0)))),
+        Severity::Warning if condition.is_harmless => (Severity::Moving, Reverse(0)),
+        tone => (tone, Reverse(0)),
+    }
+}
+
+/// Returns the highest severity among the conditions that affect the overall result.
+pub(super) fn worst(status: &Status, tolerates_missing_producers: bool) -> Option<Severity> {
+    let missing = [SamplerDown::CODE, ProducersNotCollected::CODE, CollectionUnknown::CODE, WaitingForSamples::CODE];
+    let is_tolerated = |condition: &Condition| tolerates_missing_producers && missing.contains(&condition.code);
+    let all = conditions(status);
+    all.iter().filter(|condition| !condition.is_harmless && !is_tolerated(condition)).map(|one| one.tone).min()
+}
+
+/// Returns whether data is not being stored because of a rejected command.
+pub(crate) fn loses_rows(refusal: &Refusal, status: &Status) -> bool {
+    let stores = |one: &Aggregator| refusal.daemons.contains(&one.name) && !one.producers.is_empty();
+    !refusal.policies.is_empty() && !is_recent(refusal.since_ms, status.at_ms) && status.aggregators().any(stores)
+}

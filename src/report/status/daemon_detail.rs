@@ -1,0 +1,445 @@
+//! The detailed status of individual daemons, for `maestro_ctrl status NAME`: the state of each daemon, and the paths
+//! of its samples to the stores.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::nodes::{describe_exemption, findings_for};
+use super::text::since;
+use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, loses_rows, nodes};
+use crate::config::model::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
+use crate::report::catalog::daemon_settings::CommandRejected;
+use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
+use crate::report::{Code, Condition, Severity};
+use crate::util::words::{NAMES_WIDTH, format_elapsed, pluralize, truncated_hostlist};
+use crate::util::{Name, printable};
+
+/// The detailed status of one daemon.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DaemonDetail {
+    pub daemon: Name,
+    pub host: String,
+    pub state: DaemonState,
+    /// When the state began, in milliseconds since the epoch.
+    pub since_ms: Option<u64>,
+    /// The drain, if an operator has drained the sampler.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub out_of_service: Option<Exemption>,
+    /// The pause, if an operator has paused this daemon or all daemons.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<Exemption>,
+    /// The age of the daemon's newest sample on any aggregator.
+    #[serde(default)]
+    pub newest_age_s: Option<u64>,
+    /// The schemas and storage policies for which nothing is stored.
+    #[serde(default)]
+    pub not_stored: Vec<String>,
+    /// The plugins that are configured for the daemon.
+    pub plugins: Vec<Name>,
+    /// The sampling interval of each plugin.
+    #[serde(default)]
+    pub intervals: BTreeMap<Name, String>,
+    /// The paths of the daemon's samples.
+    pub ways: Vec<DataPath>,
+    pub refusals: Vec<Refusal>,
+    /// The conditions that affect the daemon, the most severe first. Earlier releases do not send them.
+    #[serde(default)]
+    pub conditions: Vec<DaemonCondition>,
+    /// The other fields as lines of text, for the web UI.
+    #[serde(default)]
+    pub about: Vec<String>,
+}
+
+/// A [`Condition`] without the names of its daemons, which would be repeated in the details of each daemon.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DaemonCondition {
+    pub code: Code,
+    pub tone: Severity,
+    /// The object and the problem, without a final period.
+    pub what: String,
+    /// In milliseconds since the epoch; `None` if unknown.
+    pub since_ms: Option<u64>,
+    /// The cause, the effect and the action, as complete sentences.
+    pub doing: String,
+}
+
+impl From<&Condition> for DaemonCondition {
+    fn from(Condition { code, tone, what, since_ms, doing, .. }: &Condition) -> DaemonCondition {
+        DaemonCondition {
+            code: code.clone(),
+            tone: *tone,
+            what: what.clone(),
+            since_ms: *since_ms,
+            doing: doing.clone(),
+        }
+    }
+}
+
+impl DaemonCondition {
+    fn line(&self, now_ms: u64) -> String {
+        let mut line = self.what.clone();
+        if let Some(since_ms) = self.since_ms {
+            line += &format!(" (for {})", format_elapsed(now_ms.saturating_sub(since_ms)));
+        }
+        if !self.doing.is_empty() {
+            line += &format!(". {}", self.doing);
+        }
+        format!("{} [{}]", printable(&line), self.code)
+    }
+}
+
+/// Returns the conditions that affect a daemon, the most severe first.
+///
+/// Rejected commands and findings do not come from the assessment, which omits the problems of drained samplers.
+pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
+    let mut conditions = Vec::new();
+    for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
+        let condition = refusal.condition(loses_rows(refusal, status), status.at_ms);
+        let what = format!("{} rejected {}", truncated_hostlist(&refusal.daemons, Some(NAMES_WIDTH)), refusal.subject);
+        conditions.push(DaemonCondition { what, ..DaemonCondition::from(&condition) });
+    }
+    let findings = findings_for(daemon, status);
+    conditions.extend(findings.iter().copied().map(DaemonCondition::from));
+    for condition in &status.assessment.matters {
+        let is_affected = condition.code == ClusterPaused::CODE
+            || condition.names.contains(daemon)
+            || condition.cases.iter().any(|(_, names)| names.contains(daemon));
+        let is_listed =
+            condition.code == CommandRejected::CODE || findings.iter().any(|found| found.key == condition.key);
+        // A condition from a release without codes cannot be distinguished from a duplicate.
+        if is_affected && !is_listed && !condition.code.is_empty() {
+            conditions.push(condition.into());
+        }
+    }
+    conditions.sort_by_key(|condition| condition.tone);
+    conditions
+}
+
+/// The path of a daemon's samples to one aggregator, and from there downstream.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DataPath {
+    /// The name of the daemon as a producer of the group.
+    pub producer: Name,
+    /// The group of aggregators that collects the producer.
+    pub group: Name,
+    /// The aggregator that collects the producer, or should.
+    pub aggregator: Option<Name>,
+    /// Why the producer is not being collected; `None` if it is.
+    pub why: Option<UncollectedReason>,
+    pub stores: Vec<Name>,
+    /// The paths from this aggregator to downstream aggregators.
+    pub on: Vec<DataPath>,
+    /// The texts for the web UI: this hop, followed by its storage policies if it has any.
+    #[serde(default)]
+    pub steps: Vec<String>,
+}
+
+/// Returns the details of the daemons that `hostlist` matches, in natural order. A hostlist may name daemons,
+/// producers or hosts.
+///
+/// # Errors
+/// [`UnknownNames`]
+pub fn daemon_details(
+    cluster: &Cluster,
+    relations: &Relations,
+    status: &Status,
+    hostlist: &str,
+) -> Result<Vec<DaemonDetail>, UnknownNames> {
+    let builder = DetailBuilder { cluster, relations, status };
+    Ok(nodes(cluster, relations, status, Some(hostlist))?.into_iter().map(|node| builder.build(node)).collect())
+}
+
+struct DetailBuilder<'a> {
+    cluster: &'a Cluster,
+    relations: &'a Relations,
+    status: &'a Status,
+}
+
+impl DetailBuilder<'_> {
+    fn build(&self, node: Node) -> DaemonDetail {
+        let name = &node.name;
+        let mut detail = DaemonDetail {
+            daemon: name.clone(),
+            host: node.host,
+            state: node.state,
+            since_ms: node.since_ms,
+            out_of_service: node.out_of_service,
+            paused: node.paused,
+            newest_age_s: node.newest_age_s,
+            not_stored: node.not_stored,
+            plugins: self.plugins_of(name).map(|plugin| plugin.instance.clone()).collect(),
+            intervals: self
+                .plugins_of(name)
+                .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
+                .collect(),
+            ways: self.paths(name, &findings_for(name, self.status), &mut Vec::new()),
+            refusals: self.refused_by(name).cloned().collect(),
+            conditions: conditions_of(name, self.status),
+            about: Vec::new(),
+        };
+        detail.about = [about(&detail, self.status), condition_lines(&detail, self.status)].concat();
+        detail
+    }
+
+    fn refused_by(&self, daemon: &Name) -> impl Iterator<Item = &Refusal> {
+        self.status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon))
+    }
+
+    fn plugins_of(&self, daemon: &Name) -> impl Iterator<Item = &Plugin> {
+        let groups = self.relations.sampler_groups_of(daemon).iter();
+        let as_sampler = groups.filter_map(|group| self.cluster.samplers.get(group)).flat_map(|group| &group.plugins);
+        let own = self.relations.group_of(daemon).and_then(|group| self.cluster.groups.get(group));
+        let keys: BTreeSet<&Name> = as_sampler.chain(own.into_iter().flat_map(|group| &group.plugins)).collect();
+        keys.into_iter().filter_map(|key| self.cluster.plugins.get(key))
+    }
+
+    /// Returns the paths of a daemon's samples. `findings` are the findings about the daemon at the start of the path.
+    /// `visited` lists the groups on the path so far, because groups may collect from each other in a cycle.
+    fn paths(&self, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<DataPath> {
+        let configured = self.relations.collected_by(daemon).iter();
+        let configured =
+            configured.flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)));
+        let advertised = self.relations.advertises_to(daemon).filter_map(|group| {
+            let producer = self.advertised_as(daemon, self.group(group)?)?;
+            Some((group, producer))
+        });
+        let all: BTreeSet<(&Name, Name)> = configured.chain(advertised).collect();
+        let mut ways = Vec::new();
+        for (group, producer) in all {
+            if visited.contains(group) {
+                continue;
+            }
+            let group_status = self.group(group);
+            let missing = group_status.and_then(|group| group.uncollected(&producer));
+            let owner = || Some(group_status?.owner_of(&producer)?.name.clone());
+            let aggregator = missing.and_then(|missing| missing.aggregator.clone()).or_else(owner);
+            visited.push(group.clone());
+            let on =
+                aggregator.as_ref().map(|aggregator| self.paths(aggregator, findings, visited)).unwrap_or_default();
+            visited.pop();
+            let is_refused = |policy: &Name| {
+                let refuses = |name| self.refused_by(name).any(|refusal| refusal.policies.contains(policy));
+                aggregator.as_ref().is_some_and(refuses)
+                    || findings.iter().any(|condition| condition.policies.contains(policy))
+            };
+            let policies = self.cluster.groups.get(group).into_iter().flat_map(|group| group.stores.keys());
+            let stores: Vec<Name> = policies.filter(|policy| !is_refused(policy)).cloned().collect();
+            let mut path = DataPath {
+                producer,
+                group: group.clone(),
+                aggregator,
+                why: missing
+                    .map(|missing| missing.why.clone())
+                    .or_else(|| group_status.is_none().then_some(UncollectedReason::NotPlanned)),
+                stores,
+                on,
+                steps: Vec::new(),
+            };
+            path.steps = steps(&path);
+            if let Some((stores, group)) = path.steps.get_mut(1).zip(group_status) {
+                stores.push_str(group.storage_caveat());
+            }
+            ways.push(path);
+        }
+        ways
+    }
+
+    /// Returns the names under which a group reports a producer: those of its shares if it is split, and otherwise its
+    /// own. Only the instance that plans the group knows the shares, so they are taken from the status.
+    fn reported_names(&self, group: &Name, producer: &Name) -> impl Iterator<Item = Name> {
+        let group = self.group(group);
+        let is_reported = |name: &Name| {
+            group.is_some_and(|group| group.owner_of(name).is_some() || group.uncollected(name).is_some())
+        };
+        let mut names: Vec<Name> = (1..).map(|number| share_name(producer, number)).take_while(is_reported).collect();
+        if names.is_empty() {
+            names.push(producer.clone());
+        }
+        names.into_iter()
+    }
+
+    fn group(&self, name: &Name) -> Option<&Group> {
+        self.status.groups.iter().find(|group| group.name == *name)
+    }
+
+    /// Returns the producer name of a daemon that has advertised itself to a group, or the daemon's own name if the
+    /// group is still waiting for the advertisement.
+    fn advertised_as(&self, daemon: &Name, group: &Group) -> Option<Name> {
+        if let Some(producer) = group.advertised.get(daemon) {
+            return Some(producer.clone());
+        }
+        let found = self.cluster.daemons.get(daemon)?;
+        let addresses = found.endpoints.iter().map(|endpoint| format!("{}:{}", found.host_of(endpoint), endpoint.port));
+        let known = addresses.map(Name::from).find(|name| group.owner_of(name).is_some());
+        known.or_else(|| group.uncollected(daemon).map(|_| daemon.clone()))
+    }
+}
+
+/// Returns the lines that describe the state of a daemon, its plugins and its producers.
+pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
+    let state = match &detail.state {
+        DaemonState::Unknown => "state unknown (not contacted yet, or not managed by maestro)".to_owned(),
+        DaemonState::Up => format!("up{}", since(status, detail.since_ms)),
+        DaemonState::Returning { in_s } => format!("up again, and gets its producers back in {in_s} s"),
+        DaemonState::Down { reason } => format!("down{} ({reason})", since(status, detail.since_ms)),
+    };
+    let mut lines = vec![format!("{} on {}: {state}", detail.daemon, detail.host)];
+    for (code, state, exemption) in exemptions(detail, status) {
+        lines.push(format!("{} [{code}]", describe_exemption(state, exemption, status.at_ms)));
+    }
+    lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", format_elapsed(age_s * 1_000))));
+    if !detail.plugins.is_empty() {
+        let every =
+            |plugin| detail.intervals.get(plugin).map(|interval| format!(" every {interval}")).unwrap_or_default();
+        let plugins: Vec<String> = detail.plugins.iter().map(|plugin| format!("{plugin}{}", every(plugin))).collect();
+        lines.push(format!("plugins: {}", plugins.join(", ")));
+    }
+    if !detail.not_stored.is_empty() {
+        lines.push(format!("not stored: {}", detail.not_stored.join(", ")));
+    }
+    if let Some(own) = status.aggregator(&detail.daemon) {
+        let names = if own.producers.is_empty() { String::new() } else { format!(": {}", own.producers.folded()) };
+        lines.push(format!("collects from {}{names}", pluralize(own.producers.len(), "producer")));
+    }
+    lines
+}
+
+/// Returns the drain and the pause of a daemon, each with its code and the word for its state.
+fn exemptions<'s>(detail: &'s DaemonDetail, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
+    let mut exemptions = Vec::new();
+    if let Some(drain) = &detail.out_of_service {
+        exemptions.push((SamplerDrained::CODE, "drained", drain));
+    }
+    if let Some(pause) = &detail.paused {
+        let is_own = status.paused.iter().any(|pause| pause.daemons.contains(&detail.daemon));
+        exemptions.push((if is_own { DaemonPaused::CODE } else { ClusterPaused::CODE }, "paused", pause));
+    }
+    exemptions
+}
+
+/// Returns one line for each condition of a daemon, except for the drain and the pause that [`about`] shows.
+pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<String> {
+    let shown = exemptions(detail, status);
+    let others = detail.conditions.iter().filter(|condition| shown.iter().all(|(code, ..)| *code != condition.code));
+    others.map(|condition| condition.line(status.at_ms)).collect()
+}
+
+/// Describes the aggregator on a path and, as a second item, its storage policies if it has any.
+pub(crate) fn steps(path: &DataPath) -> Vec<String> {
+    let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
+    let trouble = |why: &UncollectedReason| format!(" (not collected: {why})");
+    let stores = (!path.stores.is_empty()).then(|| format!("stores {}", listed(&path.stores)));
+    std::iter::once(step + &path.why.as_ref().map(trouble).unwrap_or_default()).chain(stores).collect()
+}
+
+fn listed(names: &[Name]) -> String {
+    names.iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::parse;
+    use crate::report::status::{Aggregator, Down, Exempted, Uncollected};
+    use crate::util::NameSet;
+
+    fn names(names: &[&str]) -> NameSet {
+        names.iter().map(|name| Name::from(*name)).collect()
+    }
+
+    fn aggregator(name: &str, producers: &[&str]) -> Aggregator {
+        Aggregator { producers: names(producers), ..Aggregator::new(name.into(), DaemonState::Up) }
+    }
+
+    fn group(name: &str, level: u32, aggregators: Vec<Aggregator>, uncollected: Vec<Uncollected>) -> Group {
+        Group { producers: 2, uncollected, ..Group::new(name.into(), level, aggregators) }
+    }
+
+    /// Returns details from the example cluster, which has eight samplers and two levels of aggregators. The second
+    /// sampler is down, and the third one is split.
+    fn example_details(hostlist: &str) -> Vec<DaemonDetail> {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/config/orion.yaml");
+        let cluster = parse::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
+        let down = Down { reason: "gone".into(), since_ms: 7, is_older: false, daemons: names(&["orion-2"]) };
+        let missing = Uncollected {
+            why: UncollectedReason::DaemonDown { reason: "gone".into() },
+            aggregator: Some("orion-agg-1".into()),
+            since_ms: 7,
+            producers: names(&["orion-2-10001"]),
+            ..Uncollected::default()
+        };
+        let mut status = Status {
+            groups: vec![
+                group(
+                    "orion-agg-[1-3]",
+                    1,
+                    vec![
+                        aggregator("orion-agg-1", &["orion-1-10001", "orion-2-10001", "orion-3-10001~1"]),
+                        aggregator("orion-agg-2", &["orion-3-10001~2"]),
+                    ],
+                    vec![missing],
+                ),
+                group("orion-top", 2, vec![aggregator("orion-top", &["orion-agg-1-10101"])], Vec::new()),
+            ],
+            ..Status::default()
+        };
+        status.samplers.up = names(&["orion-1"]);
+        status.samplers.down = vec![down];
+        daemon_details(&cluster, &Relations::of(&cluster), &status, hostlist).unwrap()
+    }
+
+    #[test]
+    fn daemon_is_found_by_any_name_with_its_path_to_the_store() {
+        for hostlist in ["orion-1", "127.10.0.1", "orion-1-10001", "127.10.0.1:10001"] {
+            let daemon_details = example_details(hostlist);
+            let [detail] = &daemon_details[..] else { panic!("{hostlist}: {daemon_details:?}") };
+            assert_eq!((detail.daemon.as_str(), &detail.state), ("orion-1", &DaemonState::Up));
+            let [path] = &detail.ways[..] else { panic!("{detail:?}") };
+            assert_eq!((path.aggregator.as_deref(), &path.why), (Some("orion-agg-1"), &None));
+            assert_eq!(path.on[0].aggregator.as_deref(), Some("orion-top"));
+            assert_eq!(path.on[0].stores, ["loadavg", "meminfo"].map(Name::from));
+        }
+        assert_eq!(example_details("orion-[1-2],orion-top").len(), 3);
+    }
+
+    #[test]
+    fn split_sampler_has_a_path_for_each_share() {
+        let detail = &example_details("orion-3")[0];
+        let ways = detail.ways.iter().map(|path| (path.producer.as_str(), path.aggregator.as_deref()));
+        let expected = [("orion-3-10001~1", Some("orion-agg-1")), ("orion-3-10001~2", Some("orion-agg-2"))];
+        assert_eq!(ways.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn each_condition_of_a_drained_and_paused_sampler_is_shown_once_with_its_code() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/config/orion.yaml");
+        let cluster = parse::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
+        let exempted = Exempted { daemons: names(&["orion-1"]), ..Exempted::default() };
+        let rejected = |daemon: &str| Refusal::new(&daemon.into(), "plugin a".into(), "load".into(), (22, "no"), 1_000);
+        let status = Status {
+            at_ms: 43_000,
+            out_of_service: vec![exempted.clone()],
+            paused: vec![exempted],
+            refusals: vec![rejected("orion-1"), rejected("orion-2")],
+            ..Status::default()
+        };
+        let status = status.join(Vec::new(), &cluster);
+        let daemon_details = daemon_details(&cluster, &Relations::of(&cluster), &status, "orion-[1-2]").unwrap();
+        let count =
+            |detail: &DaemonDetail, code: &Code| detail.conditions.iter().filter(|one| one.code == *code).count();
+        for code in [SamplerDrained::CODE, DaemonPaused::CODE, CommandRejected::CODE] {
+            assert_eq!(count(&daemon_details[0], &code), 1, "{code}");
+            assert_eq!(daemon_details[0].about.iter().filter(|line| line.ends_with(&format!(" [{code}]"))).count(), 1);
+            assert_eq!(count(&daemon_details[1], &code), usize::from(code == CommandRejected::CODE), "{code}");
+        }
+        assert!(daemon_details[0].about.iter().any(|line| line.contains("42 s")), "{:?}", daemon_details[0].about);
+    }
+
+    #[test]
+    fn uncollected_producer_has_a_reason() {
+        let detail = &example_details("127.10.0.2")[0];
+        assert_eq!((detail.since_ms, &detail.state), (Some(7), &DaemonState::Down { reason: "gone".into() }));
+        assert_eq!(detail.ways[0].why, Some(UncollectedReason::DaemonDown { reason: "gone".into() }));
+    }
+}

@@ -1,0 +1,36 @@
+//! The JSON of the conditions that instances exchange. Earlier releases have no codes, and know `doing` as `cure`.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::report::catalog::instances::Unclassified;
+use crate::report::{Condition, Severity};
+
+#[derive(Serialize, Deserialize)]
+struct WireCondition {
+    cure: String,
+    #[serde(flatten)]
+    condition: Condition,
+}
+
+impl From<WireCondition> for Condition {
+    fn from(WireCondition { cure, mut condition }: WireCondition) -> Condition {
+        condition.doing = cure;
+        if !condition.code.is_empty() {
+            return condition;
+        }
+        condition.tone = condition.tone.min(Severity::Warning);
+        if condition.key.is_empty() {
+            condition.key = format!("found {}", condition.what);
+        }
+        Unclassified { reported: Box::new(condition) }.into()
+    }
+}
+
+pub(super) fn serialize<S: Serializer>(conditions: &[Condition], serializer: S) -> Result<S::Ok, S::Error> {
+    let to_wire = |condition: &Condition| WireCondition { cure: condition.doing.clone(), condition: condition.clone() };
+    serializer.collect_seq(conditions.iter().map(to_wire))
+}
+
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Condition>, D::Error> {
+    Ok(Vec::<WireCondition>::deserialize(deserializer)?.into_iter().map(Condition::from).collect())
+}

@@ -1,0 +1,373 @@
+//! Merges the statuses of several instances. Each instance knows only its own samplers and the groups that it plans.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::conditions::summarize;
+use super::{
+    Aggregator, Assessment, Configuration, DaemonState, Down, Group, Refusal, Samplers, Status, StatusText,
+    Uncollected, UncollectedReason, text,
+};
+use crate::config::model::{Cluster, Relations, parse_share_name};
+use crate::report::Condition;
+use crate::report::catalog::explain_down_reason;
+use crate::util::{Name, NameSet};
+
+/// The response of another instance to a status query.
+#[derive(Debug, Clone)]
+pub struct PeerStatus {
+    pub maestro: Name,
+    /// The status of that instance, or the reason why the query failed.
+    pub status: Result<Status, String>,
+}
+
+impl Status {
+    /// Merges the `answers` of the other instances into this status, and computes the assessment and the texts.
+    pub fn join(mut self, answers: Vec<PeerStatus>, cluster: &Cluster) -> Status {
+        for PeerStatus { maestro, status } in answers {
+            let instance = self.maestros.iter_mut().find(|instance| instance.name == maestro);
+            match status {
+                // Each instance is the authority on why it is suspended.
+                Ok(status) => {
+                    let itself = status.maestros.iter().find(|instance| instance.name == maestro);
+                    if let (Some(instance), Some(itself)) = (instance, itself) {
+                        instance.suspended.clone_from(&itself.suspended);
+                    }
+                    self.add(status);
+                }
+                Err(reason) => {
+                    if let Some(instance) = instance {
+                        instance.silent = Some(reason);
+                    }
+                }
+            }
+        }
+        self.refusals = Refusal::merge(&self.refusals);
+        self.add_unknown_groups(cluster);
+        self.groups.sort_by(|one, other| (one.level, &one.name).cmp(&(other.level, &other.name)));
+        self.ages = self.groups.iter_mut().map(|group| (group.name.clone(), std::mem::take(&mut group.ages))).collect();
+        let down = self.down_reasons();
+        for group in &mut self.groups {
+            complete_reasons(group, cluster, &down);
+        }
+        self.assessment = Assessment::of(&self);
+        self.name_daemons(cluster);
+        self.assessment.by_code = summarize(&self.assessment.matters);
+        self.explain_reasons();
+        self.words = StatusText {
+            verdict: self.verdict(0).to_string(),
+            aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
+            samplers: text::samplers(&self),
+            service: text::service(&self),
+        };
+        self
+    }
+
+    /// Adds the status of another instance. While a daemon or group moves between instances, both may briefly report
+    /// it.
+    fn add(&mut self, Status { groups, samplers, refusals, findings, gaps, configuration, .. }: Status) {
+        self.gaps = self.gaps.merged_with(&gaps);
+        for group in groups {
+            if self.groups.iter().all(|known| known.name != group.name) {
+                self.groups.push(group);
+            }
+        }
+        self.samplers.add(samplers);
+        self.refusals.extend(refusals);
+        // Several instances can report the same condition, such as a full etcd.
+        let is_new = |condition: &Condition| !self.findings.iter().any(|known| known.key == condition.key);
+        let new: Vec<Condition> = findings.into_iter().filter(is_new).collect();
+        self.findings.extend(new);
+        // A problem that affects the overall result outranks a harmless one.
+        let rank = |source: &Configuration| {
+            (source.condition.as_ref().is_some_and(|condition| !condition.is_harmless), source.trouble.is_some())
+        };
+        if rank(&configuration) > rank(&self.configuration) {
+            self.configuration.trouble = configuration.trouble;
+            self.configuration.condition = configuration.condition;
+        }
+    }
+
+    /// Adds the groups of the `cluster` that no instance has reported, so that they do not count as collected. Skips
+    /// groups without a managed aggregator, for which no instance is responsible.
+    fn add_unknown_groups(&mut self, cluster: &Cluster) {
+        let relations = LazyCell::new(|| Relations::of(cluster));
+        for (name, group) in &cluster.groups {
+            let is_managed = group.aggregators.iter().any(|aggregator| cluster.is_managed(aggregator));
+            if !is_managed || self.groups.iter().any(|known| known.name == *name) {
+                continue;
+            }
+            let aggregator = |name: &Name| Aggregator {
+                weight_percent: cluster.workload_of(name).weight.percent(),
+                ..Aggregator::new(name.clone(), DaemonState::Unknown)
+            };
+            let producers: NameSet = group.producers.keys().cloned().collect();
+            let uncollected = Uncollected {
+                why: UncollectedReason::Unknown,
+                since_ms: self.at_ms,
+                producers: producers.clone(),
+                ..Uncollected::default()
+            };
+            let aggregators = group.aggregators.iter().map(aggregator).collect();
+            self.groups.push(Group {
+                producers: producers.len(),
+                uncollected: vec![uncollected],
+                stores: group.stores.keys().cloned().collect(),
+                ..Group::new(name.clone(), relations.level_of(name), aggregators)
+            });
+        }
+    }
+
+    /// Replaces producer names in the conditions with daemon names, because producers may be named after addresses.
+    fn name_daemons(&mut self, cluster: &Cluster) {
+        let mut daemons: BTreeMap<Name, Name> = BTreeMap::new();
+        for group in &self.groups {
+            daemons.extend(group.advertised.iter().map(|(daemon, producer)| (producer.clone(), daemon.clone())));
+            let Some(configured) = cluster.groups.get(&group.name) else { continue };
+            let moving = group.moving.iter().flat_map(|moving| &moving.producers);
+            let concerned = group.uncollected.iter().flat_map(|entry| &entry.producers).chain(moving);
+            for name in concerned.filter(|name| !cluster.daemons.contains_key(*name)) {
+                let whole = parse_share_name(name).map(|(whole, _)| whole);
+                if let Some(producer) = configured.producers.get(whole.as_ref().unwrap_or(name)) {
+                    daemons.insert(name.clone(), producer.daemon.clone());
+                }
+            }
+        }
+        let uncollected = self.groups.iter().flat_map(|group| &group.uncollected).flat_map(|entry| &entry.producers);
+        self.assessment.uncollected = uncollected.map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
+        for condition in &mut self.assessment.matters {
+            for names in std::iter::once(&mut condition.names).chain(condition.cases.iter_mut().map(|(_, names)| names))
+            {
+                *names = names.iter().map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
+            }
+        }
+    }
+
+    /// Translates the reasons why daemons are down from their published form. The keys need that form, so this comes
+    /// after the assessment.
+    fn explain_reasons(&mut self) {
+        let explain = |reason: &mut String| *reason = explain_down_reason(reason);
+        for down in &mut self.samplers.down {
+            explain(&mut down.reason);
+        }
+        for group in &mut self.groups {
+            for aggregator in &mut group.aggregators {
+                if let DaemonState::Down { reason } = &mut aggregator.state {
+                    explain(reason);
+                }
+            }
+            for entry in &mut group.uncollected {
+                if let UncollectedReason::DaemonDown { reason } = &mut entry.why {
+                    explain(reason);
+                }
+            }
+        }
+    }
+
+    fn down_reasons(&self) -> BTreeMap<Name, String> {
+        let samplers = self.samplers.down.iter().flat_map(|Down { reason, daemons, .. }| {
+            daemons.iter().map(move |daemon| (daemon.clone(), reason.clone()))
+        });
+        let lost = self.aggregators().filter_map(|aggregator| match &aggregator.state {
+            DaemonState::Down { reason } => Some((aggregator.name.clone(), reason.clone())),
+            _ => None,
+        });
+        samplers.chain(lost).collect()
+    }
+}
+
+impl Samplers {
+    fn add(&mut self, others: Samplers) {
+        let down = self.down.iter().flat_map(|down| &down.daemons);
+        let ours: BTreeSet<Name> = self.up.iter().chain(down).cloned().collect();
+        let new = |names: &NameSet| -> NameSet { names.iter().filter(|name| !ours.contains(*name)).cloned().collect() };
+        self.up.append(&mut new(&others.up));
+        self.unknown.append(&mut new(&others.unknown));
+        for down in others.down {
+            let mut daemons = new(&down.daemons);
+            let reason = &down.reason;
+            let time = (down.since_ms, down.is_older);
+            let is_same = |known: &&mut Down| known.reason == *reason && (known.since_ms, known.is_older) == time;
+            match self.down.iter_mut().find(is_same) {
+                Some(known) => known.daemons.append(&mut daemons),
+                None if daemons.is_empty() => {}
+                None => self.down.push(Down { daemons, ..down }),
+            }
+        }
+    }
+}
+
+/// Gives the real reason for producers without a connection or without metric sets whose daemons are down. Another
+/// instance may manage such a daemon, or maestro may be treating it as down after a crash loop.
+fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
+    let producers = cluster.groups.get(&group.name).map(|group| &group.producers);
+    let advertisers: BTreeMap<&Name, &Name> =
+        group.advertised.iter().map(|(daemon, producer)| (producer, daemon)).collect();
+    let why = |producer: &Name| {
+        let configured = producers.and_then(|producers| producers.get(producer)).map(|producer| &producer.daemon);
+        // A daemon that has not advertised itself is listed under its own name.
+        let daemon = configured.or(advertisers.get(producer).copied()).unwrap_or(producer);
+        down.get(daemon).map(|reason| UncollectedReason::DaemonDown { reason: reason.clone() })
+    };
+    for uncollected in std::mem::take(&mut group.uncollected) {
+        if !matches!(uncollected.why, UncollectedReason::NotConnected | UncollectedReason::NoSets) {
+            group.uncollected.push(uncollected);
+            continue;
+        }
+        let mut by_reason: BTreeMap<UncollectedReason, NameSet> = BTreeMap::new();
+        for producer in uncollected.producers.iter() {
+            by_reason
+                .entry(why(producer).unwrap_or_else(|| uncollected.why.clone()))
+                .or_default()
+                .insert(producer.clone());
+        }
+        for (why, producers) in by_reason {
+            let mut entry = Uncollected { why, producers, ..uncollected.clone() };
+            if entry.why != uncollected.why {
+                entry.cause.clear();
+                entry.cause_key.clear();
+            }
+            group.uncollected.push(entry);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::model::AggregatorGroup;
+    use crate::config::parse;
+    use crate::report::ConditionId;
+    use crate::report::catalog::collection::ProducersNotCollected;
+    use crate::report::catalog::daemons::SamplerDown;
+    use crate::report::catalog::instances::InstanceUnreachable;
+    use crate::report::status::Maestro;
+
+    const CLUSTER: &str = "
+        daemons:
+          - { names: &samplers 'node-[1-4]', hosts: 'node-[1-4]', endpoints: [{ names: 'node-[1-4]-ep', ports: 411, xprt: sock }] }
+          - { names: &aggs 'agg-[1-2]', hosts: 'agg-[1-2]', endpoints: [{ names: 'agg-[1-2]-ep', ports: 411, xprt: sock, maestro_comm: true }] }
+        aggregators:
+          - { daemons: *aggs, peers: [{ daemons: *samplers, endpoints: 'node-[1-4]-ep', reconnect: 1s, type: active }] }
+    ";
+
+    fn names(list: &[&str]) -> NameSet {
+        list.iter().map(|name| Name::from(*name)).collect()
+    }
+
+    fn maestro(name: &str, suspended: Option<&str>) -> Maestro {
+        let suspended = suspended.map(str::to_owned);
+        Maestro { name: name.into(), is_alive: true, leads: name == "a:1", suspended, silent: None }
+    }
+
+    fn down(reason: &str, daemons: &[&str]) -> Down {
+        Down { reason: reason.into(), since_ms: 7, is_older: false, daemons: names(daemons) }
+    }
+
+    #[test]
+    fn statuses_of_several_instances_are_merged() {
+        let (cluster, diagnostics) = parse::read_cluster("cluster.yaml", CLUSTER);
+        let cluster = cluster.unwrap_or_else(|| panic!("{diagnostics:?}"));
+        let (name, AggregatorGroup { .. }) = cluster.groups.first_key_value().unwrap();
+        let uncollected = |why, producers: &[&str]| Uncollected {
+            cause: String::new(),
+            cause_key: String::new(),
+            is_first: false,
+            why,
+            aggregator: Some("agg-1".into()),
+            since_ms: 5,
+            producers: names(producers),
+            is_out_of_service: false,
+        };
+        let leader = Status {
+            maestros: vec![maestro("a:1", None), maestro("b:1", None), maestro("c:1", None)],
+            groups: vec![Group {
+                producers: 4,
+                uncollected: vec![uncollected(UncollectedReason::NotConnected, &["node-3-ep", "node-4-ep"])],
+                ..Group::new(name.clone(), 1, Vec::new())
+            }],
+            samplers: Samplers { up: names(&["node-1"]), ..Samplers::default() },
+            ..Status::default()
+        };
+        let follower = Status {
+            maestros: vec![maestro("a:1", None), maestro("b:1", Some("it is just starting"))],
+            configuration: Configuration { trouble: Some("held back".into()), ..Configuration::default() },
+            samplers: Samplers {
+                up: names(&["node-1", "node-2"]),
+                down: vec![down("refused", &["node-3"])],
+                ..Samplers::default()
+            },
+            ..Status::default()
+        };
+        let answers = vec![
+            PeerStatus { maestro: "b:1".into(), status: Ok(follower.clone()) },
+            PeerStatus { maestro: "c:1".into(), status: Err("no answer".into()) },
+        ];
+        assert_eq!(leader.assessment, Assessment::default(), "only all together are judged");
+        let joined = leader.clone().join(answers, &cluster);
+        assert_eq!(joined.samplers.up, names(&["node-1", "node-2"]));
+        assert_eq!(joined.samplers.down, [down("refused", &["node-3"])]);
+        let reason = UncollectedReason::DaemonDown { reason: "refused".into() };
+        let expected =
+            [uncollected(reason, &["node-3-ep"]), uncollected(UncollectedReason::NotConnected, &["node-4-ep"])];
+        assert_eq!(joined.groups[0].uncollected, expected);
+        let matters = &joined.assessment.matters;
+        let condition = matters.iter().find(|condition| condition.code == ProducersNotCollected::CODE).unwrap();
+        assert_eq!(condition.names, names(&["node-4"]), "the operator knows daemons");
+        assert_eq!(joined.maestros[1].suspended.as_deref(), Some("it is just starting"));
+        assert_eq!(joined.maestros[2].silent.as_deref(), Some("no answer"));
+        assert_eq!(joined.configuration.trouble.as_deref(), Some("held back"));
+        // The result is the same on every instance.
+        let other = follower.join(vec![PeerStatus { maestro: "a:1".into(), status: Ok(leader) }], &cluster);
+        assert_eq!((other.groups, other.samplers), (joined.groups, joined.samplers));
+    }
+
+    #[test]
+    fn sampler_that_is_treated_as_down_has_no_second_condition_for_its_missing_sets() {
+        let cluster = parse::read_cluster("cluster.yaml", CLUSTER).0.unwrap();
+        let missing =
+            Uncollected { why: UncollectedReason::NoSets, producers: names(&["node-3-ep"]), ..Uncollected::default() };
+        let group = Group { producers: 4, uncollected: vec![missing], ..Group::new("agg-[1-2]".into(), 1, Vec::new()) };
+        let status = Status {
+            maestros: vec![maestro("a:1", None)],
+            configuration: Configuration { daemons: 6, ..Configuration::default() },
+            groups: vec![group],
+            samplers: Samplers { down: vec![down("crash loop", &["node-3"])], ..Samplers::default() },
+            ..Status::default()
+        };
+        let conditions = status.join(Vec::new(), &cluster).assessment.matters;
+        assert_eq!(conditions.iter().map(|condition| &condition.code).collect::<Vec<_>>(), [&SamplerDown::CODE]);
+    }
+
+    #[test]
+    fn unreported_group_does_not_count_as_collected() {
+        let cluster = parse::read_cluster("cluster.yaml", CLUSTER).0.unwrap();
+        let mut status = Status { maestros: vec![maestro("a:1", None), maestro("b:1", None)], ..Status::default() };
+        status.configuration.daemons = 6;
+        let answers = vec![PeerStatus { maestro: "b:1".into(), status: Err("no answer".into()) }];
+        let joined = status.join(answers, &cluster);
+        let group = &joined.groups[0];
+        assert_eq!((group.level, group.producers, group.aggregators.len()), (1, 4, 2));
+        assert_eq!(group.uncollected[0].why, UncollectedReason::Unknown);
+        assert!(!joined.is_complete());
+        assert_eq!(joined.assessment.sentence, "It is unknown whether all producers are collected");
+        assert_eq!(joined.assessment.matters[1].id(), ConditionId::new(InstanceUnreachable::CODE, "b:1"));
+    }
+
+    #[test]
+    fn unreported_groups_have_their_configured_levels() {
+        const YAML: &str = "
+            daemons:
+              - { names: node, hosts: node, endpoints: [{ names: node-ep, ports: 411 }] }
+              - { names: lower, hosts: lower, endpoints: [{ names: lower-ep, ports: 411, maestro_comm: true }] }
+              - { names: above, hosts: above, endpoints: [{ names: above-ep, ports: 411, maestro_comm: true }] }
+            aggregators:
+              - { daemons: lower, peers: [{ endpoints: node-ep, reconnect: 1s }] }
+              - { daemons: above, peers: [{ endpoints: lower-ep, reconnect: 1s }] }
+        ";
+        let cluster = parse::read_cluster("cluster.yaml", YAML).0.unwrap();
+        let joined = Status::default().join(Vec::new(), &cluster);
+        let levels: Vec<(&str, u32)> = joined.groups.iter().map(|group| (group.name.as_str(), group.level)).collect();
+        assert_eq!(levels, [("lower", 1), ("above", 2)]);
+    }
+}

@@ -1,0 +1,246 @@
+//! The status of a cluster, for its operators: plain data, which `maestro` serves as JSON and `maestro_ctrl` reads.
+//!
+//! Each instance fills in its own part. [`Status::join`] merges the parts of several instances.
+
+mod assessment;
+mod conditions;
+pub(crate) mod daemon_detail;
+pub(crate) mod exempted;
+mod findings;
+mod group;
+mod join;
+pub(crate) mod nodes;
+pub mod notifications;
+mod refusal;
+pub mod text;
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+pub use exempted::Exempted;
+pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
+pub use join::PeerStatus;
+pub use refusal::Refusal;
+use serde::{Deserialize, Serialize};
+
+use crate::report::{Condition, LoggedEvent, Severity};
+use crate::util::{Name, NameSet, serde_hostlist};
+pub use assessment::Assessment;
+pub use conditions::CodeSummary;
+pub(crate) use conditions::loses_rows;
+pub use daemon_detail::{DaemonCondition, DaemonDetail, DataPath, daemon_details};
+pub use nodes::{Node, NodeFilter, NodeRun, alike, nodes};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Status {
+    /// The name of the cluster in etcd, or the path of its file.
+    pub cluster: String,
+    /// When the status was taken, in milliseconds since the epoch.
+    pub at_ms: u64,
+    pub maestros: Vec<Maestro>,
+    /// The active configuration.
+    pub configuration: Configuration,
+    /// The groups of aggregators, those of the lowest level first.
+    pub groups: Vec<Group>,
+    pub samplers: Samplers,
+    /// The samplers that operators have drained. They also appear in `samplers`, but raise no alerts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub out_of_service: Vec<Exempted>,
+    /// The paused daemons, to which maestro sends no changes; `*` stands for all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub paused: Vec<Exempted>,
+    /// The age of each producer's newest sample, by group. Set by [`Status::join`].
+    #[serde(skip)]
+    pub ages: BTreeMap<Name, Vec<AgeBucket>>,
+    pub refusals: Vec<Refusal>,
+    /// The conditions that cannot be derived from the other fields, such as the results of periodic checks.
+    #[serde(default, with = "findings")]
+    pub findings: Vec<Condition>,
+    #[serde(default)]
+    pub gaps: Gaps,
+    /// The overall health and all current conditions. Set by [`Status::join`].
+    #[serde(default)]
+    pub assessment: Assessment,
+    /// The texts for the web UI. Set by [`Status::join`].
+    #[serde(default)]
+    pub words: StatusText,
+}
+
+/// Texts of `maestro_ctrl status`, rendered in advance for the web UI.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct StatusText {
+    /// The overall result: `OK`, `WARNING` or `CRITICAL`.
+    #[serde(default)]
+    pub verdict: String,
+    /// The state of each aggregator.
+    pub aggregators: BTreeMap<Name, String>,
+    pub samplers: String,
+    /// The lines about lost samples, the maestro instances and the configuration.
+    pub service: Vec<String>,
+}
+
+/// The status of one maestro instance.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Maestro {
+    /// The name in `maestro_members`, or the host name for an instance without peers.
+    pub name: Name,
+    pub is_alive: bool,
+    /// Whether the instance is the leader.
+    pub leads: bool,
+    /// The reason why the instance is suspended, if it is.
+    pub suspended: Option<String>,
+    /// The reason why the status query to the instance failed, if it did. The status then lacks the samplers and groups
+    /// that only this instance manages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silent: Option<String>,
+}
+
+/// The status of the active configuration.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Configuration {
+    /// When the configuration was applied, in milliseconds since the epoch.
+    pub since_ms: u64,
+    /// The etcd revision of the configuration.
+    pub revision: Option<i64>,
+    /// The number of configured daemons.
+    pub daemons: usize,
+    /// The path of the copy on maestro's host, which `maestro_ctrl --diff` reads if there is no etcd.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<String>,
+    /// Why a newer configuration is not active, or why the active one may be out of date.
+    pub trouble: Option<String>,
+    /// The condition that `trouble` describes. Releases without codes do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<Condition>,
+    /// Whether there is a newer configuration that is invalid or held back.
+    #[serde(skip)]
+    pub is_held_back: bool,
+}
+
+/// An estimate of the samples lost in the last 24 hours, in incidents that have ended.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gaps {
+    pub incidents: usize,
+    pub samples: u64,
+    /// When the latest incident ended, in milliseconds since the epoch.
+    pub last_ms: u64,
+}
+
+impl Gaps {
+    /// Sums the gaps that these events report.
+    pub fn of<'e>(events: impl IntoIterator<Item = &'e LoggedEvent>) -> Gaps {
+        let gaps = events.into_iter().filter_map(|event| event.gap.as_ref());
+        gaps.fold(Gaps::default(), |all, gap| {
+            all.merged_with(&Gaps { incidents: 1, samples: gap.samples, last_ms: gap.until_ms })
+        })
+    }
+
+    fn merged_with(&self, other: &Gaps) -> Gaps {
+        Gaps {
+            incidents: self.incidents + other.incidents,
+            samples: self.samples + other.samples,
+            last_ms: self.last_ms.max(other.last_ms),
+        }
+    }
+}
+
+/// The daemons that only sample.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Samplers {
+    #[serde(with = "serde_hostlist")]
+    pub up: NameSet,
+    /// The samplers that maestro has not contacted yet.
+    #[serde(with = "serde_hostlist")]
+    pub unknown: NameSet,
+    /// The samplers that are down, grouped by reason and time.
+    pub down: Vec<Down>,
+}
+
+/// Daemons that are down for the same reason, since the same time.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Down {
+    pub reason: String,
+    /// In milliseconds since the epoch.
+    pub since_ms: u64,
+    /// Whether the daemons were already down at `since_ms`, so that the real time of failure is unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_older: bool,
+    #[serde(with = "serde_hostlist")]
+    pub daemons: NameSet,
+}
+
+/// The overall result, with the names and exit codes that monitoring systems expect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    Ok = 0,
+    /// A problem needs attention.
+    Warning = 1,
+    /// Data is being lost, or will be when an aggregator fails.
+    Critical = 2,
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Verdict::Ok => "OK",
+            Verdict::Warning => "WARNING",
+            Verdict::Critical => "CRITICAL",
+        })
+    }
+}
+
+impl Status {
+    /// Returns the leader, if it is alive and not suspended.
+    pub fn leader(&self) -> Option<&Maestro> {
+        self.maestros.iter().find(|maestro| maestro.leads && maestro.is_alive && maestro.suspended.is_none())
+    }
+
+    /// Returns the aggregators of all groups.
+    pub(crate) fn aggregators(&self) -> impl Iterator<Item = &Aggregator> {
+        self.groups.iter().flat_map(|group| &group.aggregators)
+    }
+
+    /// Returns the aggregator with this name.
+    pub(crate) fn aggregator(&self, name: &Name) -> Option<&Aggregator> {
+        self.aggregators().find(|aggregator| aggregator.name == *name)
+    }
+
+    /// Returns whether the assignment of producers is known for every group.
+    pub fn is_settled(&self) -> bool {
+        let is_unknown = |entry: &Uncollected| entry.why == UncollectedReason::Unknown;
+        !self.groups.iter().any(|group| group.awaits_plan() || group.uncollected.iter().any(is_unknown))
+    }
+
+    /// Returns whether all configured producers are being collected.
+    pub fn is_complete(&self) -> bool {
+        self.is_complete_within(0)
+    }
+
+    /// Returns the overall result, which the most severe condition that is not harmless determines. In each group, up
+    /// to `tolerated_percent` of the producers may be missing because their daemons are down or unreachable.
+    pub fn verdict(&self, tolerated_percent: u8) -> Verdict {
+        self.with_exemptions_applied().verdict_of_conditions(tolerated_percent)
+    }
+
+    fn verdict_of_conditions(&self, tolerated_percent: u8) -> Verdict {
+        if self.groups.is_empty() {
+            // Only a warning: either maestro started while etcd was unreachable and the daemons keep running, or the
+            // configuration has no aggregators.
+            let has_reason = self.configuration.trouble.is_some() || self.configuration.daemons > 0;
+            return if has_reason { Verdict::Warning } else { Verdict::Critical };
+        }
+        match conditions::worst(self, tolerated_percent > 0 && self.is_complete_within(tolerated_percent)) {
+            None => Verdict::Ok,
+            Some(Severity::Alarm) => Verdict::Critical,
+            Some(_) => Verdict::Warning,
+        }
+    }
+
+    fn is_complete_within(&self, tolerated_percent: u8) -> bool {
+        let is_tolerable = |group: &Group| {
+            group.uncollected.iter().all(|entry| entry.why.is_out_of_reach())
+                && 100 * group.count_uncollected(|_| true) <= usize::from(tolerated_percent) * group.producers
+        };
+        !self.groups.is_empty() && self.groups.iter().all(is_tolerable)
+    }
+}

@@ -1,0 +1,144 @@
+//! Decides which notifications are due, from the current conditions and from what has been delivered before.
+//!
+//! All conditions with one key form a problem, which is notified when it begins, changes and ends. A notification
+//! counts as sent only once the caller confirms its delivery.
+
+mod notification;
+mod problem;
+mod problem_state;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub use notification::{Notification, Transition};
+use serde::{Deserialize, Serialize};
+pub use snapshot::Snapshot;
+
+use self::problem::{Problem, is_audited};
+use crate::report::catalog::instances::Unclassified;
+use crate::report::{Condition, Severity, in_ms};
+
+/// The rate limit for warnings allows a burst of this size.
+const BURST: u64 = 10;
+/// After a burst, the rate limit allows one warning per this interval.
+const REFILL_INTERVAL_MS: u64 = 300_000;
+
+/// The problems that have been notified, or will be. This is stored, so that it survives a restart and a change of
+/// leader, and other releases read it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct NotificationState {
+    /// The problems, by the `key` of their notifications.
+    #[serde(rename = "matters")]
+    problems: BTreeMap<String, Problem>,
+    /// When the full burst is available again. After a restart, it is available at once.
+    #[serde(skip)]
+    refilled_at_ms: u64,
+}
+
+/// A notification that is due. Pass it to [`NotificationState::record_delivery`] or
+/// [`NotificationState::record_failure`].
+#[derive(Debug)]
+pub struct Pending {
+    pub notification: Notification,
+    /// The state of the problem after the delivery.
+    delivered: Problem,
+}
+
+impl NotificationState {
+    /// Creates the state for the very first start, at which existing problems count as notified.
+    pub fn assuming_notified(snapshot: &Snapshot<'_>) -> NotificationState {
+        let mut state = NotificationState::default();
+        let current = state.update(snapshot);
+        for (key, problem) in &mut state.problems {
+            problem.assume_notified(&current[key]);
+        }
+        state
+    }
+
+    /// Returns the notifications that are due, the most severe first. A change must last for `delay` to be notified.
+    pub fn poll(&mut self, snapshot: &Snapshot<'_>, delay: Duration) -> Vec<Pending> {
+        let delay_ms = in_ms(delay);
+        let now_ms = snapshot.now_ms;
+        let current = self.update(snapshot);
+        let mut due = Vec::new();
+        for (key, problem) in &self.problems {
+            if let Some(tone) = problem.due(&current[key], delay_ms, now_ms) {
+                due.push((tone, key));
+            }
+        }
+        due.sort();
+        let spent = self.refilled_at_ms.saturating_sub(now_ms).div_ceil(REFILL_INTERVAL_MS);
+        let mut pending = Vec::new();
+        for (tone, key) in due {
+            // A delayed warning loses nothing: the next notification names all daemons that were left out.
+            if tone != Severity::Alarm && spent + pending.len() as u64 >= BURST {
+                break;
+            }
+            let mut delivered = self.problems[key].clone();
+            let notification = delivered.notify(key, &current[key], delay_ms, now_ms);
+            pending.push(Pending { notification, delivered });
+        }
+        pending
+    }
+
+    pub fn record_delivery(&mut self, pending: Pending, now_ms: u64) {
+        self.refilled_at_ms = self.refilled_at_ms.max(now_ms) + REFILL_INTERVAL_MS;
+        self.problems.insert(pending.notification.key, pending.delivered);
+    }
+
+    /// Schedules a retry. The retry describes the problem as it is then, and is dropped if nothing is left to report.
+    pub fn record_failure(&mut self, pending: &Pending, now_ms: u64) {
+        if let Some(problem) = self.problems.get_mut(&pending.notification.key) {
+            problem.back_off(now_ms);
+        }
+    }
+
+    /// Updates all problems. Returns the current conditions of each problem, the most severe first.
+    fn update<'s>(&mut self, snapshot: &Snapshot<'s>) -> BTreeMap<String, Vec<&'s Condition>> {
+        let mut current: BTreeMap<String, Vec<&Condition>> = BTreeMap::new();
+        for condition in &snapshot.conditions {
+            let key = self.key_for(condition);
+            self.problems.entry(key.clone()).or_default().identify(condition);
+            current.entry(key).or_default().push(condition);
+        }
+        for (key, problem) in &mut self.problems {
+            problem.update(key, current.entry(key.clone()).or_default(), snapshot);
+        }
+        self.problems.retain(|_, problem| !problem.is_empty());
+        current
+    }
+
+    /// Returns the key of the problem that a condition belongs to.
+    ///
+    /// Some condition keys list the affected daemons. A problem keeps the key that it began with when that list
+    /// changes.
+    fn key_for(&self, condition: &Condition) -> String {
+        let key = notification_key(&condition.key);
+        if !is_audited(&key) {
+            return key;
+        }
+        let id = condition.id();
+        let is_same = |problem: &Problem| {
+            // A release without codes has left only the summary, from which it would have derived the current key.
+            let has_same_summary = || notification_key(&format!("found {}", problem.what)).eq_ignore_ascii_case(&key);
+            problem.is_active()
+                && (problem.id.as_ref() == Some(&id) || (problem.code() == Unclassified::CODE && has_same_summary()))
+        };
+        let has_own_problem = |problem: &Problem| is_same(problem) || (problem.is_active() && problem.id.is_none());
+        if self.problems.get(&key).is_some_and(has_own_problem) {
+            return key;
+        }
+        let existing = self.problems.iter().find(|(_, problem)| is_same(problem));
+        existing.map_or(key, |(existing, _)| existing.clone())
+    }
+}
+
+/// Returns a condition's key without the cause and without numbers, both of which can change while it lasts.
+fn notification_key(key: &str) -> String {
+    let subject = key.split_once(": ").map_or(key, |(subject, _)| subject);
+    let is_number = |word: &&str| word.trim_end_matches('%').parse::<f64>().is_ok();
+    subject.split_whitespace().filter(|word| !is_number(word)).collect::<Vec<_>>().join(" ")
+}

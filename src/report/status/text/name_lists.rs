@@ -1,0 +1,29 @@
+//! Fits lists of names to the width of the terminal.
+
+use crate::util::NameSet;
+use crate::util::words::truncated_hostlist;
+
+/// A list of names gets at least this many characters, however narrow the terminal is.
+const MIN_WIDTH: usize = 24;
+
+/// Formats the name lists of one overview, and records whether any of them had to be truncated.
+#[derive(Default)]
+pub(super) struct NameLists {
+    pub(super) is_any_truncated: bool,
+}
+
+impl NameLists {
+    /// Returns the names as a hostlist, truncated to `width` characters if a width is given.
+    pub(super) fn fit(&mut self, names: &NameSet, width: Option<usize>) -> String {
+        let list = truncated_hostlist(names, width);
+        if width.is_some() && list != names.folded() {
+            self.is_any_truncated = true;
+        }
+        list
+    }
+}
+
+/// Returns the width that remains for names after `used` characters.
+pub(super) fn room(width: Option<usize>, used: usize) -> Option<usize> {
+    width.map(|width| width.saturating_sub(used).max(MIN_WIDTH))
+}

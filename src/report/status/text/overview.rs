@@ -1,0 +1,343 @@
+//! Renders the status of a whole cluster as text: the overall result, the conditions, and the table of aggregators.
+
+use super::conditions::condition_lines;
+use super::name_lists::{NameLists, room};
+use super::table::table;
+use crate::report::status::conditions::is_lost;
+use crate::report::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
+use crate::util::NameSet;
+use crate::util::words::{age, format_elapsed, pluralize, rate, truncated_hostlist};
+
+/// The maximum width of the list of uncollected producers in the first line.
+const NAMES_IN_HEADLINE: usize = 60;
+
+const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.\n";
+
+/// Renders the status for a terminal of the given width. With `None`, the lists below the first line are not truncated.
+/// The first line begins with the `verdict`.
+pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> String {
+    let mut lists = NameLists::default();
+    let mut lines = vec![headline(status, verdict, &mut lists)];
+    if !status.assessment.matters.is_empty() {
+        lines.push(String::new());
+        lines.extend(condition_lines(status, width, &mut lists));
+    }
+    if !status.groups.is_empty() {
+        lines.push(String::new());
+        lines.push(aggregators(status, width, &mut lists));
+    }
+    lines.push(String::new());
+    lines.push(format!("samplers: {}", samplers(status)));
+    lines.extend(service(status));
+    let text = lines.join("\n") + "\n";
+    let is_truncated = width.is_some() && lists.is_any_truncated;
+    let hint = TRUNCATION_HINT;
+    if is_truncated { text + hint } else { text }
+}
+
+/// Returns the first line, which is the output of a monitoring check: the overall result and the uncollected producers.
+fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String {
+    let status = &*status.with_exemptions_applied();
+    let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
+    let missing: NameSet = lost.flat_map(|entry| entry.producers.iter()).cloned().collect();
+    let detail = match &status.configuration.trouble {
+        _ if !missing.is_empty() => format!(". Missing: {}", lists.fit(&missing, Some(NAMES_IN_HEADLINE))),
+        Some(trouble) if status.groups.is_empty() => format!(": {trouble}"),
+        _ => String::new(),
+    };
+    format!("{verdict}: {}{detail}", status.assessment.sentence)
+}
+
+/// Formats the time since `since_ms`, such as ` for 12 min`. Returns an empty string for `None`.
+pub(crate) fn since(status: &Status, since_ms: Option<u64>) -> String {
+    since_ms
+        .map_or_else(String::new, |since_ms| format!(" for {}", format_elapsed(status.at_ms.saturating_sub(since_ms))))
+}
+
+/// Renders the table of aggregators by group. In each group, aggregators with problems come first.
+fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> String {
+    // Most clusters are balanced by the number of producers, and the terminal is narrow.
+    let is_weighed = status.aggregators().any(|aggregator| aggregator.load_bytes_per_s.is_some());
+    let mut title = ["AGGREGATOR", "STATE", "PRODUCERS", "SETS", "NEWEST"].map(str::to_owned).to_vec();
+    title.extend(is_weighed.then(|| "LOAD".to_owned()));
+    let right: Vec<usize> = (2..title.len()).collect();
+    let rows = status.aggregators().map(|aggregator| row(status, aggregator, is_weighed));
+    let without_names: Vec<Vec<String>> = std::iter::once(title.clone()).chain(rows).collect();
+    let used = table(&without_names, &right).lines().map(|line| line.chars().count()).max().unwrap_or(0) + 2;
+    title.push("COLLECTS FROM".to_owned());
+    let mut rows = vec![title];
+    for group in &status.groups {
+        let alone = if group.aggregators.len() == 1 { " (no spare aggregator)" } else { "" };
+        let stores = if group.stores.is_empty() {
+            String::new()
+        } else {
+            format!("{alone}, storage policies: {}{}", truncated_hostlist(&group.stores, None), group.storage_caveat())
+        };
+        rows.push(vec![format!("level {}: {}{stores}", group.level, group.name)]);
+        let mut aggregators: Vec<&Aggregator> = group.aggregators.iter().collect();
+        aggregators.sort_by_key(|aggregator| rank(aggregator));
+        rows.extend(aggregators.into_iter().map(|aggregator| {
+            let last = match &aggregator.state {
+                DaemonState::Down { reason } => reason.clone(),
+                _ => lists.fit(&aggregator.producers, room(width, used)),
+            };
+            row(status, aggregator, is_weighed).into_iter().chain([last]).collect()
+        }));
+    }
+    table(&rows, &right)
+}
+
+/// Returns a sort key that puts aggregators with problems first.
+fn rank(aggregator: &Aggregator) -> u8 {
+    match &aggregator.state {
+        DaemonState::Down { .. } => 0,
+        DaemonState::Unknown => 1,
+        DaemonState::Returning { .. } => 2,
+        DaemonState::Up if aggregator.drained.is_some() => 3,
+        DaemonState::Up => 4,
+    }
+}
+
+/// Returns the table cells of an aggregator, without the names of its producers.
+fn row(status: &Status, aggregator: &Aggregator, is_weighed: bool) -> Vec<String> {
+    let none = || "-".to_owned();
+    let age = aggregator.newest.as_ref().map_or_else(none, |newest| age(newest.age_ms));
+    let mut cells = vec![
+        format!("  {}", aggregator.name),
+        state(status, aggregator),
+        aggregator.producers.len().to_string(),
+        aggregator.sets.to_string(),
+        age,
+    ];
+    cells.extend(is_weighed.then(|| aggregator.load_bytes_per_s.map_or_else(none, rate)));
+    cells
+}
+
+pub(crate) fn state(status: &Status, aggregator: &Aggregator) -> String {
+    let since_ms = aggregator.since_ms;
+    let word = match &aggregator.state {
+        DaemonState::Unknown => "unknown".to_owned(),
+        DaemonState::Up => format!("up{}", since(status, since_ms)),
+        DaemonState::Returning { in_s } => format!("up, producers return in {in_s} s"),
+        DaemonState::Down { .. } => format!("down{}", since(status, since_ms)),
+    };
+    match &aggregator.drained {
+        Some(drained) => {
+            let by = if drained.is_configured { " by the configuration" } else { "" };
+            let left = if drained.left > 0 { format!(", {} to hand over", drained.left) } else { String::new() };
+            format!("{word}, drained{}{by}{left}", since(status, drained.terms.since_ms))
+        }
+        None => word,
+    }
+}
+
+pub(crate) fn samplers(Status { samplers, out_of_service, .. }: &Status) -> String {
+    let down: usize = samplers.down.iter().map(|down| down.daemons.len()).sum();
+    let unknown = match samplers.unknown.len() {
+        0 => String::new(),
+        unknown => format!(", {unknown} not contacted yet"),
+    };
+    let exempted = match out_of_service.iter().map(|one| one.daemons.len()).sum() {
+        0_usize => String::new(),
+        exempted => format!("; {exempted} drained (up or down)"),
+    };
+    format!("{} up, {down} down{unknown}{exempted}", samplers.up.len())
+}
+
+/// Returns the lines about the samples lost in the last 24 hours, the maestro instances and the configuration.
+pub(crate) fn service(status: &Status) -> Vec<String> {
+    let Status { maestros, configuration, gaps, .. } = status;
+    let mut lines = Vec::new();
+    if gaps.incidents > 0 {
+        lines.push(format!(
+            "lost in the last 24 h: about {} in {} (latest {} ago). For details, run `maestro_ctrl events --since 1day`.",
+            pluralize(gaps.samples, "sample"),
+            pluralize(gaps.incidents, "incident"),
+            format_elapsed(status.at_ms.saturating_sub(gaps.last_ms))
+        ));
+    }
+    for maestro in maestros {
+        let role = match maestro {
+            Maestro { is_alive: false, .. } => "down".to_owned(),
+            Maestro { silent: Some(reason), .. } => format!("status unavailable ({reason})"),
+            Maestro { suspended: Some(reason), .. } => format!("suspended ({reason})"),
+            Maestro { leads: true, .. } => "leader".to_owned(),
+            _ => "follower".to_owned(),
+        };
+        lines.push(format!("maestro instance {}: {role}", maestro.name));
+    }
+    let age = since(status, Some(configuration.since_ms));
+    lines.push(match configuration.daemons {
+        0 => "configuration: none yet".to_owned(),
+        daemons => format!("configuration: {}, {}, active{age}", status.cluster, pluralize(daemons, "daemon")),
+    });
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::model::{Cluster, Exemption};
+    use crate::report::status::{
+        Configuration, Down, Drained, Exempted, Group, Newest, Uncollected, UncollectedReason,
+    };
+    use crate::util::Name;
+
+    fn names(prefix: &str, numbers: impl Iterator<Item = usize>) -> NameSet {
+        numbers.map(|number| Name::from(format!("{prefix}-{number}"))).collect()
+    }
+
+    #[test]
+    fn truncation_hint_appears_only_if_a_list_was_cut_to_a_terminal() {
+        let status = large();
+        let has_hint = |width| overview(&status, width, status.verdict(0)).ends_with(TRUNCATION_HINT);
+        assert!(has_hint(Some(80)));
+        assert!(!has_hint(Some(usize::MAX)));
+        assert!(!has_hint(None));
+    }
+
+    /// Returns a cluster with 30,000 samplers, distributed round-robin over 64 aggregators. The third aggregator is
+    /// down.
+    fn large() -> Status {
+        let aggregator = |number: usize| {
+            let name = Name::from(format!("agg-{number}"));
+            if number == 3 {
+                let state = DaemonState::Down { reason: "connection lost: reset".into() };
+                return Aggregator { since_ms: Some(1_000_000), ..Aggregator::new(name, state) };
+            }
+            Aggregator {
+                producers: names("orion", (number..=30_000).step_by(64)),
+                sets: 938,
+                newest: Some(Newest { producer: "orion-1".into(), age_ms: 840 }),
+                ..Aggregator::new(name, DaemonState::Up)
+            }
+        };
+        let group = Group {
+            producers: 30_000,
+            stores: [Name::from("csv")].into_iter().collect(),
+            ..Group::new("agg-[1-64]".into(), 1, (1..=64).map(aggregator).collect())
+        };
+        let maestro = Maestro { name: "m-1".into(), is_alive: true, leads: true, suspended: None, silent: None };
+        let configuration = Configuration { daemons: 30_064, ..Configuration::default() };
+        let groups = vec![group];
+        Status { at_ms: 1_720_000, maestros: vec![maestro], configuration, groups, ..Status::default() }
+    }
+
+    fn text(status: Status, width: usize) -> String {
+        tolerating(0, status, width)
+    }
+
+    fn tolerating(percent: u8, status: Status, width: usize) -> String {
+        let status = status.join(Vec::new(), &Cluster::default());
+        overview(&status, Some(width), status.verdict(percent))
+    }
+
+    #[test]
+    fn large_cluster_fits_on_a_terminal_with_the_worst_first() {
+        for width in [80, 160] {
+            let text = text(large(), width);
+            let lines: Vec<&str> = text.lines().collect();
+            assert_eq!(lines[0], "OK: All 30000 producers are collected, 1 aggregator is down");
+            assert!(lines[2].starts_with("WARNING: agg-3 ") && lines[2].ends_with(" [AGGREGATOR_DOWN]"), "{text}");
+            assert!(lines[7].starts_with("  agg-3     down for 12 min"), "{text}");
+            let widest = lines.iter().filter(|line| line.starts_with("  agg-")).map(|line| line.chars().count()).max();
+            assert!(widest <= Some(width) && lines.len() < 80, "{text}");
+        }
+    }
+
+    #[test]
+    fn uncollected_producers_come_first_with_the_reason() {
+        let mut status = large();
+        status.groups[0].uncollected = vec![Uncollected {
+            cause: String::new(),
+            cause_key: String::new(),
+            is_first: false,
+            is_out_of_service: false,
+            why: UncollectedReason::NoSets,
+            aggregator: Some("agg-7".into()),
+            since_ms: 1_700_000,
+            producers: names("orion", 7..=8),
+        }];
+        status.groups[0].aggregators.truncate(4);
+        crate::golden::compare("status/uncollected.txt", &text(status, 100));
+    }
+
+    #[test]
+    fn samplers_that_are_down_are_a_warning_or_tolerated() {
+        let mut status = large();
+        let missing = |producers, why| Uncollected { why, producers, ..Uncollected::default() };
+        let down = UncollectedReason::DaemonDown { reason: "refused".into() };
+        status.groups[0].uncollected = vec![
+            missing(names("orion", 1..=200), down),
+            missing(names("orion", 201..=300), UncollectedReason::NotConnected),
+        ];
+        let line = "300 of 30000 producers are not collected, 1 aggregator is down. Missing: orion-[1-300]\n";
+        assert!(text(status.clone(), 80).starts_with(&format!("WARNING: {line}")));
+        assert!(tolerating(1, status.clone(), 80).starts_with(&format!("OK: {line}")));
+        status.groups[0].uncollected.push(missing(names("orion", 301..=301), UncollectedReason::Stale));
+        assert_ne!(status.verdict(50), Verdict::Ok, "what is down is tolerated, nothing else");
+    }
+
+    #[test]
+    fn cluster_with_a_suspended_leader_is_a_warning() {
+        let mut status = large();
+        status.maestros[0].suspended = Some("etcd does not answer".to_owned());
+        let line = "WARNING: All 30000 producers are collected, 1 aggregator is down, no maestro leads\n";
+        let text = text(status, 80);
+        assert!(text.starts_with(line), "{text}");
+    }
+
+    #[test]
+    fn table_shows_the_duration_and_origin_of_a_drain() {
+        let mut status = large();
+        status.groups[0].aggregators[0].drained = Some(Drained {
+            terms: Exemption { since_ms: Some(1_000_000), ..Exemption::default() },
+            is_configured: true,
+            is_unable: false,
+            left: 2,
+        });
+        let text = text(status, 160);
+        assert!(text.contains("  up, drained for 12 min by the configuration, 2 to hand over  "), "{text}");
+    }
+
+    #[test]
+    fn instance_without_configuration_is_a_warning() {
+        let mut status = Status::default();
+        status.configuration.trouble = Some("etcd does not answer".to_owned());
+        let text = text(status, 80);
+        assert!(text.starts_with("WARNING: There is no configuration yet: etcd does not answer\n"), "{text}");
+        assert!(text.ends_with("configuration: none yet\n"), "{text}");
+    }
+
+    #[test]
+    fn unreachable_instance_is_shown_with_the_reason() {
+        let mut status = large();
+        status.maestros[0].silent = Some("no answer".to_owned());
+        let text = text(status, 80);
+        assert!(
+            text.lines().any(|line| line.starts_with("maestro instance m-1") && line.contains("no answer")),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn conditions_with_one_code_fold_into_one_line() {
+        let mut status = large();
+        status.groups[0].aggregators.truncate(4);
+        for number in 1..=100 {
+            let terms =
+                Exemption { since_ms: Some(number as u64), reason: format!("ticket {number}"), ..Exemption::default() };
+            status.out_of_service.push(Exempted { daemons: names("orion", 7 * number..=7 * number), terms });
+        }
+        for number in 1..=7 {
+            let daemons = names("orion", 1_000 * number..=1_000 * number + 1);
+            status.samplers.down.push(Down {
+                reason: format!("error {number}"),
+                since_ms: 1_000,
+                is_older: false,
+                daemons,
+            });
+        }
+        crate::golden::compare("status/folded.txt", &text(status, 100));
+    }
+}

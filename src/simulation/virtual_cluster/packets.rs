@@ -1,0 +1,234 @@
+//! Delivers the messages between daemons, and opens and closes their connections.
+
+use std::net::Ipv4Addr;
+
+use super::VirtualCluster;
+use super::links::Link;
+use super::silence::End;
+use crate::simulation::daemon::{Daemon, LdmsVersion, Listing, errno};
+
+const LATENCY_US: u64 = 300;
+
+#[derive(Debug)]
+pub(super) enum Packet {
+    /// A connection attempt arrives.
+    Connect {
+        caller: String,
+        producer: String,
+        host: String,
+        advertise: bool,
+        /// The number of retries so far.
+        retries: u32,
+    },
+    Connected {
+        link: u64,
+    },
+    Refused {
+        caller: String,
+        producer: String,
+    },
+    ReadDirectory {
+        link: u64,
+        ticket: u64,
+    },
+    Listing {
+        link: u64,
+        listing: Listing,
+    },
+    SetDeleted {
+        link: u64,
+        instance: String,
+        /// The deletion was caused by a command from maestro, not by a fault.
+        by_command: bool,
+    },
+    /// A daemon detects that the other end has closed the connection.
+    Broken {
+        daemon: String,
+        producer: String,
+    },
+    Retry {
+        link: u64,
+        end: End,
+    },
+    KeepAlive {
+        link: u64,
+        end: End,
+    },
+}
+
+impl VirtualCluster {
+    pub(super) fn post(&mut self, mail: Packet) {
+        self.post_at(self.now_us + LATENCY_US, mail);
+    }
+
+    pub(super) fn post_at(&mut self, at_us: u64, mail: Packet) {
+        self.mail.insert((at_us, self.next_mail), mail);
+        self.next_mail += 1;
+    }
+
+    pub(super) fn deliver(&mut self, mail: Packet) {
+        let Some(mail) = self.transmit(mail) else { return };
+        if let Some(waiting) = self.recipient(&mail).and_then(|name| self.hung.get_mut(&name)) {
+            waiting.push(mail);
+            return;
+        }
+        match mail {
+            Packet::Connect { caller, producer, host, advertise, .. } => {
+                self.connect(caller, producer, host, advertise)
+            }
+            Packet::Retry { link, end } => self.retry(link, end),
+            Packet::KeepAlive { link, end } => self.keep_alive(link, end),
+            Packet::Connected { link } => {
+                let Some(link) = self.links.get(&link) else { return };
+                let (daemon, producer) = match &link.advertiser {
+                    Some(advertiser) => (link.source.clone(), advertiser.clone()),
+                    None => (link.collector.clone(), link.producer.clone()),
+                };
+                self.with_daemon(&daemon, |daemon, _| daemon.connected(&producer));
+            }
+            Packet::Refused { caller, producer } | Packet::Broken { daemon: caller, producer } => {
+                self.with_daemon(&caller, |daemon, _| daemon.disconnected(&producer));
+            }
+            Packet::ReadDirectory { link, ticket } => {
+                let Some(source) = self.links.get(&link).and_then(|link| self.daemons.get(&link.source)) else {
+                    return;
+                };
+                let sets = source.directory_sets(self.now_us);
+                self.post(Packet::Listing { link, listing: Listing::Whole { ticket, sets } });
+            }
+            Packet::Listing { link, listing } => {
+                let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
+                self.with_daemon(&collector, |daemon, now_us| daemon.listing(&producer, listing, now_us));
+            }
+            Packet::SetDeleted { link, instance, by_command } => {
+                let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
+                if by_command && self.is_storing_what_it_fetches(&collector, &producer, &instance) {
+                    self.ended.push((collector.clone(), "a set was deleted while it was fetched to be stored"));
+                    return self.kill(&collector);
+                }
+                self.with_daemon(&collector, |daemon, _| daemon.set_deleted(&producer, &instance));
+            }
+        }
+    }
+
+    pub(super) fn connect(&mut self, caller: String, producer: String, host: String, advertise: bool) {
+        let link = if advertise {
+            let aggregator = self.daemons.get_mut(&host);
+            let taken_for = match aggregator.map(|daemon| daemon.advertised(&caller, 1, Ipv4Addr::LOCALHOST)) {
+                Some(Ok(name)) => Some(name),
+                // The connection stays open, but belongs to no producer.
+                Some(Err(errno::EBUSY)) => Some(String::new()),
+                _ => None,
+            };
+            taken_for.map(|name| Link {
+                collector: host.clone(),
+                producer: name,
+                source: caller.clone(),
+                advertiser: Some(producer.clone()),
+                with_streams: self.daemons.get(&caller).is_some_and(Daemon::serves_streams),
+                with_messages: false,
+                forgotten_by: None,
+                excess_releases: 0,
+            })
+        } else {
+            self.daemons.get(&host).map(|source| Link {
+                collector: caller.clone(),
+                producer: producer.clone(),
+                source: host.clone(),
+                advertiser: None,
+                with_streams: source.serves_streams(),
+                with_messages: false,
+                forgotten_by: None,
+                excess_releases: 0,
+            })
+        };
+        let Some(mut link) = link else { return self.post(Packet::Refused { caller, producer }) };
+        let serves_messages = |end: &str| self.daemons.get(end).is_some_and(Daemon::serves_messages);
+        link.with_messages = serves_messages(&link.collector) && serves_messages(&link.source);
+        let streams = self.daemons.get(&link.collector).map_or(0, Daemon::subscribed_stream_count);
+        if let Some(source) = self.daemons.get_mut(&link.source) {
+            source.record_subscriptions(streams);
+        }
+        let id = self.next_link;
+        self.next_link += 1;
+        for end in link.ends() {
+            self.links_at.entry(end).or_default().insert(id);
+        }
+        self.links_up.entry(link.source.clone()).or_default().insert(id);
+        self.links.insert(id, link);
+        self.post(Packet::Connected { link: id });
+        if advertise {
+            self.run_actions(&host);
+        }
+    }
+
+    /// Closes a connection at the daemon `by`. The other end is notified if it is reachable.
+    pub(super) fn break_link(&mut self, id: u64, by: &str) {
+        let Some(link) = self.links.get(&id) else { return };
+        let end = link.end_of(by);
+        if link.forgotten_by.is_some() || !self.is_open(id) {
+            return self.close_end(id, end);
+        }
+        self.notify_closed(id, end.other());
+        self.remove_link(id);
+    }
+
+    /// Notifies one end that the connection is closed. A source is affected only if it advertised over it.
+    pub(super) fn notify_closed(&mut self, id: u64, end: End) {
+        let Some(link) = self.links.get(&id).cloned() else { return };
+        match (end, link.advertiser) {
+            (End::Collector, _) => self.post(Packet::Broken { daemon: link.collector, producer: link.producer }),
+            (End::Source, Some(producer)) => self.post(Packet::Broken { daemon: link.source, producer }),
+            (End::Source, None) => {}
+        }
+    }
+
+    /// Simulates a defect of the development branch: deleting a set that several daemons have looked up releases too
+    /// many references to one of their connections. Returns whether that connection has no references left.
+    pub(super) fn over_release(&mut self, name: &str, instance: &str) -> bool {
+        let copies =
+            |link: &Link| self.daemons.get(&link.collector).map_or(0, |daemon| daemon.copies_of(&link.producer));
+        let has_copy = |link: &Link| {
+            self.daemons.get(&link.collector).is_some_and(|daemon| daemon.has_copy(&link.producer, instance))
+        };
+        let looked_up: Vec<u64> = self.links_from(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
+        if looked_up.len() <= 1 || self.imitation != LdmsVersion::Main {
+            return false;
+        }
+        let Some(last) = looked_up.last() else { return false };
+        // Besides one reference for each set that is still looked up, a connection has four.
+        let is_on_its_way = |mail: &&Packet| matches!(mail, Packet::SetDeleted { link, .. } if link == last);
+        let rest = copies(&self.links[last]) - self.mail.values().filter(is_on_its_way).count() - 1;
+        let Some(link) = self.links.get_mut(last) else { return false };
+        link.excess_releases += looked_up.len() - 1;
+        link.excess_releases > 3 + rest
+    }
+
+    /// Returns the daemon that a message is for, or `None` for a TCP timer or if the connection is gone.
+    pub(super) fn recipient(&self, mail: &Packet) -> Option<String> {
+        let link = |id: &u64| self.links.get(id);
+        match mail {
+            Packet::Retry { .. } | Packet::KeepAlive { .. } => None,
+            Packet::Connect { host, .. } => Some(host.clone()),
+            Packet::Refused { caller: daemon, .. } | Packet::Broken { daemon, .. } => Some(daemon.clone()),
+            Packet::ReadDirectory { link: id, .. } => link(id).map(|link| link.source.clone()),
+            Packet::Listing { link: id, .. } | Packet::SetDeleted { link: id, .. } => {
+                link(id).map(|link| link.collector.clone())
+            }
+            Packet::Connected { link: id } => link(id).map(|link| match link.advertiser {
+                Some(_) => link.source.clone(),
+                None => link.collector.clone(),
+            }),
+        }
+    }
+
+    /// Cancels the pending connection attempts for which `is_over(caller, producer)` is true.
+    pub(super) fn cancel_connects(&mut self, is_over: impl Fn(&str, &str) -> bool) {
+        let is_kept = |mail: &Packet| match mail {
+            Packet::Connect { caller, producer, .. } => !is_over(caller, producer),
+            _ => true,
+        };
+        self.mail.retain(|_, mail| is_kept(mail));
+        self.hung.values_mut().for_each(|waiting| waiting.retain(is_kept));
+    }
+}

@@ -1,0 +1,118 @@
+//! Implements `maestro --start-aggregators`: starts the aggregators of this host without a configuration file. The
+//! controller then configures them over the network.
+
+use std::env;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::{LocalDaemon, ThisHost, local_daemons, supervise, withheld_variables};
+use crate::config::model::{Cluster, Daemon};
+use crate::report::catalog::events::supervision::{LdmsdStartedElsewhere, LdmsdWithoutEndpoint, NothingToSupervise};
+use crate::report::catalog::host::AggregatorsNotStarted;
+use crate::report::{ClusterEvent, EventRecorder};
+
+/// The timeout for checking whether a process already listens on an aggregator's address.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Starts the aggregators of this host, updates that set with each new configuration, and restarts aggregators that
+/// exit. Their log and pid files are in `directory`, an absolute path.
+///
+/// An aggregator is skipped if a process that maestro did not start already listens on its address. Dropping the future
+/// leaves all aggregators running.
+pub async fn supervise_aggregators(
+    mut clusters: watch::Receiver<Arc<Cluster>>,
+    directory: PathBuf,
+    program: PathBuf,
+    recorder: EventRecorder,
+) {
+    let machine = match ThisHost::query() {
+        Ok(machine) => machine,
+        Err(error) => return recorder.raise(not_started(&error)),
+    };
+    if let Err(error) = fs::create_dir_all(&directory) {
+        let error = anyhow::Error::from(error).context(format!("cannot create {} on {machine}", directory.display()));
+        return recorder.raise(not_started(&error));
+    }
+    let cluster = Arc::clone(&clusters.borrow_and_update());
+    let mut withheld = None;
+    let mut desired = local_aggregators(&cluster, &machine, &directory, &program, &mut withheld).await;
+    if desired.is_empty() {
+        recorder.emit(NothingToSupervise { host: machine.to_string() });
+    }
+    loop {
+        recorder.withdraw(AggregatorsNotStarted::CODE);
+        // The sender is dropped, so no stop request ever arrives.
+        let supervision = supervise(desired.clone(), watch::channel(0).1, &recorder, || ());
+        tokio::pin!(supervision);
+        loop {
+            tokio::select! {
+                outcome = &mut supervision, if !desired.is_empty() => {
+                    if let Err(error) = outcome {
+                        recorder.raise(not_started(&error));
+                    }
+                    desired.clear();
+                }
+                changed = clusters.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                    let cluster = Arc::clone(&clusters.borrow_and_update());
+                    let next = local_aggregators(&cluster, &machine, &directory, &program, &mut withheld).await;
+                    if next != desired {
+                        desired = next;
+                        break;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the aggregators to start on this host. `withheld` holds the last event about withheld environment variables,
+/// so that the same event is not logged again.
+async fn local_aggregators(
+    cluster: &Cluster,
+    machine: &ThisHost,
+    directory: &Path,
+    program: &Path,
+    withheld: &mut Option<ClusterEvent>,
+) -> Vec<LocalDaemon> {
+    let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
+    let is_aggregator =
+        |daemon: &&Daemon| cluster.groups.values().any(|group| group.aggregators.contains(&daemon.name));
+    // Filter first, so that the hosts of other daemons are not resolved.
+    let local_daemons = local_daemons(cluster.daemons.values().filter(is_aggregator).collect(), machine).await;
+    let previous = std::mem::replace(withheld, withheld_variables(local_daemons.iter().copied()));
+    if let Some(withheld) = withheld.as_ref().filter(|withheld| previous.as_ref() != Some(withheld)) {
+        withheld.log();
+    }
+    let mut desired = Vec::new();
+    for daemon in local_daemons {
+        let Some(local) = LocalDaemon::bare(program, directory, daemon, host_name) else {
+            ClusterEvent::from(LdmsdWithoutEndpoint { daemon: daemon.name.clone() }).log();
+            continue;
+        };
+        if local.adoptable_process().is_none() && has_listener(daemon).await {
+            ClusterEvent::from(LdmsdStartedElsewhere { daemon: daemon.name.clone() }).log();
+            continue;
+        }
+        desired.push(local);
+    }
+    desired
+}
+
+async fn has_listener(daemon: &Daemon) -> bool {
+    let Some(endpoint) = daemon.control_endpoint() else { return false };
+    let connecting = TcpStream::connect((daemon.host_of(endpoint), endpoint.port));
+    matches!(timeout(CONNECT_TIMEOUT, connecting).await, Ok(Ok(_)))
+}
+
+fn not_started(error: &anyhow::Error) -> AggregatorsNotStarted {
+    AggregatorsNotStarted { error: format!("{error:#}") }
+}

@@ -1,0 +1,33 @@
+//! Supervises the daemons of this host: determines which daemons are local, starts an ldmsd for each, restarts it when
+//! it exits, and monitors the disks that local aggregators store to.
+//!
+//! The code relies on this behavior of ldmsd, observed on 4.4, 4.5 and the development branch (4.5.1):
+//!
+//! - When ldmsd rejects a line of its configuration file, it exits with the error number as its status. The last lines
+//!   of its log identify the line, but the log of such a short run is sometimes empty.
+//! - 4.4 daemonizes without `-F`, and writes no pid file with `-F`. The other versions ignore `-F`.
+//! - On SIGTERM, ldmsd exits within a few milliseconds with status 0. Only SIGKILL terminates an ldmsd that is stopped
+//!   (SIGSTOP).
+//! - ldmsd exits with status 17 if its file has a `listen` for a port that `-x` already specifies, and with status 7 if
+//!   a port is in use.
+//! - Configurations refer to `HOSTNAME`, but it is rarely in the environment. An unset variable expands to nothing.
+
+mod aggregators;
+mod failures;
+mod files;
+mod full_disk;
+mod launch;
+mod pid_file;
+mod private_file;
+mod process;
+mod restarts;
+mod store_disks;
+mod this_host;
+
+pub use aggregators::supervise_aggregators;
+pub use launch::{Launch, find_ldmsd, find_program, withheld_variables};
+pub use private_file::replace_private;
+pub use restarts::{LocalDaemon, supervise};
+pub use store_disks::{aggregators_with_unwritable_disks, watch_disks};
+
+pub use this_host::{ThisHost, local_daemons, local_hosts};

@@ -1,0 +1,284 @@
+//! Supervises local daemons: starts each daemon, waits for it to exit, and restarts it with backoff.
+
+use std::env;
+use std::fs::{self, OpenOptions};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow};
+use futures_util::future::join_all;
+use nix::sys::signal::Signal;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::Launch;
+use super::failures::Failures;
+use super::files::{Paths, last_lines, rotate_log};
+use super::pid_file::PidFile;
+use super::private_file::{self, replace_private};
+use super::process::{Process, raise_open_file_limit};
+use crate::config::model::Daemon;
+use crate::desired::startup::default_memory_variable;
+use crate::report::catalog::events::supervision::{
+    Exit, LdmsdAdopted, LdmsdRecovered, LdmsdStarted, LogRotationFailed, PidFileNotWritten, SigkillIgnored,
+    SigtermIgnored, SupervisionStopping,
+};
+use crate::report::{ClusterEvent, EventRecorder};
+use crate::util::Name;
+
+/// The uptime after which a daemon counts as stable, which resets its failure count.
+const STABLE_UPTIME: Duration = Duration::from_secs(10);
+/// How long a daemon has to exit after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have a
+/// lot of data to flush.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The size above which a log is rotated.
+const MAX_LOG_BYTES: u64 = 100_000_000;
+
+/// How often the log sizes are checked.
+const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A daemon to supervise on this host, and its files.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LocalDaemon {
+    name: Name,
+    launch: Launch,
+    paths: Paths,
+    /// The text of its configuration file, if it starts with one.
+    conf: Option<String>,
+}
+
+impl LocalDaemon {
+    /// Describes a daemon that starts from a configuration file with the text `conf`. All its files are in `directory`,
+    /// an absolute path: `NAME.conf`, `NAME.log`, `NAME.pid`. `host_name` is the value of `${HOSTNAME}` for the
+    /// configuration, if the environment has none.
+    pub fn with_file(
+        program: &Path,
+        directory: &Path,
+        daemon: &Daemon,
+        host_name: Option<&str>,
+        conf: String,
+    ) -> LocalDaemon {
+        let paths = Paths::of(directory, &daemon.name);
+        let launch = Launch::with_file(program, daemon, &paths.conf, &paths.log);
+        LocalDaemon::new(daemon, launch, paths, host_name, Some(conf))
+    }
+
+    /// Describes a daemon that only listens and waits for maestro to configure it; see [`Launch::bare`]. Returns `None`
+    /// if the daemon has no control endpoint.
+    pub fn bare(program: &Path, directory: &Path, daemon: &Daemon, host_name: Option<&str>) -> Option<LocalDaemon> {
+        let paths = Paths::of(directory, &daemon.name);
+        let launch = Launch::bare(program, daemon, &paths.log)?;
+        Some(LocalDaemon::new(daemon, launch, paths, host_name, None))
+    }
+
+    /// Returns the process that an earlier run of maestro started for this daemon, if it is still running.
+    pub(super) fn adoptable_process(&self) -> Option<Process> {
+        let LocalDaemon { launch, paths, conf, .. } = self;
+        let is_unchanged = |conf: &String| fs::read(&paths.conf).is_ok_and(|current| current == conf.as_bytes());
+        Process::adopt(PidFile::read(&paths.pid)?, launch, &paths.log, conf.as_ref().is_none_or(is_unchanged))
+    }
+
+    fn new(
+        daemon: &Daemon,
+        mut launch: Launch,
+        paths: Paths,
+        host_name: Option<&str>,
+        conf: Option<String>,
+    ) -> LocalDaemon {
+        if let Some(host_name) = host_name {
+            launch = launch.with_default("HOSTNAME", host_name);
+        }
+        // The size is passed in the environment. Changing the command line or the file would restart a running daemon.
+        if let Some((variable, size)) = default_memory_variable(daemon)
+            && env::var_os(variable).is_none()
+        {
+            launch = launch.with_default(variable, size);
+        }
+        LocalDaemon { name: daemon.name.clone(), launch, paths, conf }
+    }
+}
+
+/// Starts the daemons and restarts those that exit. `stops` counts the operator's stop requests: the first stops the
+/// daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns. `started` is
+/// called after each daemon has been started once.
+///
+/// If maestro is killed or the future is dropped, the daemons keep running. The next run finds them by their pid files,
+/// adopts those whose configuration is unchanged, and replaces the others.
+///
+/// # Errors
+/// Fails if a pid file cannot be written, or if another maestro instance supervises one of the daemons. Nothing is
+/// started in that case.
+pub async fn supervise(
+    daemons: Vec<LocalDaemon>,
+    stops: watch::Receiver<u32>,
+    recorder: &EventRecorder,
+    started: impl FnOnce(),
+) -> anyhow::Result<()> {
+    let mut supervisors = Vec::new();
+    for daemon in &daemons {
+        let pid_file = PidFile::lock(&daemon.paths.pid).with_context(|| format!("cannot supervise {}", daemon.name))?;
+        supervisors.push(Supervisor {
+            daemon,
+            pid_file,
+            stops: &stops,
+            recorder,
+            failures: Failures::default(),
+            log_start: 0,
+        });
+    }
+    raise_open_file_limit();
+    let running = join_all(supervisors.into_iter().map(|mut supervisor| {
+        let first = supervisor.adopt().map_or_else(|| supervisor.start(), Ok);
+        supervisor.run(first)
+    }));
+    started();
+    let stopping = async {
+        stop_requested(&stops, 1).await;
+        recorder.emit(SupervisionStopping { daemons: daemons.len() });
+    };
+    tokio::select! {
+        _ = async { tokio::join!(stopping, running) } => {}
+        () = rotate_logs(&daemons) => {}
+    }
+    Ok(())
+}
+
+/// Waits until the operator has made `count` stop requests.
+async fn stop_requested(stops: &watch::Receiver<u32>, count: u32) {
+    if stops.clone().wait_for(|requests| *requests >= count).await.is_err() {
+        std::future::pending::<()>().await;
+    }
+}
+
+async fn rotate_logs(daemons: &[LocalDaemon]) {
+    loop {
+        let logs: Vec<PathBuf> = daemons.iter().map(|daemon| daemon.paths.log.clone()).collect();
+        tokio::task::spawn_blocking(move || {
+            for log in logs {
+                if let Err(error) = rotate_log(&log, MAX_LOG_BYTES) {
+                    ClusterEvent::from(LogRotationFailed { path: log, error: error.to_string() }).log();
+                }
+            }
+        });
+        sleep(LOG_CHECK_INTERVAL).await;
+    }
+}
+
+/// Supervises one daemon.
+struct Supervisor<'a> {
+    daemon: &'a LocalDaemon,
+    pid_file: PidFile,
+    stops: &'a watch::Receiver<u32>,
+    recorder: &'a EventRecorder,
+    failures: Failures,
+    /// The size of the log in bytes when the process was started or adopted.
+    log_start: u64,
+}
+
+impl Supervisor<'_> {
+    async fn run(mut self, mut process: anyhow::Result<Process>) {
+        let stops = self.stops;
+        loop {
+            let restart_delay = match process {
+                Ok(mut process) => tokio::select! {
+                    restart_delay = self.watch(&mut process) => restart_delay,
+                    () = stop_requested(stops, 1) => return self.terminate(&mut process).await,
+                },
+                Err(error) => self.record_failure(Exit::NotStarted(error.to_string()), None),
+            };
+            if timeout(restart_delay, stop_requested(stops, 1)).await.is_ok() {
+                return;
+            }
+            process = self.start();
+        }
+    }
+
+    /// Adopts the process of an earlier run, if there is one.
+    fn adopt(&mut self) -> Option<Process> {
+        let process = self.daemon.adoptable_process()?;
+        self.log_start = fs::metadata(&self.daemon.paths.log).map_or(0, |metadata| metadata.len());
+        self.recorder.emit(LdmsdAdopted { daemon: self.name(), pid: process.pid, is_outdated: process.is_outdated });
+        Some(process)
+    }
+
+    fn start(&mut self) -> anyhow::Result<Process> {
+        let LocalDaemon { launch, paths, conf, .. } = self.daemon;
+        let cannot = |what: &str, path: &Path, error| anyhow!("cannot {what} {}: {error}", path.display());
+        if let Some(conf) = conf {
+            // The file is written just before the start, so that it always matches what the process has read.
+            replace_private(&paths.conf, conf).map_err(|error| cannot("write", &paths.conf, error))?;
+        }
+        let log = private_file::open(&paths.log, OpenOptions::new().append(true).create(true));
+        let log = log.map_err(|error| cannot("write", &paths.log, error))?;
+        self.log_start = log.metadata().map_or(0, |metadata| metadata.len());
+        let process = Process::start(launch, log).map_err(|error| cannot("run", &launch.program, error))?;
+        self.write_pid(Some(process.pid));
+        // While a daemon fails repeatedly, its starts are not reported.
+        if self.failures.count <= 1 {
+            self.recorder.emit(LdmsdStarted {
+                daemon: self.name(),
+                pid: process.pid,
+                is_restart: self.failures.count == 1,
+            });
+        }
+        Ok(process)
+    }
+
+    /// Waits for a process to exit, and terminates it first if it is outdated. Returns the delay before the next start.
+    async fn watch(&mut self, process: &mut Process) -> Duration {
+        if process.is_outdated {
+            self.terminate(process).await;
+            process.wait().await;
+            return Duration::ZERO;
+        }
+        let since = Instant::now();
+        if timeout(STABLE_UPTIME, process.wait()).await.is_err() && std::mem::take(&mut self.failures).count > 1 {
+            self.recorder.emit(LdmsdRecovered { daemon: self.name() });
+        }
+        let exit = process.wait().await;
+        self.record_failure(exit, Some(since.elapsed()))
+    }
+
+    /// Records that the process has exited or could not be started. Returns the delay before the next start.
+    fn record_failure(&mut self, exit: Exit, uptime: Option<Duration>) -> Duration {
+        let LocalDaemon { name, paths, .. } = self.daemon;
+        self.write_pid(None);
+        // After a long uptime, the tail of the log does not explain the exit.
+        let log_tail = if uptime.is_some_and(|uptime| uptime < STABLE_UPTIME) {
+            last_lines(&paths.log, self.log_start)
+        } else {
+            Vec::new()
+        };
+        if let Some(event) = self.failures.add(name, exit, uptime, log_tail) {
+            self.recorder.emit(event);
+        }
+        self.failures.restart_delay()
+    }
+
+    /// Terminates a process with SIGTERM. Sends SIGKILL after a timeout, or on the operator's second stop request.
+    async fn terminate(&mut self, process: &mut Process) {
+        process.signal(Signal::SIGTERM);
+        tokio::select! {
+            _ = process.wait() => {}
+            () = stop_requested(self.stops, 2) => {}
+            () = sleep(STOP_TIMEOUT) => self.recorder.emit(SigtermIgnored { daemon: self.name(), waited: STOP_TIMEOUT }),
+        }
+        process.signal(Signal::SIGKILL);
+        match timeout(STOP_TIMEOUT, process.wait()).await {
+            Ok(_) => self.write_pid(None),
+            // The process may be blocked on an unresponsive file server, for example.
+            Err(_) => self.recorder.emit(SigkillIgnored { daemon: self.name() }),
+        }
+    }
+
+    fn name(&self) -> Name {
+        self.daemon.name.clone()
+    }
+
+    fn write_pid(&mut self, pid: Option<u32>) {
+        if let Err(error) = self.pid_file.set(pid) {
+            let path = self.daemon.paths.pid.clone();
+            self.recorder.emit(PidFileNotWritten { daemon: self.name(), path, error: error.to_string() });
+        }
+    }
+}
