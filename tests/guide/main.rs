@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on shall fail")]
 
 mod commands;
-mod recorder;
+mod facts;
 mod links;
 
 use std::fs;

@@ -1,4 +1,4 @@
-//! Tests the predictions for edits of a YAML file. `tests/worlds/consequences.rs` checks that they come true.
+//! Tests the predictions for edits of a YAML file. `tests/worlds/dry_run/diff.rs` checks that they come true.
 
 use super::ChangeKind::*;
 use super::Consequence::*;

@@ -6,8 +6,8 @@ use maestro::simulation::daemon::LdmsVersion;
 use serde_yaml::Mapping;
 
 use super::running;
-use crate::plugins::problems;
-use crate::scenarios::name;
+use crate::failover::single_faults::name;
+use crate::plugins::stopped::problems;
 
 /// Returns each example as a whole file: the first YAML block of the page, with the sections of a later one.
 fn examples() -> Vec<String> {

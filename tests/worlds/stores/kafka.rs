@@ -7,10 +7,10 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use super::{running, sent_to_top, with_store};
-use crate::clusters::read;
-use crate::plugins::{problem, problems};
-use crate::scenarios::name;
-use crate::world::{SECOND_US, World};
+use crate::failover::single_faults::name;
+use crate::harness::clusters::read;
+use crate::harness::world::{SECOND_US, World};
+use crate::plugins::stopped::{problem, problems};
 
 fn kafka(settings: &str) -> String {
     with_store(&format!("name: store_kafka, config: {{ path: {settings} }}"), ", decomposition: /rows.json")

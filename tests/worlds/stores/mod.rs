@@ -10,10 +10,10 @@ use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::clusters::{TREE, read};
-use crate::plugins::problems;
-use crate::scenarios::name;
-use crate::world::{SECOND_US, World};
+use crate::failover::single_faults::name;
+use crate::harness::clusters::{TREE, read};
+use crate::harness::world::{SECOND_US, World};
+use crate::plugins::stopped::problems;
 
 /// Returns [`TREE`] with another store plugin, and with more keys for its policy. Each node has a `component_id`.
 fn with_store(plugin: &str, policy_keys: &str) -> String {

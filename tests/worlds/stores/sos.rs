@@ -7,10 +7,10 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
 use super::{running, sent_to_top, with_store};
-use crate::clusters::read;
-use crate::plugins::{problem, problems};
-use crate::scenarios::name;
-use crate::world::SECOND_US;
+use crate::failover::single_faults::name;
+use crate::harness::clusters::read;
+use crate::harness::world::SECOND_US;
+use crate::plugins::stopped::{problem, problems};
 
 fn sos(policy_keys: &str) -> String {
     with_store("name: store_sos, config: { path: /data }", policy_keys)

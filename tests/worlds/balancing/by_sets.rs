@@ -1,0 +1,295 @@
+//! Invariants and scenarios for groups that are balanced by metric sets.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use maestro::config::model::{AggregatorGroup, Cluster};
+use maestro::controller::{CheckpointEntries, HomeAssignment, Rebalance};
+use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::placement::Weight;
+use maestro::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced, HandoverStarted};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+use maestro::util::hostlist::expand;
+
+use crate::harness::clusters::{TREE, fixture, read, uneven};
+use crate::harness::world::{SECOND_US, World};
+
+const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
+/// How far above the best possible the heaviest aggregator may be, in hundredths: units are coarse in so small clusters.
+const MOST_PERCENT: f64 = 134.0;
+
+/// What a set costs, and the aggregators that have it ready.
+pub(crate) struct FoundSet {
+    weight: Weight,
+    ready_on: Vec<Name>,
+}
+
+/// The world of a seed, balanced by sets.
+pub(crate) fn world(seed: u64) -> World {
+    let cluster = if (seed / 2).is_multiple_of(3) { fixture("sets-current") } else { uneven() };
+    // On 4.4 a plugin has one instance, and these clusters need several.
+    let mut world = by_sets(seed, [LdmsVersion::Main, LdmsVersion::V45][seed as usize % 2], cluster);
+    world.settings.standby = seed % 5 == 3;
+    world
+}
+
+pub(crate) fn by_sets(seed: u64, imitation: LdmsVersion, cluster: Cluster) -> World {
+    let mut world = World::new(seed, imitation, cluster);
+    world.settings.rebalance = Rebalance::Sets;
+    world
+}
+
+/// A world in which all is well.
+fn calm(seed: u64, cluster: Cluster) -> World {
+    let mut world = by_sets(seed, LdmsVersion::Main, cluster);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    world
+}
+
+/// The truth, and what must hold of it.
+impl World {
+    /// Groups that collect from aggregators go by producers all the same.
+    pub(crate) fn goes_by_sets(&self, group: &AggregatorGroup) -> bool {
+        let aggregates = |daemon: &Name| self.cluster.groups.values().any(|group| group.aggregators.contains(daemon));
+        self.settings.rebalance == Rebalance::Sets && !group.producers.values().any(|p| aggregates(&p.daemon))
+    }
+
+    /// Every set of the samplers of a group, by its name.
+    pub(crate) fn sets_below(&mut self, group: &AggregatorGroup) -> BTreeMap<String, FoundSet> {
+        let mut found = BTreeMap::new();
+        for producer in group.producers.values() {
+            let Some(daemon) = self.network.daemon(self.host(&producer.daemon)) else { continue };
+            for set in daemon.directory_sets(self.now_us()) {
+                let interval_us = set.hint.as_ref().and_then(|hint| hint.split(':').next()?.parse().ok());
+                let weight = Weight::of(set.data_size_bytes.into(), interval_us.unwrap_or(SECOND_US));
+                found.insert(set.instance, FoundSet { weight, ready_on: Vec::new() });
+            }
+        }
+        let up: Vec<&Name> = group.aggregators.iter().filter(|aggregator| self.is_up(aggregator)).collect();
+        for aggregator in up {
+            for shown in self.producers_on(aggregator).into_values() {
+                for set in shown.ready_sets() {
+                    if let Some(found) = found.get_mut(set) {
+                        found.ready_on.push(aggregator.clone());
+                    }
+                }
+            }
+        }
+        found
+    }
+
+    /// Each set is collected by one aggregator, and none carries far more than it has to.
+    pub(crate) fn check_sets(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
+        let sets = self.sets_below(group);
+        let mut loads: BTreeMap<&Name, Weight> = BTreeMap::new();
+        for (set, found) in &sets {
+            match found.ready_on.as_slice() {
+                [one] => {
+                    let load = loads.entry(one).or_default();
+                    *load = [*load, found.weight].into_iter().sum();
+                }
+                other => faults.push(format!("{set} is ready on {other:?}")),
+            }
+        }
+        let weights = || sets.values().map(|set| set.weight);
+        let mean = weights().sum::<Weight>().scaled(1, group.aggregators.len());
+        let bound = weights().max().unwrap_or_default().max(mean);
+        let heaviest = loads.values().max().copied().unwrap_or_default();
+        if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MOST_PERCENT {
+            faults.push(format!("the heaviest of {loads:?} could carry {bound:?}"));
+        }
+    }
+
+    /// Verbs that a daemon has been sent since then, temporary updaters apart.
+    fn verbs_sent(&self, daemon: &str, since_us: u64) -> BTreeSet<String> {
+        let sent = self.history.commands_since(since_us).filter(|sent| *sent.daemon == *daemon);
+        let lasting = sent.filter(|sent| !sent.command.get(Attribute::Name).is_some_and(|n| n.starts_with("boost-")));
+        let blind = [Verb::AuthAdd, Verb::Env, Verb::Listen];
+        lasting
+            .map(|sent| sent.command.verb)
+            .filter(|verb| !blind.contains(verb))
+            .map(|verb| verb.to_string())
+            .collect()
+    }
+}
+
+/// The producers that have been cut into shares.
+fn cut_producers(world: &World) -> BTreeSet<String> {
+    let owners = world.owners().into_keys().map(|(_, producer)| producer);
+    owners.filter_map(|producer| Some(producer.rsplit_once('~')?.0.to_owned())).collect()
+}
+
+/// Somebody makes a sampler publish one more set.
+fn publish(world: &mut World, sampler: &str, plugin: &str, set: &str) {
+    let options = format!("producer={sampler} instance={set}");
+    for (verb, words) in [
+        (Verb::Load, [(Attribute::Name, plugin), (Attribute::Plugin, "procnetdev2")]),
+        (Verb::Config, [(Attribute::Name, plugin), (Attribute::String, options.as_str())]),
+        (Verb::Start, [(Attribute::Name, plugin), (Attribute::Interval, "1000000")]),
+    ] {
+        let command = words.iter().fold(Command::new(verb), |command, (key, word)| command.with(*key, word));
+        world.meddle(&Name::from(sampler), &command);
+    }
+}
+
+#[test]
+fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
+    let world = calm(1, uneven());
+    let cut = cut_producers(&world);
+    assert!(!cut.is_empty() && cut.iter().all(|producer| producer.starts_with("big")), "{cut:?}");
+    let mut balanced = world.history.reported::<GroupBalanced>();
+    balanced.retain(|balanced| balanced.loads.iter().any(|each| each.load.is_some()));
+    assert_eq!(balanced.len(), 1, "{balanced:?}");
+    let has_weight =
+        |each: &AggregatorLoad| each.down == 0 && each.load.is_some_and(|load| load.weight > Weight::default());
+    assert!(balanced[0].loads.iter().all(has_weight), "{balanced:?}");
+    world.assert_converges();
+
+    let even_world = calm(1, fixture("sets-current"));
+    assert_eq!(cut_producers(&even_world), BTreeSet::new());
+    even_world.assert_converges();
+}
+
+#[test]
+fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
+    for (seed, lost) in AGGREGATORS.iter().enumerate() {
+        for cluster in [uneven(), fixture("sets-current")] {
+            let mut world = calm(seed as u64, cluster);
+            world.kill(&Name::from(*lost));
+            world.run_for(5 * SECOND_US);
+            let group = world.cluster.groups[&Name::from("l1-agg-[1-3]")].clone();
+            assert!(world.sets_below(&group).values().all(|set| set.ready_on.len() == 1), "{lost}");
+            world.run_for(15 * SECOND_US);
+            world.restart(&Name::from(*lost));
+            let returned_us = world.now_us();
+            world.run_for(60 * SECOND_US);
+            assert_eq!(world.faults_of_state(), [""; 0]);
+            assert_eq!(world.lost_samples(returned_us), [""; 0]);
+            assert_eq!(world.history.violations, [""; 0]);
+            world.assert_converges();
+        }
+    }
+}
+
+#[test]
+fn restarted_maestro_finds_split_producers_with_or_without_checkpoint() {
+    for has_notes in [true, false] {
+        let mut world = calm(1, uneven());
+        let owners = world.owners();
+        let begin_us = world.now_us();
+        if !has_notes {
+            world.entries = CheckpointEntries::default();
+        }
+        world.start_maestro();
+        world.run_for(90 * SECOND_US);
+        assert_eq!(world.owners(), owners);
+        for aggregator in AGGREGATORS {
+            assert_eq!(world.verbs_sent(aggregator, begin_us), BTreeSet::new(), "{has_notes}");
+        }
+        world.assert_converges();
+    }
+}
+
+/// Release 0.2.0 placed the shares of the same cluster by other rules.
+#[test]
+fn shares_stay_where_an_earlier_release_has_placed_them() {
+    let placed = [
+        ("l1-agg-1", "big-1-ep~3,big-1-ep~6,big-2-ep~1,big-2-ep~4"),
+        ("l1-agg-2", "big-1-ep~4,big-2-ep~2,big-2-ep~[5-6]"),
+        ("l1-agg-3", "big-1-ep~[1-2],big-1-ep~5,big-2-ep~3,small-[1-8]-ep"),
+    ];
+    let mut world = calm(1, uneven());
+    let group = Name::from("l1-agg-[1-3]");
+    world.entries.producers.retain(|(of, _), _| *of != group);
+    let mut owners: BTreeMap<(Name, Name), Name> = world.owners();
+    for ((home, names), part) in placed.into_iter().zip(0..) {
+        let names: Vec<Name> = expand(names).unwrap().into_iter().map(Name::from).collect();
+        owners.extend(names.iter().map(|name| ((group.clone(), name.clone()), Name::from(home))));
+        let belonging = HomeAssignment { home: Some(Name::from(home)), names: names.into_iter().collect() };
+        world.entries.producers.insert((group.clone(), part), belonging);
+    }
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.owners(), owners);
+    let begin_us = world.now_us();
+    world.entries = CheckpointEntries::default();
+    world.start_maestro();
+    world.run_for(90 * SECOND_US);
+    assert_eq!(world.owners(), owners);
+    for aggregator in AGGREGATORS {
+        assert_eq!(world.verbs_sent(aggregator, begin_us), BTreeSet::new());
+    }
+    world.assert_converges();
+}
+
+#[test]
+fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
+    let mut world = calm(1, uneven());
+    let shares: BTreeSet<(Name, Name)> = world.owners().into_keys().collect();
+    world.kill(&Name::from("l1-agg-2"));
+    world.stop_maestro();
+    world.run_for(SECOND_US);
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    world.restart(&Name::from("l1-agg-2"));
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.owners().into_keys().collect::<BTreeSet<_>>(), shares);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
+    for (seed, sampler) in [(0, "big-1"), (1, "big-2"), (2, "small-3")] {
+        let mut world = calm(seed, uneven());
+        // Samplers are probed every ten seconds, and not now.
+        world.run_for((2 + seed) * SECOND_US);
+        publish(&mut world, sampler, "more", "another/set");
+        world.run_for(7 * SECOND_US);
+        let group = world.cluster.groups[&Name::from("l1-agg-[1-3]")].clone();
+        assert_eq!(world.sets_below(&group)["another/set"].ready_on.len(), 1, "{sampler}");
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert!(world.history.count::<HandoverStarted>() <= 1);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn producer_that_becomes_too_heavy_is_split_without_loss() {
+    let mut two_aggregators = fixture("sets-current");
+    two_aggregators.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().aggregators.pop();
+    two_aggregators.groups.get_mut(&Name::from("l2-agg")).unwrap().producers.remove(&Name::from("node-13-10101"));
+    for (cluster, further) in [(fixture("sets-current"), 8), (two_aggregators, 16)] {
+        let mut world = calm(1, cluster);
+        let begin_us = world.now_us();
+        for number in 1..=further {
+            publish(&mut world, "sampler-1", &format!("more-{number}"), &format!("sampler-1/more-{number}"));
+        }
+        world.run_for(60 * SECOND_US);
+        assert!(cut_producers(&world).contains("node-1-10002"));
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.lost_samples(begin_us), [""; 0]);
+        world.assert_converges();
+    }
+}
+
+/// The batch system has switched them off.
+#[test]
+fn group_whose_samplers_are_off_is_not_reported_as_balanced() {
+    let mut world = by_sets(1, LdmsVersion::Main, read(TREE));
+    expand("node-[4-6]").unwrap().iter().for_each(|node| world.kill(&Name::from(node.as_str())));
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    let mut balanced = world.history.reported::<GroupBalanced>();
+    balanced.retain(|balanced| balanced.group == "agg-[1-3]");
+    assert!(!balanced.is_empty());
+    for GroupBalanced { loads, .. } in balanced {
+        assert!(loads.iter().all(|each| each.load.is_some() && each.producers == 2), "{loads:?}");
+        assert_eq!(loads.iter().map(|each| each.down).sum::<usize>(), 3, "{loads:?}");
+    }
+    world.assert_converges();
+}

@@ -1,0 +1,166 @@
+//! Tests which aggregator each producer is assigned to, and when.
+
+use maestro::ldmsd::Verb;
+use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::report::catalog::events::daemons::CommandAccepted;
+use maestro::report::catalog::events::failover::FailoverComplete;
+use maestro::report::status::{DaemonState, UncollectedReason};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
+use maestro::util::{Interval, RelativeWeight};
+
+use crate::failover::single_faults::{calm, name, running};
+use crate::harness::clusters::{TREE, fixture, generated, read};
+use crate::harness::world::{SECOND_US, World};
+
+/// How many producers run on each aggregator of the group that is up.
+fn loads(world: &mut World, group: &str) -> Vec<usize> {
+    running(world, group).1.into_values().collect()
+}
+
+#[test]
+fn first_placement_waits_a_limited_time_for_a_possible_collector() {
+    let mut world = World::new(1, LdmsVersion::Main, read(TREE));
+    world.cut(&name("agg-3"), false);
+    world.start_maestro();
+    world.run_for(2 * SECOND_US);
+    assert_eq!(loads(&mut world, "agg-[1-3]"), [0; 0]);
+    world.run_for(3 * SECOND_US);
+    assert_eq!(loads(&mut world, "agg-[1-3]"), [3, 3]);
+    world.assert_converges();
+}
+
+#[test]
+fn aggregator_load_is_proportional_to_its_weight() {
+    let mut world = calm(1, generated(30, 4, 1));
+    let mut heavier = (*world.cluster).clone();
+    heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = RelativeWeight::parse("2").unwrap();
+    let begin_us = world.now_us();
+    world.configure(heavier);
+    world.run_for(40 * SECOND_US);
+    assert_eq!(loads(&mut world, "l1-agg-[1-4]"), [6, 12, 6, 6]);
+    let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
+    assert_eq!(stops.count(), 4, "only what it gets moves");
+    // Aggregators of other weights have other loads than the end of a world expects.
+    world.skip_convergence_check();
+}
+
+#[test]
+fn unfetched_sets_do_not_block_a_move() {
+    let narrow = "interval: 1s, offset: 200ms, sets: [ { regex: meminfo, field: schema } ]";
+    let mut world = calm(1, read(&TREE.replace("interval: 1s, offset: 200ms", narrow)));
+    world.kill(&name("agg-3"));
+    world.run_for(10 * SECOND_US);
+    world.restart(&name("agg-3"));
+    world.run_for(20 * SECOND_US);
+    assert_eq!((loads(&mut world, "agg-[1-3]"), world.faults_of_state()), (vec![2, 2, 2], vec![]));
+    world.skip_convergence_check();
+}
+
+#[test]
+fn possibly_failed_aggregator_does_not_count_as_collecting() {
+    let mut world = calm(1, generated(12, 3, 1));
+    for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
+        world.hang(&name(silent));
+    }
+    world.run_for(10 * SECOND_US);
+    let missing = &world.status().groups[0].uncollected;
+    assert!(
+        missing.iter().any(|these| these.why == UncollectedReason::AggregatorSilent && !these.producers.is_empty()),
+        "{missing:?}"
+    );
+    world.assert_converges();
+}
+
+#[test]
+fn group_of_unmanaged_aggregators_is_ignored() {
+    let mut cluster = fixture("basic-current");
+    for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name) {
+        let endpoints = &mut cluster.daemons.get_mut(&aggregator).unwrap().endpoints;
+        endpoints.iter_mut().for_each(|endpoint| endpoint.maestro_comm = false);
+    }
+    let mut world = World::new(1, LdmsVersion::Main, cluster);
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    let status = world.status().join(Vec::new(), &world.cluster);
+    assert_eq!(status.groups.iter().map(|group| &*group.name).collect::<Vec<_>>(), ["l2-agg"]);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
+    let mut world = calm(1, generated(6, 2, 1));
+    let refusing = name("l1-agg-2");
+    world.refuse(&refusing, Verb::PrdcrStartRegex);
+    world.kill(&name("l1-agg-1"));
+    world.run_for(10 * SECOND_US);
+    assert_eq!((world.history.count::<CommandRejected>(), world.history.count::<CommandAccepted>()), (1, 0));
+    world.accept(&refusing);
+    world.kill(&refusing);
+    world.restart(&refusing);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.history.count::<CommandAccepted>(), 1);
+    world.assert_converges();
+}
+
+#[test]
+fn a_start_that_is_forgotten_is_repeated() {
+    let mut world = World::new(1, LdmsVersion::Main, read(TREE));
+    let aggregator = name("agg-2");
+    world.set_conditions(&aggregator, Conditions { ignores_producer_starts: true, ..Conditions::default() });
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.collected_on(&aggregator).len(), 0, "the fault must take effect");
+
+    world.set_conditions(&aggregator, Conditions::default());
+    world.run_for(20 * SECOND_US);
+
+    assert_eq!(world.collected_on(&aggregator).len(), 2, "maestro must start the producers again");
+    world.assert_converges();
+}
+
+#[test]
+fn failover_does_not_wait_for_a_sampler_that_is_down() {
+    let mut world = calm(1, generated(9, 3, 1));
+    world.kill(&name("sampler-4"));
+    world.run_for(10 * SECOND_US);
+    world.kill(&name("l1-agg-2"));
+    world.run_for(10 * SECOND_US);
+    let failovers = world.history.reported::<FailoverComplete>();
+    let failovers: Vec<_> = failovers.iter().map(|each| (each.aggregator.as_str(), each.producers)).collect();
+    assert_eq!(failovers, [("l1-agg-2", 2)]);
+    let lost = world.status().groups[0].aggregators[1].state.clone();
+    assert!(matches!(lost, DaemonState::Down { .. }), "{lost:?}");
+    world.assert_converges();
+}
+
+/// 150 samplers below one aggregator that fetches once a minute. Each sampler takes `step_us` longer to answer than the one before.
+fn starting_slowly(step_us: u64) -> World {
+    let mut cluster = generated(150, 1, 0);
+    for updater in cluster.groups.values_mut().flat_map(|group| &mut group.updaters) {
+        updater.interval = Interval::from_us(60_000_000);
+    }
+    let mut world = World::new(1, LdmsVersion::Main, cluster);
+    world.slow = (1..=150).map(|number| (name(&format!("sampler-{number}")), number * step_us)).collect();
+    world.start_maestro();
+    world
+}
+
+#[test]
+fn samplers_configured_late_do_not_wait_for_the_regular_updater() {
+    let mut world = starting_slowly(40_000);
+    world.run_for(12 * SECOND_US);
+    let producers = world.producers_on(&name("l1-agg-1"));
+    assert_eq!(producers.values().filter(|found| found.ready_sets().next().is_some()).count(), 150);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn aggregator_connects_to_many_samplers_when_most_are_configured() {
+    let mut world = starting_slowly(600);
+    world.run_for(SECOND_US);
+    let sent =
+        |verb| world.history.commands_since(0).filter(move |sent| sent.command.verb == verb).map(|sent| sent.at_us);
+    let first_us = sent(Verb::PrdcrAdd).min().unwrap();
+    assert!(sent(Verb::Start).filter(|at_us| *at_us < first_us).count() >= 50);
+    world.skip_convergence_check();
+}

@@ -1,0 +1,203 @@
+//! Tests daemons that keep their name but move to another host or IP address.
+
+use maestro::config::model::Cluster;
+use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::collection::CollectionObstacle;
+use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
+use maestro::simulation::daemon::LdmsVersion;
+
+use crate::failover::single_faults::{calm, name, sent};
+use crate::harness::clusters::{TREE, generated, read};
+use crate::harness::world::{SECOND_US, World};
+
+#[test]
+fn daemon_at_a_new_address_is_fully_configured() {
+    for (aggregators, daemon, host) in [(1, "l1-agg-1", "agg-1"), (2, "l1-agg-1", "agg-1"), (2, "sampler-1", "node-1")]
+    {
+        for is_former_alive in [false, true] {
+            let mut world = calm(1, generated(6, aggregators, 1));
+            if !is_former_alive {
+                world.kill(&name(daemon));
+                world.run_for(5 * SECOND_US);
+            }
+            let moved_us = world.now_us();
+            world.configure_at(&name(daemon), "spare");
+            world.run_for(20 * SECOND_US);
+            let case = format!("{daemon} of {aggregators}, the former one alive: {is_former_alive}");
+            assert_eq!(world.faults_of_state(), [""; 0], "{case}");
+            let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= moved_us);
+            let removed: Vec<String> = removals.map(|(_, _, removed)| removed.labels.folded()).collect();
+            assert_eq!(removed, [format!("{host}:10002")], "{case}");
+            world.assert_converges();
+        }
+    }
+}
+
+/// The `prdcr_add` commands for the host of a daemon since a time.
+fn additions(world: &World, daemon: &str, since_us: u64) -> Vec<Command> {
+    let sent = world.history.commands_since(since_us).map(|sent| &sent.command);
+    let host = Some(world.host(&name(daemon)));
+    sent.filter(|command| command.verb == Verb::PrdcrAdd && command.get(Attribute::Host) == host).cloned().collect()
+}
+
+/// Restarts `node-2` while the name servers are down, and asserts that `node-1`, on the same aggregator, loses no sample.
+fn assert_restart_needs_no_name_server(world: &mut World) {
+    world.network.name_servers_down = true;
+    let begin_us = world.now_us();
+    world.kill(&name("node-2"));
+    world.run_for(5 * SECOND_US);
+    world.restart(&name("node-2"));
+    world.run_for(30 * SECOND_US);
+    assert!(!world.is_hung(&name("agg-1")), "the aggregator waits for a name server");
+    let missing = world.samples_missing(begin_us);
+    assert!(missing.iter().all(|set| set.contains("node-2")), "{missing:?}");
+    assert_eq!(world.samples_missing(world.now_us() - 10 * SECOND_US), [""; 0], "node-2 is collected again");
+}
+
+#[test]
+fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
+    for imitation in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
+        for daemon in ["sampler-1", "l1-agg-1"] {
+            let mut world = World::new(1, imitation, generated(6, 2, 1));
+            world.start_maestro();
+            world.run_for(20 * SECOND_US);
+            // maestro restarts while the host is away, and knows it all the same.
+            world.kill(&name(daemon));
+            world.run_for(5 * SECOND_US);
+            world.start_maestro();
+            world.run_for(5 * SECOND_US);
+            let collectors = if daemon == "sampler-1" { 2 } else { 1 };
+            for moves in 1..=3 {
+                let moved_us = world.now_us();
+                world.readdress(&name(daemon));
+                world.run_for(30 * SECOND_US);
+                assert_eq!(world.faults_of_state(), [""; 0], "{daemon} on {imitation:?}, move {moves}");
+                assert_eq!(additions(&world, daemon, moved_us).len(), collectors, "{daemon} on {imitation:?}");
+            }
+            world.assert_converges();
+        }
+    }
+}
+
+#[test]
+fn readdressed_host_does_not_make_its_aggregator_depend_on_dns() {
+    let mut world = calm(1, read(TREE));
+    world.readdress(&name("node-2"));
+    world.run_for(30 * SECOND_US);
+    assert_restart_needs_no_name_server(&mut world);
+    world.assert_converges();
+}
+
+/// The aggregator has connected to the new address before maestro notices the move.
+#[test]
+fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
+    let mut world = calm(1, read(TREE));
+    world.cut(&name("node-2"), true);
+    world.readdress(&name("node-2"));
+    world.kill(&name("agg-1"));
+    world.restart(&name("agg-1"));
+    world.run_for(60 * SECOND_US);
+    world.heal(&name("node-2"));
+    world.run_for(120 * SECOND_US);
+    assert_restart_needs_no_name_server(&mut world);
+    world.assert_converges();
+}
+
+#[test]
+fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
+    let mut world = calm(1, read(TREE));
+    world.network.cached_hosts.insert("h-2".to_owned());
+    world.readdress(&name("node-2"));
+    world.run_for(60 * SECOND_US);
+    world.network.cached_hosts.clear();
+    world.run_for(90 * SECOND_US);
+    let missing = world.samples_missing(world.now_us() - 10 * SECOND_US);
+    assert_eq!(missing, [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn readdressed_host_is_collected_regardless_of_cache_ip() {
+    for (cache_ip, expected_additions) in [("true", 3), ("false", 0)] {
+        let mut world = calm(1, with_cache_ip(cache_ip));
+        let moved_us = world.now_us();
+        world.readdress(&name("node-2"));
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0], "cache_ip: {cache_ip}");
+        assert_eq!(additions(&world, "node-2", moved_us).len(), expected_additions, "cache_ip: {cache_ip}");
+        world.assert_converges();
+    }
+}
+
+fn with_cache_ip(value: &str) -> Cluster {
+    let peers = r#"endpoints: "node-[1-6]-ep","#;
+    read(&TREE.replace(peers, &format!("{peers} cache_ip: {value},")))
+}
+
+/// Earlier releases added producers with `cache_ip=false` after a move, and recorded that like a configured value.
+#[test]
+fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
+    let mut world = calm(1, with_cache_ip("false"));
+    world.stop_maestro();
+    world.configure(read(TREE));
+    let upgraded_us = world.now_us();
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(sent(&world, upgraded_us, Verb::PrdcrStop), [].into(), "connected producers keep running");
+    assert_eq!(additions(&world, "node-2", upgraded_us).len(), 2, "the stopped producers are re-created");
+
+    world.kill(&name("node-2"));
+    world.run_for(5 * SECOND_US);
+    world.restart(&name("node-2"));
+    world.drain(&name("agg-3"));
+    world.run_for(30 * SECOND_US);
+    for node in ["node-2", "node-6"] {
+        let added = additions(&world, node, upgraded_us);
+        assert!(added.len() == 3 && added.iter().all(|add| add.get(Attribute::CacheIp).is_none()), "{added:?}");
+    }
+    assert_restart_needs_no_name_server(&mut world);
+    world.assert_converges();
+}
+
+#[test]
+fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
+    let mut world = World::new(1, LdmsVersion::Main, generated(2, 1, 0));
+    world.network.deaf.insert("node-1".to_owned());
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    let moved_us = world.now_us();
+    world.readdress(&name("sampler-1"));
+    world.run_for(320 * SECOND_US);
+    let missing: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
+    let is_told = missing
+        .iter()
+        .all(|these| these.cause_key == CollectionObstacle::AggregatorCannotConnect { uses_munge: false }.key());
+    assert!(missing.len() == 1 && is_told, "{missing:?}");
+    world.run_for(3_700 * SECOND_US);
+    assert_eq!(additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");
+    let begin_us = world.now_us();
+    world.run_for(2_000 * SECOND_US);
+    assert_eq!(world.sent_since(begin_us), [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
+    let mut world = calm(1, generated(6, 2, 1));
+    let aggregator = name("l1-agg-1");
+    // After six losses, the old host has a backoff of 40 s.
+    for _ in 0..6 {
+        world.kill(&aggregator);
+        world.run_for(5 * SECOND_US);
+        world.restart(&aggregator);
+        world.run_for(5 * SECOND_US);
+    }
+
+    world.configure_at(&aggregator, "spare");
+    world.run_for(20 * SECOND_US);
+
+    let owned = world.owners().values().filter(|owner| **owner == aggregator).count();
+    assert_eq!(owned, 3, "the new host must get its half of the producers without a backoff");
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
+}

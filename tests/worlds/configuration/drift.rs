@@ -1,0 +1,115 @@
+//! Tests changes that another client makes to a daemon and that the daemon's status does not show.
+
+use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::daemon_settings::ConflictingWriter;
+use maestro::report::catalog::events::daemons::WriterConflictEnded;
+use maestro::report::catalog::events::failover::StuckSetsReconnect;
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+
+use crate::failover::single_faults::{calm, name};
+use crate::harness::clusters::fixture;
+use crate::harness::world::{SECOND_US, World};
+
+/// Samplers are probed every ten seconds.
+const NOTICED_US: u64 = 11 * SECOND_US;
+
+/// Whether the set of a schema of a daemon gets another sample within two intervals.
+fn is_sampled(world: &mut World, daemon: &Name, schema: &str) -> bool {
+    let sampled_us = |world: &World| {
+        let sets = world.network.daemon(world.host(daemon)).unwrap().directory_sets(world.now_us());
+        sets.iter().find(|set| set.schema == schema).unwrap().sampled_us
+    };
+    let before_us = sampled_us(world);
+    world.run_for(2 * SECOND_US);
+    sampled_us(world) > before_us
+}
+
+#[test]
+fn sampler_plugin_stopped_by_another_client_is_restarted_each_time() {
+    let mut world = calm(1, fixture("basic-current"));
+    let sampler = name("sampler-3");
+    let stop = Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
+    for round in 0..3 {
+        world.meddle(&sampler, &stop);
+        world.run_for(NOTICED_US);
+        assert!(is_sampled(&mut world, &sampler, "meminfo"), "stopped {} times", round + 1);
+    }
+    // Who goes on so may be another maestro, and is answered once a minute; but is answered.
+    for _ in 0..3 {
+        world.meddle(&sampler, &stop);
+        world.run_for(4 * SECOND_US);
+    }
+    world.run_for(60 * SECOND_US);
+    assert!(is_sampled(&mut world, &sampler, "meminfo"));
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    let begin_us = world.now_us();
+    world.run_for(200 * SECOND_US);
+    assert_eq!(world.history.commands_since(begin_us).count(), 0, "nothing is doubted any more");
+    world.assert_converges();
+}
+
+/// Changes the interval of a sampler plugin ten times, each time after maestro has had time to notice.
+fn keep_changing_interval(world: &mut World, sampler: &Name) {
+    let stop = Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
+    let start = Command::new(Verb::Start).with(Attribute::Name, "meminfo1").with(Attribute::Interval, "3000000");
+    for _ in 0..10 {
+        world.meddle(sampler, &stop);
+        world.meddle(sampler, &start);
+        world.run_for(NOTICED_US);
+    }
+}
+
+#[test]
+fn conflict_is_reported_as_ended_after_a_quiet_period() {
+    let mut world = calm(2, fixture("basic-current"));
+    keep_changing_interval(&mut world, &name("sampler-3"));
+    world.run_for(400 * SECOND_US);
+    assert_eq!(world.history.count::<WriterConflictEnded>(), 0);
+
+    // The quiet period of 10 minutes starts when the last backoff ends, about 2 minutes after the last change.
+    world.run_for(400 * SECOND_US);
+
+    assert_eq!(world.history.count::<WriterConflictEnded>(), 1);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    // The other writer's longer interval stayed in effect during the backoff, which the final checks count as loss.
+    world.skip_convergence_check();
+}
+
+#[test]
+fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
+    let mut world = calm(2, fixture("basic-current"));
+    for (number, sampler) in [(1, name("sampler-3")), (2, name("sampler-4"))] {
+        keep_changing_interval(&mut world, &sampler);
+        assert_eq!(world.history.count::<ConflictingWriter>(), number);
+        assert_eq!(
+            world.history.count::<WriterConflictEnded>(),
+            0,
+            "a dead daemon does not show that the conflict has ended"
+        );
+        world.kill(&sampler);
+        world.run_for(SECOND_US);
+    }
+    world.history.excuse_findings(&ConflictingWriter::CODE);
+    world.assert_converges();
+}
+
+#[test]
+fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
+    let mut world = World::new(1, LdmsVersion::V44, fixture("basic-current"));
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    let owners = world.owners();
+    let ((_, producer), _) = owners.iter().find(|(_, owner)| **owner == name("l1-agg-1")).unwrap();
+    world.stop_maestro();
+    for verb in [Verb::PrdcrStart, Verb::PrdcrStop] {
+        world.meddle(&name("l1-agg-2"), &Command::new(verb).with(Attribute::Name, producer));
+        world.run_for(5 * SECOND_US);
+    }
+    // The level above gets nothing new from the other one.
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.history.count::<StuckSetsReconnect>(), 1);
+    assert_eq!(world.samples_missing(world.now_us() - 10 * SECOND_US), [""; 0]);
+    world.assert_converges();
+}

@@ -1,0 +1,125 @@
+//! A configuration change affects only the objects that it modifies.
+
+use std::collections::BTreeSet;
+
+use maestro::config::model::PluginConfig;
+use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::util::Interval;
+
+use crate::failover::single_faults::{calm, name, sent};
+use crate::harness::clusters::fixture;
+use crate::harness::world::SECOND_US;
+
+#[test]
+fn reconnect_or_quota_change_re_creates_only_that_producer() {
+    let mut world = calm(1, fixture("basic-current"));
+    let mut cluster = (*world.cluster).clone();
+    let group = cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
+    let changed = name("node-4-10002");
+    let producer = group.producers.get_mut(&changed).unwrap();
+    producer.reconnect = Interval::from_us(3_000_000);
+    producer.quota = Some("1M".into());
+    let begin_us = world.now_us();
+    world.configure(cluster);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
+        let found = world.producers_on(&name(aggregator)).remove(&changed).unwrap();
+        assert_eq!((found.reconnect_us, found.quota.as_deref()), (Some(3_000_000), Some("1MB")), "{aggregator}");
+    }
+    let touched = |verb: Verb| -> BTreeSet<String> {
+        let sent = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb);
+        sent.filter_map(|sent| sent.command.get(Attribute::Name).map(str::to_owned)).collect()
+    };
+    for verb in [Verb::PrdcrStop, Verb::PrdcrDel, Verb::PrdcrAdd] {
+        assert_eq!(touched(verb), [changed.to_string()].into(), "{verb:?}");
+    }
+    world.assert_converges();
+}
+
+#[test]
+fn undeletable_producer_keeps_running_unchanged() {
+    let mut world = calm(1, fixture("basic-current"));
+    let changed = name("node-4-10002");
+    // Who starts a producer by name makes it undeletable.
+    let owner = name("l1-agg-2");
+    let by_name = |verb| Command::new(verb).with(Attribute::Name, &changed);
+    world.meddle(&owner, &by_name(Verb::PrdcrStop));
+    world.run_for(SECOND_US / 10);
+    world.meddle(&owner, &by_name(Verb::PrdcrStart));
+    world.run_for(20 * SECOND_US);
+    let mut cluster = (*world.cluster).clone();
+    let group = cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
+    group.producers.get_mut(&changed).unwrap().reconnect = Interval::from_us(3_000_000);
+    let begin_us = world.now_us();
+    world.configure(cluster);
+    world.run_for(60 * SECOND_US);
+    let found = world.producers_on(&owner).remove(&changed).unwrap();
+    assert!(found.state.is_started(), "{found:?}");
+    let tries = world
+        .history
+        .commands_since(begin_us)
+        .filter(|sent| sent.daemon == owner && sent.command.verb == Verb::PrdcrDel);
+    assert!(tries.count() <= 5);
+    assert_eq!(world.history.count::<CommandRejected>(), 1);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn removed_plugin_and_policy_are_removed_from_the_daemons() {
+    let mut world = calm(1, fixture("basic-current"));
+    let mut cluster = (*world.cluster).clone();
+    for group in cluster.samplers.values_mut() {
+        group.plugins.retain(|plugin| *plugin != name("loadavg1"));
+    }
+    cluster.groups.get_mut(&name("l2-agg")).unwrap().stores.remove(&name("csv-loadavg"));
+    let begin_us = world.now_us();
+    world.configure(cluster);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    let everywhere: BTreeSet<(String, String)> =
+        (1..=8).map(|number| (format!("sampler-{number}"), "loadavg1".to_owned())).collect();
+    assert_eq!(sent(&world, begin_us, Verb::Term), everywhere);
+    assert_eq!(sent(&world, begin_us, Verb::StrgpDel), [("l2-agg".to_owned(), "csv-loadavg".to_owned())].into());
+    assert_eq!(world.plugins_on(&name("sampler-3")), ["meminfo1"]);
+    assert_eq!(sent(&world, begin_us, Verb::Start), BTreeSet::new(), "nothing else is touched");
+    assert_eq!(sent(&world, begin_us, Verb::StrgpAdd), BTreeSet::new());
+    world.assert_converges();
+}
+
+#[test]
+fn reconfigured_store_is_reloaded_with_its_policies() {
+    let mut world = calm(1, fixture("basic-current"));
+    let mut cluster = (*world.cluster).clone();
+    let plugin = cluster.plugins.get_mut(&name("csv1")).unwrap();
+    plugin.config = vec![PluginConfig::Line("path=/tmp/other".into())];
+    let begin_us = world.now_us();
+    world.configure(cluster);
+    world.run_for(10 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    let mut lines: Vec<String> =
+        world.history.commands_since(begin_us).map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect();
+    lines.reverse();
+    let index = |line: &str| {
+        lines.iter().position(|sent| sent.starts_with(line)).unwrap_or_else(|| panic!("{line}: {lines:#?}"))
+    };
+    assert!(index("l2-agg: strgp_del name=csv-meminfo") < index("l2-agg: term name=csv1"));
+    assert!(index("l2-agg: term name=csv1") < index("l2-agg: config name=csv1 path=/tmp/other"));
+    assert!(index("l2-agg: config name=csv1") < index("l2-agg: strgp_add name=csv-meminfo"));
+    world.assert_converges();
+}
+
+#[test]
+fn removed_group_stops_collecting() {
+    let mut world = calm(1, fixture("three-levels-current"));
+    let mut cluster = (*world.cluster).clone();
+    cluster.groups.remove(&name("l3-agg"));
+    world.configure(cluster);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    let top = name("l3-agg");
+    assert_eq!(world.producers_on(&top).len(), 0);
+    assert_eq!(world.plugins_on(&top), [""; 0]);
+    world.assert_converges();
+}

@@ -1,0 +1,11 @@
+//! Daemons converge to the configuration, from any state and through any change.
+
+pub(crate) mod addresses;
+pub(crate) mod checkpoint;
+pub(crate) mod drift;
+pub(crate) mod edits;
+pub(crate) mod initial_states;
+pub(crate) mod removed_advertisers;
+pub(crate) mod set_deletions;
+pub(crate) mod settings;
+pub(crate) mod subscriptions;

@@ -1,0 +1,60 @@
+//! Tests advertised nodes that leave the cluster. Aggregators keep their producers, but maestro stops reporting the
+//! nodes that were removed from the configuration.
+
+use maestro::config::model::Cluster;
+use maestro::util::Name;
+
+use crate::failover::single_faults::{calm, name};
+use crate::harness::clusters::fixture;
+use crate::harness::faults::without;
+use crate::harness::world::{SECOND_US, World};
+
+/// All that is told to be missing.
+fn missing(world: &World) -> Vec<Name> {
+    let groups = world.status().groups.into_iter();
+    groups
+        .flat_map(|group| group.uncollected)
+        .flat_map(|these| these.producers.iter().cloned().collect::<Vec<_>>())
+        .collect()
+}
+
+fn without_the_third(world: &World) -> Cluster {
+    let mut cluster = (*world.cluster).clone();
+    without(&mut cluster, &name("sampler-3"));
+    for advertiser in cluster.samplers.values_mut().flat_map(|group| &mut group.advertisers) {
+        advertiser.daemons.retain(|daemon| *daemon != name("sampler-3"));
+    }
+    cluster
+}
+
+#[test]
+fn removed_and_stopped_node_raises_no_alert_even_after_maestro_restarts() {
+    let mut world = calm(1, fixture("advertise-current"));
+    world.configure(without_the_third(&world));
+    world.run_for(5 * SECOND_US);
+    world.kill(&name("sampler-3"));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(missing(&world), [""; 0]);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(missing(&world), [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn unconfigured_node_is_reported_when_it_disappears() {
+    let full = fixture("advertise-current");
+    let mut world = World::new(1, maestro::simulation::daemon::LdmsVersion::Main, full);
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    // A maestro that knows nothing of the past finds it on the aggregators.
+    world.cluster = without_the_third(&world).into();
+    world.entries = Default::default();
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    assert_eq!(missing(&world), [""; 0]);
+    world.kill(&name("sampler-3"));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(missing(&world).len(), 1);
+    world.skip_convergence_check();
+}

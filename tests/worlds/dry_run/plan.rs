@@ -1,0 +1,111 @@
+//! Compares the predictions of `maestro_ctrl plan` with the controller's actual placement.
+
+use std::collections::BTreeMap;
+
+use maestro::dry_run::{Scenario, configured};
+use maestro::placement::PlacementInput;
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+
+use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, try_all};
+use crate::harness::clusters::generated;
+use crate::harness::faults::FaultKind;
+use crate::harness::world::{SECOND_US, World};
+
+/// In each world, three aggregators are lost.
+const USUAL_SEEDS: usize = 3;
+
+/// The owner of each producer, by the group and the producer.
+type Owners = BTreeMap<(Name, Name), Name>;
+
+/// The situation of each group, as the port of this world's maestro would tell it.
+fn placement(world: &World) -> BTreeMap<Name, PlacementInput> {
+    world.controller_here().unwrap().placement(world.now())
+}
+
+/// The owners when all has happened that is predicted.
+fn predicted(mut owners: Owners, groups: &BTreeMap<Name, Scenario>) -> Owners {
+    for (group, assumed) in groups {
+        let forecast = assumed.forecast();
+        for moved in forecast.moves {
+            for producer in &moved.producers {
+                let before = owners.insert((group.clone(), producer.clone()), moved.to.clone());
+                assert_eq!(before, moved.from, "{group} {producer}");
+            }
+        }
+        for producer in &forecast.dropped {
+            owners.remove(&(group.clone(), producer.clone()));
+        }
+    }
+    owners
+}
+
+fn assumed(placement: BTreeMap<Name, PlacementInput>) -> BTreeMap<Name, Scenario> {
+    placement.into_iter().map(|(name, situation)| (name, situation.into())).collect()
+}
+
+/// Loses or drains one aggregator after the other; gives what went otherwise than predicted.
+fn lose_some(mut world: World) -> Vec<String> {
+    world.start_maestro();
+    world.run_for(90 * SECOND_US);
+    let aggregators: Vec<Name> = world.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect();
+    let mut wrong = Vec::new();
+    for round in 0..4 {
+        let leaving = aggregators[world.random(0..aggregators.len() as u64) as usize].clone();
+        let mut groups = assumed(placement(&world));
+        if round == 0 {
+            groups.values_mut().for_each(|group| group.drain(&leaving));
+        } else {
+            groups.values_mut().for_each(|group| group.lost.extend([leaving.clone()]));
+        }
+        let predicted = predicted(world.owners(), &groups);
+        let ailment = if round == 0 { FaultKind::Drained } else { FaultKind::Dead };
+        world.ails(&leaving, ailment);
+        world.run_for(30 * SECOND_US);
+        let owners = world.owners();
+        let differing = predicted.iter().filter(|(producer, owner)| owners.get(*producer) != Some(*owner));
+        wrong.extend(differing.map(|(producer, owner)| format!("without {leaving}: {producer:?} is not on {owner}")));
+        if round == 0 || world.random(0..2) == 0 {
+            world.recovers(&leaving, ailment);
+            world.run_for(40 * SECOND_US);
+        }
+    }
+    world.assert_converges();
+    wrong
+}
+
+#[test]
+fn producers_of_a_failed_aggregator_move_as_predicted() {
+    let seeds = chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &[]);
+    try_all(&seeds, |seed| lose_some(crate::failover::random_faults::world(seed)));
+    try_all(&seeds, |seed| lose_some(crate::balancing::by_sets::world(seed)));
+}
+
+#[test]
+fn configuration_change_moves_producers_as_predicted() {
+    let mut world = World::new(1, LdmsVersion::Main, generated(30, 6, 1));
+    world.configure(generated(29, 5, 1));
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    for (samplers, aggregators) in [(30, 5), (30, 6), (30, 5), (25, 5), (28, 6)] {
+        let cluster = generated(samplers, aggregators, 1);
+        let groups = configured(&placement(&world), &cluster);
+        let named_anew = |((_, producer), owner): ((Name, Name), Name)| (producer, owner);
+        let former = world.owners().into_iter().map(named_anew).collect::<BTreeMap<_, _>>();
+        let in_new_groups = groups.iter().flat_map(|(group, assumed)| {
+            let staying = assumed.situation.producers.iter().filter_map(|name| former.get_key_value(name));
+            staying.map(|(producer, owner)| ((group.clone(), producer.clone()), owner.clone()))
+        });
+        let predicted = predicted(in_new_groups.collect(), &groups);
+        world.configure(cluster);
+        world.run_for(60 * SECOND_US);
+        assert_eq!(world.owners(), predicted, "{samplers} samplers, {aggregators} aggregators");
+        assert!(groups_at_rest(&world));
+    }
+    world.assert_converges();
+}
+
+/// Whether nothing more is predicted for a group in which all has happened.
+fn groups_at_rest(world: &World) -> bool {
+    assumed(placement(world)).values().all(|group| group.forecast().moves.is_empty())
+}

@@ -1,0 +1,352 @@
+//! At most three samples are lost when an aggregator fails, whatever the kind of failure.
+//!
+//! An aggregator that hangs, or whose host loses network or power, does not close its connections. The downstream
+//! aggregator keeps its copies of the sets and rejects those of the new owners until maestro stops its producer for the
+//! failed aggregator.
+
+use maestro::config::model::Cluster;
+use maestro::report::MetricUpdate;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
+use maestro::util::{Interval, Name};
+
+use super::random_faults::{FAULTS_US, chosen_seeds, try_all};
+use super::single_faults::{calm, name, sent};
+use crate::harness::clusters::{fixture, generated, uneven};
+use crate::harness::faults::FaultKind;
+use crate::harness::world::{MS_US, SECOND_US, World};
+
+/// How many worlds with silent hosts are tried, and which one alone.
+const SEEDS: &str = "MAESTRO_SILENCE_SEEDS";
+const SEED: &str = "MAESTRO_SILENCE_SEED";
+const USUAL_SEEDS: usize = 6;
+
+const LINES: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
+const AWAY_S: [u64; 3] = [5, 20, 60];
+/// Each way of failing for each time, with each line of development for each of both.
+const TRIALS: u64 = 9;
+/// So long after a return all is as before; but TCP may need as long as an outage has lasted.
+const BACK_S: u64 = 40;
+/// So long after its return, a sampler is collected again: an attempt of 2 s may have begun just before, the next one
+/// follows within 2.5 s, and its aggregator connects anew.
+const SOON_US: u64 = 8 * SECOND_US;
+
+const SILENT: [FaultKind; 3] = [FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
+
+/// What a trial is about, from its number.
+fn trial_of(number: u64) -> (FaultKind, u64, LdmsVersion) {
+    let (way, away) = (number % 3, number / 3 % 3);
+    (SILENT[way as usize], AWAY_S[away as usize], LINES[((way + away + number / 9) % 3) as usize])
+}
+
+/// Lets aggregators fail one after the other in some way; gives what is wrong.
+fn fail_each(mut world: World, number: u64, way: FaultKind, aggregators: &[&str]) -> Vec<String> {
+    let (_, away_s, imitation) = trial_of(number);
+    world.start_maestro();
+    world.run_for(35 * SECOND_US + number * 137 * MS_US);
+    let begin_us = world.now_us();
+    let mut failed = world.faults_of_state();
+    for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
+        world.ails(&aggregator, way);
+        world.run_for(away_s * SECOND_US);
+        world.recovers(&aggregator, way);
+        world.run_for((away_s + BACK_S) * SECOND_US);
+    }
+    failed.extend(world.samples_lost_on_the_way(begin_us));
+    failed.extend(world.faults_of_state());
+    failed.append(&mut world.history.violations);
+    world.assert_converges();
+    failed.into_iter().map(|fault| format!("{way:?} for {away_s} s, {imitation:?}: {fault}")).collect()
+}
+
+/// Tries every way of failing in a cluster, each for another time. With another `turn` each lasts for another one, so that
+/// three clusters together see all.
+fn try_ways(turn: u64, cluster: &Cluster, aggregators: &[&str], prepare: impl Fn(&mut World) + Sync) {
+    let numbers: Vec<u64> = (0..3).map(|way| way + (way + turn) % 3 * 3).collect();
+    try_all(&numbers, |number| {
+        let mut world = World::new(number, trial_of(number).2, cluster.clone());
+        prepare(&mut world);
+        fail_each(world, number, trial_of(number).0, aggregators)
+    });
+}
+
+/// A cluster whose levels fetch each second, one after the other, so that each sample is at the top within a second.
+fn in_step(case: &str) -> Cluster {
+    let mut cluster = fixture(case);
+    for (group, offset_us) in cluster.groups.values_mut().zip((1..).map(|level| level * 100_000)) {
+        for updater in &mut group.updaters {
+            updater.interval = Interval::from_us(1_000_000);
+            updater.offset = Some(Interval::from_us(offset_us));
+        }
+    }
+    cluster
+}
+
+/// Aggregators that subscribe to the streams of their producers, below another.
+fn with_subscriptions() -> Cluster {
+    let mut cluster = generated(12, 3, 1);
+    let subscribing = fixture("streams-current");
+    let model = subscribing.daemons.values().next().unwrap();
+    for daemon in cluster.daemons.values_mut() {
+        (daemon.stream_enable, daemon.msg_enable) = (model.stream_enable, model.msg_enable);
+    }
+    let subscriptions = subscribing.groups.into_values().next().unwrap().subscriptions;
+    cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap().subscriptions = subscriptions;
+    cluster
+}
+
+/// Aggregators that store what they collect, with nobody above.
+fn storing_themselves() -> Cluster {
+    let mut cluster = in_step("basic-current");
+    let top = cluster.groups.remove(&name("l2-agg")).unwrap();
+    cluster.daemons.remove(&name("l2-agg"));
+    cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap().stores = top.stores;
+    cluster
+}
+
+/// A killed aggregator closes its connections, and everybody knows at once.
+#[test]
+fn killed_aggregator_loses_at_most_three_samples() {
+    let clusters: [(Cluster, &[&str]); 5] = [
+        (generated(12, 3, 1), &["l1-agg-2"]),
+        (in_step("three-levels-current"), &["l1-agg-1", "l2-agg-2"]),
+        (in_step("advertise-current"), &["l1-agg-2"]),
+        (with_subscriptions(), &["l1-agg-1"]),
+        (storing_themselves(), &["l1-agg-2"]),
+    ];
+    let numbers: Vec<u64> = (0..clusters.len() as u64).collect();
+    try_all(&numbers, |number| {
+        let (cluster, aggregators) = &clusters[number as usize];
+        let world = World::new(number, trial_of(number).2, cluster.clone());
+        fail_each(world, number, FaultKind::Dead, aggregators)
+    });
+}
+
+#[test]
+fn failover_with_two_levels_loses_at_most_three_samples() {
+    try_ways(0, &generated(12, 3, 1), &["l1-agg-2"], |_| {});
+}
+
+#[test]
+fn failover_with_three_levels_loses_at_most_three_samples() {
+    try_ways(1, &in_step("three-levels-current"), &["l1-agg-1", "l2-agg-2"], |_| {});
+}
+
+#[test]
+fn failover_with_standbys_loses_at_most_three_samples() {
+    try_ways(2, &generated(12, 4, 1), &["l1-agg-3"], |world| world.settings.standby = true);
+}
+
+#[test]
+fn failover_of_advertised_samplers_loses_at_most_three_samples() {
+    try_ways(0, &in_step("advertise-current"), &["l1-agg-2"], |_| {});
+}
+
+#[test]
+fn failover_with_subscriptions_loses_at_most_three_samples() {
+    try_ways(1, &with_subscriptions(), &["l1-agg-1"], |_| {});
+}
+
+#[test]
+fn failover_of_a_split_sampler_loses_at_most_three_samples() {
+    // On 4.4 a plugin has one instance, and this cluster needs several.
+    let numbers: Vec<u64> =
+        (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != LdmsVersion::V44).collect();
+    try_all(&numbers, |number| {
+        let world = crate::balancing::by_sets::by_sets(number, trial_of(number).2, uneven());
+        fail_each(world, number, trial_of(number).0, &["l1-agg-2"])
+    });
+}
+
+#[test]
+fn failover_of_storing_aggregators_loses_at_most_three_samples() {
+    try_ways(2, &storing_themselves(), &["l1-agg-2"], |_| {});
+}
+
+/// After an outage TCP waits for as long again, if nobody has the aggregator connect anew.
+#[test]
+fn sampler_is_collected_soon_after_its_host_returns_on_any_instance() {
+    try_returns(&in_step("basic-current"), |_, _| SOON_US);
+}
+
+/// Its aggregators refuse what it advertises while they still have the former connection, and it does not repeat it.
+#[test]
+fn advertised_sampler_is_collected_soon_after_its_host_returns() {
+    // A call that has begun without a network goes on when TCP repeats it.
+    let calls_us = |way, away_s| if way == FaultKind::WithoutNetwork { away_s * SECOND_US } else { 0 };
+    try_returns(&in_step("advertise-current"), |way, away_s| SOON_US + 2 * SECOND_US + calls_us(way, away_s));
+}
+
+/// Lets the hosts of two samplers lose their network or their power and return. From `soon_us` after that, nothing is
+/// missing.
+fn try_returns(cluster: &Cluster, soon_us: impl Fn(FaultKind, u64) -> u64 + Sync) {
+    let numbers: Vec<u64> =
+        (1..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).0 != FaultKind::Hanging).collect();
+    try_all(&numbers, |number| {
+        let (way, away_s, imitation) = trial_of(number);
+        let mut world = World::new(number, imitation, cluster.clone());
+        world.start_instances(if number < TRIALS { 1 } else { 3 });
+        world.run_for(30 * SECOND_US);
+        let begin_us = world.now_us();
+        let mut failed = Vec::new();
+        for sampler in ["sampler-2", "sampler-5"].map(name) {
+            world.ails(&sampler, way);
+            world.run_for(away_s * SECOND_US);
+            world.recovers(&sampler, way);
+            world.run_for(soon_us(way, away_s));
+            let back_us = world.now_us();
+            world.run_for(20 * SECOND_US);
+            failed.extend(world.samples_missing(back_us));
+        }
+        let stops = sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop);
+        let of_others = stops.into_iter().filter(|(_, name)| !name.contains("node-2") && !name.contains("node-5"));
+        failed.extend(of_others.map(|(daemon, name)| format!("{daemon} stops {name}")));
+        failed.extend(world.faults_of_state());
+        failed.append(&mut world.history.violations);
+        world.assert_converges();
+        failed
+    });
+}
+
+#[test]
+fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
+    // Each way once, and each time, and each line.
+    for number in (0..TRIALS).step_by(4) {
+        let (way, away_s, imitation) = trial_of(number);
+        let mut world = World::new(number, imitation, generated(6, 1, 1));
+        world.start_maestro();
+        world.run_for(30 * SECOND_US);
+        let only = name("l1-agg-1");
+        let begin_us = world.now_us();
+        world.ails(&only, way);
+        world.run_for(away_s * SECOND_US);
+        assert_eq!(
+            sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop),
+            [].into(),
+            "{way:?} {away_s} {imitation:?}"
+        );
+        world.recovers(&only, way);
+        world.run_for(10 * SECOND_US);
+        // What is sampled from then on arrives, however late TCP would have gone on.
+        let back_us = world.now_us();
+        world.run_for((away_s + BACK_S) * SECOND_US);
+        assert_eq!(world.samples_missing(back_us), [""; 0], "{way:?} {away_s} {imitation:?}");
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn partitioned_maestro_causes_no_loss() {
+    for (cut, away_s) in [(1, 60), (2, 5), (3, 20), (16, 60)] {
+        let mut world = calm(away_s, generated(12, 3, 1));
+        let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
+        let others = world.cluster.daemons.keys().filter(|daemon| !aggregators.contains(daemon)).cloned();
+        let lost: Vec<Name> = aggregators.iter().cloned().chain(others).take(cut).collect();
+        let begin_us = world.now_us();
+        lost.iter().for_each(|daemon| world.cut(daemon, false));
+        world.run_for(away_s * SECOND_US);
+        lost.iter().for_each(|daemon| world.heal(daemon));
+        world.run_for(60 * SECOND_US);
+        assert_eq!(world.samples_missing(begin_us), [""; 0], "{cut} for {away_s} s");
+        assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into(), "{cut} for {away_s} s");
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
+    for seed in 0..3 {
+        let mut world = World::new(seed, LdmsVersion::Main, in_step("basic-current"));
+        world.start_instances(3);
+        world.run_for(30 * SECOND_US);
+        let leader = (1..=3).find(|instance| world.role_of(*instance) == Some(maestro::ha::Role::Leader)).unwrap();
+        let aggregator = name("l1-agg-1");
+        world.power_off(&aggregator);
+        world.stop_instance(leader, false);
+        world.run_for(8 * SECOND_US);
+        let taken_over_us = world.now_us();
+        world.run_for(20 * SECOND_US);
+        assert_eq!(world.samples_missing(taken_over_us), [""; 0], "seed {seed}");
+        world.power_on(&aggregator);
+        world.start_instance(leader);
+        world.run_for(BACK_S * SECOND_US);
+        assert_eq!(world.samples_missing(taken_over_us), [""; 0], "seed {seed}");
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
+    let mut cluster = in_step("basic-current");
+    let endpoints = &mut cluster.daemons.get_mut(&name("sampler-1")).unwrap().endpoints;
+    for network in ["fast", "slow"] {
+        let mut endpoint = endpoints[0].clone();
+        (endpoint.name, endpoint.host) = (name(network), Some(format!("node-1-{network}")));
+        (endpoint.port, endpoint.maestro_comm) = (10_411, false);
+        endpoints.push(endpoint);
+    }
+    let mut world = World::new(1, LdmsVersion::Main, cluster);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.history.violations, [""; 0]);
+    let listens = world.history.commands.iter().filter(|sent| sent.command.verb == maestro::ldmsd::Verb::Listen);
+    assert_eq!(listens.count(), 2);
+    world.assert_converges();
+}
+
+#[test]
+fn default_quota_of_a_daemon_is_left_unchanged() {
+    let mut world = World::new(1, LdmsVersion::Main, in_step("basic-current"));
+    let quota = Conditions { default_quota_bytes: Some(1_000_000), ..Conditions::default() };
+    world.set_conditions(&name("l1-agg-1"), quota);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(sent(&world, 0, maestro::ldmsd::Verb::PrdcrDel), [].into());
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
+    let clusters =
+        [generated(12, 3, 1), in_step("three-levels-current"), in_step("basic-current"), generated(12, 4, 2)];
+    try_all(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &[]), |seed| {
+        let mut world =
+            World::new(seed, LINES[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
+        world.settings.standby = seed % 5 == 3;
+        if seed % 4 == 3 {
+            world.start_instances(3);
+        } else {
+            world.start_maestro();
+        }
+        world.run_for(30 * SECOND_US);
+        world.draw_silences(FAULTS_US);
+        world.run_for(FAULTS_US + 5 * SECOND_US);
+        world.end()
+    });
+}
+
+#[test]
+fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
+    for (after_s, slow_us) in [(1, 3_500_000), (2, 1_500_000), (5, 3_500_000), (30, 1_500_000)] {
+        let mut world = World::new(after_s, LdmsVersion::Main, generated(12, 3, 1));
+        world.start_maestro();
+        world.run_for(after_s * SECOND_US + 300 * MS_US);
+        world.slow.insert(name("l1-agg-1"), slow_us);
+        let begin_us = world.now_us();
+        world.run_for(60 * SECOND_US);
+        let recorder = world.history.recorder.iter().map(|(_, fact)| fact);
+        let failovers: Vec<_> = recorder.filter(|fact| fact.measured == Some(MetricUpdate::Moves("loss"))).collect();
+        assert!(failovers.is_empty(), "slow by {slow_us} us after {after_s} s: {failovers:?}");
+        world.slow.clear();
+        world.run_for(20 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into());
+        world.assert_converges();
+    }
+}

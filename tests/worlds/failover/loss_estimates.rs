@@ -1,0 +1,51 @@
+//! The sample loss that is reported after a failure is close to the actual loss.
+
+use super::single_faults::{calm, name};
+use crate::harness::clusters::fixture;
+use crate::harness::faults::FaultKind;
+use crate::harness::world::SECOND_US;
+
+/// The aggregator that is lost collects so many metric sets: three samplers have two plugins each.
+const SETS: u64 = 6;
+
+#[test]
+fn samples_lost_with_a_failed_aggregator_are_counted() {
+    for ailment in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
+        for seed in [0, 2] {
+            let mut world = calm(seed, fixture("basic-current"));
+            world.run_for(seed * SECOND_US / 4);
+            let begin_us = world.now_us();
+            let aggregator = name("l1-agg-2");
+            world.ails(&aggregator, ailment);
+            world.run_for(20 * SECOND_US);
+            world.recovers(&aggregator, ailment);
+            world.run_for(40 * SECOND_US);
+            let recorder = world.history.recorder.iter().filter(|(at_us, _)| *at_us > begin_us);
+            let gaps: Vec<_> = recorder.filter_map(|(_, fact)| fact.gap.clone()).collect();
+            let counted: u64 = gaps.iter().map(|gap| gap.samples).sum();
+            let (lost, count) = world.count_missing(begin_us - SECOND_US);
+            let told = format!("{ailment:?}, world {seed}: {counted} counted, {lost} lost of {count} metric sets");
+            assert!(counted > 0 && counted.abs_diff(lost) <= SETS, "{told}");
+            world.assert_converges();
+        }
+    }
+}
+
+#[test]
+fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
+    for seed in [0, 3] {
+        let mut world = calm(seed, fixture("basic-current"));
+        world.kill(&name("l1-agg-2"));
+        world.run_for((3 + seed) * SECOND_US);
+        let begin_us = world.now_us();
+        world.kill(&name("l2-agg"));
+        world.run_for(15 * SECOND_US);
+        world.restart(&name("l2-agg"));
+        world.run_for(30 * SECOND_US);
+        let recorder = world.history.recorder.iter().filter(|(at_us, _)| *at_us > begin_us);
+        let gaps: Vec<_> = recorder.filter_map(|(_, fact)| fact.gap.clone()).collect();
+        let samplers = gaps.iter().map(|gap| gap.samplers.len()).max();
+        assert_eq!(samplers, Some(8), "world {seed}: {gaps:?}");
+        world.assert_converges();
+    }
+}

@@ -1,0 +1,84 @@
+//! Tests several aggregators that stop responding at once. They may have failed, or only be unreachable from maestro.
+
+use super::single_faults::{calm, name, running};
+use crate::harness::clusters::generated;
+use crate::harness::world::{SECOND_US, World};
+
+const GROUP: &str = "l1-agg-[1-3]";
+
+/// How many of the twelve producers run on the aggregator that maestro reaches all the time.
+fn carried_by_the_third(world: &mut World) -> usize {
+    running(world, GROUP).1.get(&name("l1-agg-3")).copied().unwrap_or_default()
+}
+
+#[test]
+fn unreachable_aggregators_keep_producers_while_samples_arrive() {
+    let mut world = calm(1, generated(12, 3, 1));
+    let begin_us = world.now_us();
+    for aggregator in ["l1-agg-1", "l1-agg-2"] {
+        world.cut(&name(aggregator), false);
+    }
+    for _ in 0..12 {
+        world.run_for(10 * SECOND_US);
+        // The first that falls silent is a single loss, and those never wait: two of its four come here.
+        assert!(carried_by_the_third(&mut world) <= 6, "after {} s", world.seconds());
+    }
+    for aggregator in ["l1-agg-1", "l1-agg-2"] {
+        world.heal(&name(aggregator));
+    }
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    assert_eq!(world.lost_samples(begin_us), [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn hung_aggregators_fail_over_at_once_if_samples_stop_downstream() {
+    let mut world = calm(1, generated(12, 3, 1));
+    for aggregator in ["l1-agg-1", "l1-agg-2"] {
+        world.hang(&name(aggregator));
+    }
+    world.run_for(3 * SECOND_US);
+    assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
+}
+
+#[test]
+fn hung_aggregators_fail_over_after_30_s_without_downstream_evidence() {
+    let mut world = calm(1, generated(12, 3, 1));
+    for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
+        world.hang(&name(silent));
+    }
+    world.run_for(20 * SECOND_US);
+    assert!(carried_by_the_third(&mut world) < 12);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
+}
+
+#[test]
+fn aggregators_also_unreachable_from_downstream_fail_over_at_once() {
+    let mut world = calm(1, generated(12, 3, 1));
+    for aggregator in ["l1-agg-1", "l1-agg-2"] {
+        world.cut(&name(aggregator), false);
+    }
+    world.run_for(8 * SECOND_US);
+    assert!(carried_by_the_third(&mut world) < 12);
+    for aggregator in ["l1-agg-1", "l1-agg-2"] {
+        world.kill(&name(aggregator));
+    }
+    world.run_for(3 * SECOND_US);
+    assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
+}
+
+#[test]
+fn confirmed_failures_fail_over_at_once_regardless_of_their_number() {
+    let mut world = calm(1, generated(12, 3, 1));
+    for aggregator in ["l1-agg-1", "l1-agg-2"] {
+        world.kill(&name(aggregator));
+    }
+    world.run_for(SECOND_US);
+    assert_eq!(carried_by_the_third(&mut world), 12);
+    world.assert_converges();
+}

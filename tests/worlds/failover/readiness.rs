@@ -1,0 +1,182 @@
+//! Producers are assigned only to aggregators that are ready for them, and a change of readiness alone moves nothing.
+
+use maestro::dry_run::Scenario;
+use maestro::report::catalog::events::balancing::{HandoverComplete, HandoverStarted};
+use maestro::report::status::{Maestro, Status, Verdict};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+
+use super::single_faults::{calm, name};
+use crate::harness::clusters::{TREE, read};
+use crate::harness::world::{SECOND_US, World};
+
+/// Counts the producers that an aggregator should collect.
+fn owned_by(world: &World, aggregator: &Name) -> usize {
+    world.owners().values().filter(|owner| *owner == aggregator).count()
+}
+
+fn slowly_reconnecting() -> World {
+    calm(1, read(&TREE.replace("reconnect: 1s", "reconnect: 20s")))
+}
+
+#[test]
+fn failover_avoids_an_aggregator_without_a_downstream_connection() {
+    for is_spare_drained in [false, true] {
+        let mut world = slowly_reconnecting();
+        let [restarted, failing, spare] = ["agg-1", "agg-2", "agg-3"].map(name);
+        if is_spare_drained {
+            world.drain(&spare);
+            world.run_for(20 * SECOND_US);
+        }
+        world.kill(&restarted);
+        world.run_for(SECOND_US);
+        world.restart(&restarted);
+        world.run_for(7 * SECOND_US);
+        let begin_us = world.now_us();
+        world.kill(&failing);
+        world.run_for(40 * SECOND_US);
+        let (samples, sets) = world.count_missing(begin_us - SECOND_US);
+        assert!(samples <= 3 * sets, "{samples} samples of {sets} metric sets are lost");
+        assert!(owned_by(&world, &restarted) >= 3, "the restarted aggregator gets producers once it is connected");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up() {
+    let mut world = slowly_reconnecting();
+    let restarted = name("agg-1");
+    world.kill(&restarted);
+    world.run_for(SECOND_US);
+    world.restart(&restarted);
+    world.run_for(7 * SECOND_US);
+    world.kill(&name("agg-2"));
+    world.kill(&name("agg-3"));
+    world.run_for(SECOND_US);
+    assert_eq!(owned_by(&world, &restarted), 6);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn aggregator_that_loses_its_downstream_connection_keeps_its_producers() {
+    let mut world = slowly_reconnecting();
+    world.drain(&name("agg-3"));
+    world.run_for(20 * SECOND_US);
+    let owners = world.owners();
+    let handovers = world.history.reported::<HandoverStarted>().len();
+    world.kill(&name("top"));
+    world.run_for(5 * SECOND_US);
+    world.restart(&name("top"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.owners(), owners);
+    assert_eq!(world.history.reported::<HandoverStarted>().len(), handovers);
+    world.assert_converges();
+}
+
+#[test]
+fn paused_aggregator_is_no_spare() {
+    let mut world = calm(1, read(TREE));
+    let owners = world.owners();
+    world.leave_alone(Some(&name("agg-1")));
+    world.run_for(5 * SECOND_US);
+    assert_eq!(joined_status(&world).verdict(0), Verdict::Ok);
+    world.leave_alone(Some(&name("agg-2")));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(joined_status(&world).verdict(0), Verdict::Warning);
+    assert_eq!(world.owners(), owners);
+    world.end_pauses();
+    world.assert_converges();
+}
+
+#[test]
+fn producers_wait_for_an_aggregator_that_is_not_paused() {
+    let mut world = calm(1, read(TREE));
+    let [paused, returning, failing] = ["agg-1", "agg-2", "agg-3"].map(name);
+    world.leave_alone(Some(&paused));
+    world.kill(&returning);
+    world.run_for(10 * SECOND_US);
+    let mut assumed =
+        Scenario::from(world.controller_here().unwrap().placement(world.now())[&name("agg-[1-3]")].clone());
+    assumed.lost.insert(failing.clone());
+    world.kill(&failing);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(owned_by(&world, &paused), 2);
+    assert_eq!(assumed.forecast().uncollected.len(), 4);
+    let status = joined_status(&world);
+    assert_eq!(status.verdict(0), Verdict::Critical);
+    let worst = &status.assessment.matters[0];
+    assert!(worst.doing.contains("maestro_ctrl resume agg-1"), "{worst:#?}");
+
+    world.restart(&returning);
+    world.run_for(3 * SECOND_US);
+    assert_eq!(world.collected_on(&returning).len(), 4);
+    world.end_pauses();
+    world.assert_converges();
+}
+
+/// Returns the status as operators see it.
+pub(crate) fn joined_status(world: &World) -> Status {
+    let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
+    Status { maestros: vec![maestro], ..world.status() }.join(Vec::new(), &world.cluster)
+}
+
+#[test]
+fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
+    let mut world = calm(1, read(&TREE.replace("memory: { daemons: top", "memory: { daemons: \"agg-[1-3]\"")));
+    let [drained, full, also_drained] = ["agg-1", "agg-2", "agg-3"].map(name);
+    world.drain(&also_drained);
+    world.fill_disk(&full);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(owned_by(&world, &drained), 6);
+    world.drain(&drained);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(owned_by(&world, &full), 0);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn advertised_producer_fails_over_to_an_aggregator_that_is_connected_to_it() {
+    let yaml = r#"
+daemons:
+  - { names: "node-[1-4]", hosts: "h-[1-4]", endpoints: [ { ports: 10001, maestro_comm: true } ] }
+  - { names: "agg-[1-4]", hosts: "a-[1-4]", endpoints: [ { names: "agg-[1-4]-ep", ports: 10101, maestro_comm: true } ] }
+aggregators: [ { daemons: "agg-[1-4]", prdcr_listen: [ { updaters: [ { interval: 1s } ] } ] } ]
+samplers: [ { daemons: "node-[1-4]", plugins: [ meminfo ], advertise: [ { to: "agg-[1-4]-ep", reconnect: 20s } ] } ]
+plugins: { meminfo: { interval: 1s } }
+"#;
+    let mut world = World::new(1, LdmsVersion::Main, read(yaml));
+    let late = name("agg-4");
+    world.drain(&late);
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    world.undrain(&late);
+    world.run_for(7 * SECOND_US);
+    assert_eq!(world.history.reported::<HandoverComplete>().last().map(|done| &done.moving.to), Some(&late));
+    world.kill(&late);
+    world.run_for(2 * SECOND_US);
+    let mut collected = 0;
+    for aggregator in ["agg-1", "agg-2", "agg-3"].map(name) {
+        let producers = world.producers_on(&aggregator);
+        collected += producers.values().filter(|producer| producer.ready_sets().next().is_some()).count();
+    }
+    assert_eq!(collected, 4);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn drain_waits_while_a_downstream_aggregator_is_paused() {
+    let mut world = calm(1, read(TREE));
+    let drained = name("agg-1");
+    let begin_us = world.now_us();
+    world.leave_alone(Some(&name("top")));
+    world.drain(&drained);
+    world.run_for(90 * SECOND_US);
+    assert_eq!(owned_by(&world, &drained), 2);
+    let conditions = joined_status(&world).assessment.matters;
+    assert!(conditions.iter().any(|one| one.doing.contains("maestro_ctrl resume top")), "{conditions:#?}");
+    world.end_pauses();
+    world.run_for(15 * SECOND_US);
+    assert_eq!(owned_by(&world, &drained), 0);
+    assert_eq!(world.count_missing(begin_us).0, 0);
+    world.assert_converges();
+}

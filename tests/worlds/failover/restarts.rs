@@ -1,0 +1,98 @@
+//! Restarts whole levels repeatedly, together and one daemon at a time. The last restart must cost no more than the
+//! first.
+
+use maestro::report::catalog::events::failover::CrashLoop;
+use maestro::util::Name;
+
+use super::random_faults::try_all;
+use super::single_faults::{calm, name};
+use crate::configuration::set_deletions::with_two_tops;
+use crate::harness::clusters::{TREE, read};
+use crate::harness::world::{SECOND_US, World};
+
+const ROUNDS: usize = 5;
+/// In the last one an aggregator gave up sets of which nobody had told yet.
+const SEEDS: [u64; 4] = [0, 1, 3, 54];
+
+/// The samples that the worst set has lost on the top in each round.
+fn worst(world: &mut World, restart: impl Fn(&mut World)) -> Vec<u64> {
+    let round = |_| {
+        let since_us = world.now_us();
+        restart(world);
+        world.run_for(30 * SECOND_US);
+        // From the sample before on.
+        world.lost_on(&[name("top")], since_us - SECOND_US).into_values().max().unwrap_or(u64::MAX)
+    };
+    (0..ROUNDS).map(round).collect()
+}
+
+fn aggregators() -> Vec<Name> {
+    ["agg-1", "agg-2", "agg-3", "top"].map(name).to_vec()
+}
+
+#[test]
+fn aggregators_restarted_together_are_configured_at_once_each_time() {
+    let mut world = calm(1, read(TREE));
+    let lost = worst(&mut world, |world| {
+        aggregators().iter().for_each(|daemon| world.kill(daemon));
+        world.run_for(SECOND_US);
+        aggregators().iter().for_each(|daemon| world.restart(daemon));
+    });
+    assert!(lost.iter().all(|of_round| *of_round <= lost[0] + 1), "{lost:?}");
+    assert_eq!(world.history.count::<CrashLoop>(), 0);
+    assert_eq!(world.end(), [""; 0]);
+}
+
+#[test]
+fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
+    let mut world = calm(2, read(TREE));
+    let lost = worst(&mut world, |world| {
+        for daemon in aggregators() {
+            world.kill(&daemon);
+            world.run_for(SECOND_US);
+            world.restart(&daemon);
+            world.run_for(4 * SECOND_US);
+        }
+    });
+    assert!(lost.iter().all(|of_round| *of_round <= lost[0] + 2), "{lost:?}");
+    assert_eq!(world.history.count::<CrashLoop>(), 0);
+    assert_eq!(world.end(), [""; 0]);
+}
+
+/// Levels restart and are drained, whichever the seed says, also while the last restart is not over; gives what went wrong.
+fn live(seed: u64) -> Vec<String> {
+    let mut world = calm(seed, if seed.is_multiple_of(2) { with_two_tops() } else { read(TREE) });
+    let all: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
+    let (aggregators, rest): (Vec<Name>, Vec<Name>) = all.iter().cloned().partition(|daemon| daemon.starts_with("agg"));
+    let (nodes, tops): (Vec<Name>, Vec<Name>) = rest.into_iter().partition(|daemon| daemon.starts_with("node"));
+    for _ in 0..8 {
+        let level = [&aggregators, &tops, &nodes, &all][world.random(0..4) as usize].clone();
+        if world.random(0..4) == 0 {
+            let drained =
+                [&aggregators, &tops].map(|level| level[world.random(0..level.len() as u64) as usize].clone());
+            drained.iter().for_each(|daemon| world.drain(daemon));
+            world.run_for(20 * SECOND_US);
+            drained.iter().for_each(|daemon| world.undrain(daemon));
+        } else if world.random(0..2) == 0 {
+            level.iter().for_each(|daemon| world.kill(daemon));
+            world.run_for(SECOND_US);
+            level.iter().for_each(|daemon| world.restart(daemon));
+        } else {
+            for daemon in level {
+                world.kill(&daemon);
+                world.run_for(SECOND_US);
+                world.restart(&daemon);
+                let pause_us = world.random(0..5 * SECOND_US);
+                world.run_for(pause_us);
+            }
+        }
+        let pause_us = world.random(5 * SECOND_US..40 * SECOND_US);
+        world.run_for(pause_us);
+    }
+    world.end()
+}
+
+#[test]
+fn random_worlds_with_restarting_levels_converge() {
+    try_all(&SEEDS, live);
+}

@@ -1,0 +1,73 @@
+//! Finds the samples that reached no store, and checks the loss against the guarantees in the manual.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use maestro::util::Name;
+
+use super::shape::{Shape, names};
+use crate::harness::world::{SECOND_US, World};
+
+/// Permits the loss of some samples of each affected sampler.
+#[derive(Debug, Clone)]
+pub(super) struct Allowance {
+    /// The only sampler that is affected; `None` for all.
+    pub(super) node: Option<Name>,
+    /// When the samples were due.
+    pub(super) during_us: Range<u64>,
+    pub(super) samples: u64,
+}
+
+impl Shape {
+    /// Returns the times of the samples that were due in a period and are in no store, for each sampler.
+    pub(super) fn lost(self, world: &World, during_us: Range<u64>) -> BTreeMap<Name, Vec<u64>> {
+        let tops = names("top", self.tops);
+        let lost_by = |node: &Name| {
+            let series = tops.iter().map(|top| (top.to_string(), format!("{node}/meminfo")));
+            let times = series.filter_map(|key| world.history.series.get(&key)).flatten();
+            let stored: BTreeSet<u64> = times.map(|time_us| time_us / self.interval_us).collect();
+            let due = during_us.start.div_ceil(self.interval_us)..during_us.end.div_ceil(self.interval_us);
+            due.filter(|sample| !stored.contains(sample)).map(|sample| sample * self.interval_us).collect()
+        };
+        names("node", self.nodes).into_iter().map(|node| (node.clone(), lost_by(&node))).collect()
+    }
+
+    /// Describes the lost samples of a period that no allowance covers.
+    pub(super) fn unexcused(self, world: &World, during_us: Range<u64>, allowances: &[Allowance]) -> Vec<String> {
+        let mut failures = Vec::new();
+        for (node, mut lost) in self.lost(world, during_us) {
+            let total = lost.len();
+            let mut own: Vec<&Allowance> =
+                allowances.iter().filter(|each| each.node.as_ref().is_none_or(|only| *only == node)).collect();
+            own.sort_by_key(|allowance| (allowance.samples != u64::MAX, allowance.during_us.end));
+            for allowance in own {
+                let covered = lost.extract_if(.., |time_us| allowance.during_us.contains(time_us));
+                covered.take(allowance.samples as usize).for_each(drop);
+            }
+            if let (Some(first), Some(last)) = (lost.first(), lost.last()) {
+                let (excess, first, last) = (lost.len(), trace_time(*first), trace_time(*last));
+                failures.push(format!("{node} lost {total} samples, {excess} too many: {first}..{last}"));
+            }
+        }
+        failures
+    }
+
+    /// Runs for a while. Describes the samplers that lose more than `allowed` samples from now on.
+    pub(super) fn excess_losses(self, world: &mut World, allowed: u64) -> Vec<String> {
+        let during_us = world.now_us()..world.now_us() + 15 * SECOND_US + 3 * self.interval_us;
+        world.run_until(during_us.end + 5 * SECOND_US);
+        self.unexcused(world, during_us.clone(), &[Allowance { node: None, during_us, samples: allowed }])
+    }
+
+    /// Returns [`Self::excess_losses`], and the failures of the checks that end a world.
+    pub(super) fn finish(self, mut world: World, allowed: u64) -> Vec<String> {
+        let mut failures = self.excess_losses(&mut world, allowed);
+        failures.extend(world.end());
+        failures
+    }
+}
+
+/// Formats a time like the trace of a world.
+pub(super) fn trace_time(time_us: u64) -> String {
+    format!("{:.2}", (time_us % (10_000 * SECOND_US)) as f64 / 1e6)
+}

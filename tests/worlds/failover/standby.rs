@@ -1,0 +1,219 @@
+//! Tests worlds in which each producer has a standby on a second aggregator.
+
+use std::collections::BTreeMap;
+
+use maestro::config::model::{AggregatorGroup, Cluster, Producer};
+use maestro::ldmsd::observation::ProducerState;
+use maestro::ldmsd::{Numbering, Verb};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+
+use super::random_faults::{live_in, seeds, try_all, world};
+use crate::harness::clusters::{fixture, generated};
+use crate::harness::final_checks::REST_US;
+use crate::harness::world::{MS_US, SECOND_US, World};
+
+impl World {
+    pub(crate) fn keeps_standbys(&self, group: &AggregatorGroup) -> bool {
+        let samples =
+            |producer: &Producer| self.cluster.samplers.values().any(|one| one.daemons.contains(&producer.daemon));
+        self.settings.standby
+            && group.aggregators.len() > 1
+            && group.subscriptions.is_empty()
+            && (self.numbering() != Numbering::V44 || group.producers.values().all(samples))
+    }
+
+    /// Each producer is connected on one aggregator besides its home and collected there by nobody, and those of one
+    /// home are spread evenly.
+    pub(crate) fn check_standbys(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
+        let homes = self.homes(group);
+        let mut standbys: BTreeMap<Name, Vec<&Name>> = BTreeMap::new();
+        for aggregator in &group.aggregators {
+            let collected = self.collected_on(aggregator);
+            for (producer, found) in self.producers_on(aggregator) {
+                if homes.get(&producer).is_none_or(|home| home == aggregator) || !found.state.is_started() {
+                    continue;
+                }
+                if collected.contains(&producer) || found.sets.iter().any(|set| set.state.is_ready()) {
+                    faults.push(format!("{aggregator} collects {producer}, which stands by there: {found:?}"));
+                }
+                if found.state != ProducerState::Connected || found.sets.is_empty() {
+                    faults.push(format!("{producer} is not connected to {aggregator}, where it stands by: {found:?}"));
+                }
+                standbys.entry(producer).or_default().push(aggregator);
+            }
+        }
+        for home in &group.aggregators {
+            let others = group.aggregators.iter().filter(|other| *other != home);
+            let mut loads: BTreeMap<&Name, usize> = others.map(|other| (other, 0)).collect();
+            for producer in group.producers.keys().filter(|producer| homes[*producer] == *home) {
+                match standbys.get(producer).map(Vec::as_slice) {
+                    Some([aggregator]) => *loads.entry(aggregator).or_default() += 1,
+                    other => faults.push(format!("{producer} stands by on {other:?}")),
+                }
+            }
+            // The one that has one producer less takes one more.
+            if loads.values().max() > loads.values().min().map(|least| least + 2).as_ref() {
+                faults.push(format!("the standbys of {home} are spread as {loads:?}"));
+            }
+        }
+    }
+}
+
+fn name(text: &str) -> Name {
+    Name::from(text)
+}
+
+fn calm(seed: u64, cluster: Cluster, standby: bool) -> World {
+    let mut world = World::new(seed, LdmsVersion::Main, cluster);
+    world.settings.standby = standby;
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    world
+}
+
+/// Starts maestro again with the option set otherwise; nothing may move and nothing be lost.
+fn switch(world: &mut World, standby: bool) -> Vec<String> {
+    let owners = world.owners();
+    let begin_us = world.now_us();
+    world.settings.standby = standby;
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    let mut failed = world.come_to_rest(REST_US);
+    if world.owners() != owners {
+        failed.push("another owner".into());
+    }
+    failed.extend(world.lost_samples(begin_us - 5 * SECOND_US));
+    let mut violations = std::mem::take(&mut world.history.violations);
+    if world.is_of_main_line() {
+        // Each daemon had a second connection until now. Both may have to end for a moment when sets go.
+        violations.retain(|violation| !violation.contains(" is stopped "));
+    }
+    failed.append(&mut violations);
+    failed
+}
+
+#[test]
+fn random_worlds_with_standbys_converge_without_loss() {
+    try_all(&seeds(&[]), |seed| {
+        let mut world = world(seed);
+        world.settings.standby = true;
+        let mut failed = live_in(&mut world, seed);
+        if failed.is_empty() {
+            failed.extend(switch(&mut world, false).into_iter().map(|fault| format!("switched off: {fault}")));
+            failed.extend(switch(&mut world, true).into_iter().map(|fault| format!("switched on: {fault}")));
+        }
+        failed
+    });
+}
+
+/// Samples that reached no first-level aggregator, of each set that misses some.
+fn missed(world: &World) -> BTreeMap<&str, u64> {
+    let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
+    let mut lost = world.lost_on(&aggregators, 0);
+    lost.retain(|_, lost| *lost > 0);
+    lost
+}
+
+#[test]
+fn failover_loses_fewer_samples_and_failback_none() {
+    let lost = name("l1-agg-2");
+    let mut costs = [0, 0];
+    for seed in 0..3 {
+        for standby in [false, true] {
+            let mut world = calm(seed, generated(12, 3, 1), standby);
+            // From just after a sample, before the tick that fetches it, on.
+            let phase_us = world.now_us() % SECOND_US;
+            world.run_for(SECOND_US - phase_us + (20 + seed * 100) * MS_US);
+            assert_eq!(missed(&world), BTreeMap::new());
+            let killed_us = world.now_us();
+            world.kill(&lost);
+            world.run_for(100 * MS_US);
+            let collected: usize = ["l1-agg-1", "l1-agg-3"].map(|on| world.collected_on(&name(on)).len()).iter().sum();
+            assert_eq!(collected, 12);
+            let survivor = name("l1-agg-1");
+            let sent = world.history.commands_since(killed_us).filter(|sent| sent.daemon == survivor);
+            let mut verbs: Vec<Verb> = sent.map(|sent| sent.command.verb).collect();
+            verbs.reverse();
+            let boosted = verbs.iter().position(|verb| *verb == Verb::UpdtrAdd).unwrap();
+            let starts_first = verbs[..boosted].contains(&Verb::PrdcrStartRegex);
+            assert_eq!(starts_first, !standby, "{verbs:?}");
+            world.run_for(10 * SECOND_US);
+            let cost = missed(&world);
+            let orphans = ["sampler-5", "sampler-6", "sampler-7", "sampler-8"];
+            assert!(cost.keys().all(|instance| orphans.contains(&instance.split('/').next().unwrap())), "{cost:?}");
+            assert!(!standby || cost.values().all(|count| *count == 1), "{cost:?}");
+            costs[usize::from(standby)] += cost.values().sum::<u64>();
+
+            world.restart(&lost);
+            let returned_us = world.now_us();
+            world.run_for(30 * SECOND_US);
+            assert_eq!(world.faults_of_state(), [""; 0]);
+            assert_eq!(world.lost_samples(returned_us), [""; 0]);
+            assert_eq!(world.history.violations, [""; 0]);
+            world.assert_converges();
+        }
+    }
+    let [without, with] = costs;
+    println!("{without} samples lost without and {with} with standbys");
+    assert!(with * 2 <= without, "{without} samples lost without and {with} with standbys");
+}
+
+#[test]
+fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
+    for standby in [false, true] {
+        let mut world = calm(3, fixture("basic-current"), standby);
+        world.kill(&name("l1-agg-3"));
+        world.run_for(20 * SECOND_US);
+        let owners = world.owners();
+        let begin_us = world.now_us();
+        world.start_maestro();
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.owners(), owners);
+        let moved = world.history.commands_since(begin_us).filter(|sent| {
+            matches!(sent.command.verb, Verb::PrdcrStop | Verb::PrdcrStartRegex | Verb::UpdtrAdd | Verb::UpdtrDel)
+        });
+        assert_eq!(moved.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect::<Vec<_>>(), [""; 0]);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
+    // The third of three with one producer each takes over from nobody.
+    let mut world = calm(1, generated(3, 3, 1), true);
+    let begin_us = world.now_us();
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    let changed = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::UpdtrAdd);
+    assert_eq!(changed.count(), 0);
+    world.assert_converges();
+}
+
+#[test]
+fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
+    for seed in 0..3 {
+        let mut world = calm(seed, generated(12, 4, 1), true);
+        world.kill(&name("l1-agg-1"));
+        world.run_for(20 * SECOND_US);
+        let (owners, begin_us) = (world.owners(), world.now_us());
+        world.settings.standby = false;
+        world.start_maestro();
+        world.run_for(20 * SECOND_US);
+        assert_eq!(world.owners(), owners);
+        let running: usize = ["l1-agg-2", "l1-agg-3", "l1-agg-4"]
+            .map(|on| world.producers_on(&name(on)))
+            .iter()
+            .flat_map(|on| on.values())
+            .filter(|found| found.state.is_started())
+            .count();
+        assert_eq!(running, 12, "each producer once");
+        assert_eq!(world.lost_samples(begin_us - 5 * SECOND_US), [""; 0]);
+        world.restart(&name("l1-agg-1"));
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
+    }
+}

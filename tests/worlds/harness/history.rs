@@ -1,0 +1,198 @@
+//! Records the commands, events, samples and faults of a world, for use by the invariant checks.
+
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
+
+use maestro::ldmsd::Command;
+use maestro::report::{ClusterEvent, Code};
+use maestro::simulation::Sample;
+use maestro::util::Name;
+
+use super::invariants::unexpected_finding;
+use super::repeated_commands::Repetitions;
+
+/// The environment variable that enables a trace, for debugging a single seed.
+const TRACE: &str = "MAESTRO_SIMULATION_TRACE";
+
+#[derive(Debug)]
+pub(crate) struct History {
+    trace: bool,
+    /// The commands that reached a daemon, excluding queries.
+    pub(crate) commands: Vec<Sent>,
+    /// The events that were reported, including the start of each condition.
+    pub(crate) recorder: Vec<(u64, ClusterEvent)>,
+    /// When a fault or an operator action last started or ended on each daemon.
+    pub(crate) disturbed_us: BTreeMap<Name, u64>,
+    pub(crate) maestro_started_us: u64,
+    /// When the configuration last changed.
+    pub(crate) configured_us: u64,
+    /// When a sample of each producer last reached each aggregator, by the aggregator's host.
+    pub(crate) collected_us: BTreeMap<(String, String), u64>,
+    /// The error codes of the reported refusals, by daemon and subject.
+    pub(crate) refused: BTreeMap<(Name, String), String>,
+    /// The daemons that are currently reported as down.
+    pub(crate) down: BTreeSet<Name>,
+    /// The timestamps of the collected samples, by the collector's host and the set's instance name.
+    pub(crate) series: BTreeMap<(String, String), Vec<u64>>,
+    /// The periods in which a daemon or maestro had a fault.
+    pub(crate) troubles: Vec<Trouble>,
+    pub(crate) repetitions: Repetitions,
+    pub(crate) violations: Vec<String>,
+}
+
+/// The category of a fault, which determines the guarantees that apply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Wrong {
+    /// The daemon is dead, hung or disconnected from the network.
+    Fails,
+    /// The daemon is unreachable from maestro only.
+    OutOfReach,
+    /// A situation without guarantees: refusals, another client's commands, a configuration change, or maestro being
+    /// down.
+    Otherwise,
+}
+
+/// A period in which a daemon had a fault, or maestro itself if `daemon` is `None`.
+#[derive(Debug, Clone)]
+pub(crate) struct Trouble {
+    pub(crate) daemon: Option<Name>,
+    pub(crate) wrong: Wrong,
+    pub(crate) since_us: u64,
+    /// `None` while the fault is active.
+    pub(crate) until_us: Option<u64>,
+}
+
+/// A command that was sent to a daemon.
+#[derive(Debug, Clone)]
+pub(crate) struct Sent {
+    pub(crate) at_us: u64,
+    /// The instance that sent the command.
+    pub(crate) instance: usize,
+    pub(crate) daemon: Name,
+    pub(crate) command: Command,
+    /// Whether the command was refused, by the daemon itself or by an injected fault.
+    pub(crate) refused: bool,
+}
+
+impl Default for History {
+    fn default() -> History {
+        let trace = std::env::var_os(TRACE).is_some();
+        if trace {
+            // Include the controller's debug log, which explains its decisions.
+            let log = tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG).without_time();
+            let _is_there_already = log.with_ansi(false).with_writer(std::io::stderr).try_init();
+        }
+        History {
+            trace,
+            commands: Vec::new(),
+            recorder: Vec::new(),
+            disturbed_us: BTreeMap::new(),
+            maestro_started_us: 0,
+            configured_us: 0,
+            collected_us: BTreeMap::new(),
+            refused: BTreeMap::new(),
+            down: BTreeSet::new(),
+            series: BTreeMap::new(),
+            troubles: Vec::new(),
+            repetitions: Repetitions::default(),
+            violations: Vec::new(),
+        }
+    }
+}
+
+impl History {
+    pub(crate) fn log(&self, now_us: u64, text: impl FnOnce() -> String) {
+        if self.trace {
+            eprintln!("{:4}.{:06} {}", now_us / 1_000_000 % 10_000, now_us % 1_000_000, text());
+        }
+    }
+
+    pub(crate) fn sent(&mut self, at_us: u64, instance: usize, daemon: &Name, command: &Command, refused: bool) {
+        self.log(at_us, || format!("{daemon} <- {command}{}", if refused { " (refused)" } else { "" }));
+        self.violations.extend(self.repetitions.sent(at_us, daemon, command));
+        self.commands.push(Sent { at_us, instance, daemon: daemon.clone(), command: command.clone(), refused });
+    }
+
+    pub(crate) fn collected(&mut self, samples: impl Iterator<Item = Sample>) {
+        for Sample { collector, producer, instance, sampled_us, collected_us } in samples {
+            self.collected_us.insert((collector.clone(), producer), collected_us);
+            self.series.entry((collector, instance)).or_default().push(sampled_us);
+        }
+    }
+
+    pub(crate) fn disturbed(&mut self, at_us: u64, daemon: &Name, what: &str) {
+        self.log(at_us, || format!("*** {daemon} {what}"));
+        self.disturbed_us.insert(daemon.clone(), at_us);
+        self.repetitions.forgive(at_us);
+        self.refused.retain(|(name, _), _| name != daemon);
+    }
+
+    pub(crate) fn maestro_started(&mut self, at_us: u64) {
+        self.log(at_us, || "*** maestro starts".to_owned());
+        self.maestro_started_us = at_us;
+        self.repetitions.forgive(at_us);
+        self.trouble_passes(at_us, None);
+        self.refused.clear();
+        self.down.clear();
+    }
+
+    /// Records the start of a lasting fault.
+    pub(crate) fn trouble_begins(&mut self, at_us: u64, daemon: Option<&Name>, wrong: Wrong) {
+        self.troubles.push(Trouble { daemon: daemon.cloned(), wrong, since_us: at_us, until_us: None });
+    }
+
+    pub(crate) fn trouble_ends(&mut self, at_us: u64, daemon: Option<&Name>, wrong: Wrong) {
+        let is_meant = |trouble: &&mut Trouble| {
+            trouble.daemon.as_ref() == daemon && trouble.wrong == wrong && trouble.until_us.is_none()
+        };
+        self.troubles.iter_mut().filter(is_meant).for_each(|trouble| trouble.until_us = Some(at_us));
+    }
+
+    /// Records a momentary fault.
+    pub(crate) fn trouble_passes(&mut self, at_us: u64, daemon: Option<&Name>) {
+        self.trouble_begins(at_us, daemon, Wrong::Otherwise);
+        self.trouble_ends(at_us, daemon, Wrong::Otherwise);
+    }
+
+    /// Returns whether no fault or operator action has started or ended on `daemon` since `at_us`.
+    pub(crate) fn undisturbed_since(&self, daemon: &Name, at_us: u64) -> bool {
+        self.disturbed_us.get(daemon).is_none_or(|disturbed_us| *disturbed_us < at_us)
+    }
+
+    pub(crate) fn commands_since(&self, at_us: u64) -> impl Iterator<Item = &Sent> {
+        self.commands.iter().rev().take_while(move |sent| sent.at_us >= at_us)
+    }
+
+    /// Returns the events that were built from the catalog entry `T`, with their times and details. If `T` is a
+    /// condition, this includes the events for its end.
+    pub(crate) fn events_of<T: Any>(&self) -> impl Iterator<Item = (u64, &ClusterEvent, &T)> {
+        self.recorder.iter().filter_map(|(at_us, event)| Some((*at_us, event, event.details.get::<T>()?)))
+    }
+
+    /// Returns the details of [`History::events_of`].
+    pub(crate) fn reported<T: Any>(&self) -> Vec<&T> {
+        self.events_of().map(|(_, _, details)| details).collect()
+    }
+
+    /// Returns how many events were built from the catalog entry `T`.
+    pub(crate) fn count<T: Any>(&self) -> usize {
+        self.events_of::<T>().count()
+    }
+
+    /// Returns the lines of all warnings and alarms that were reported, whatever their wording.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        self.recorder.iter().filter(|(_, event)| event.is_warning).map(|(_, event)| event.line()).collect()
+    }
+
+    /// Removes the violations for the findings with this code so far, because the test has caused them on purpose.
+    pub(crate) fn excuse_findings(&mut self, code: &Code) {
+        let label = unexpected_finding(code);
+        self.violations.retain(|violation| !violation.contains(&label));
+    }
+
+    /// Returns the time of the last command or reported event.
+    pub(crate) fn last_act_us(&self) -> u64 {
+        let command = self.commands.last().map_or(0, |sent| sent.at_us);
+        command.max(self.recorder.last().map_or(0, |(at_us, _)| *at_us))
+    }
+}

@@ -1,0 +1,411 @@
+//! The invariants of every world. Some are checked at each step, and the rest after all faults have ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use maestro::config::model::{AggregatorGroup, parse_share_name};
+use maestro::desired::{Change, Subject};
+use maestro::ldmsd::Verb;
+use maestro::ldmsd::observation::ProducerState;
+use maestro::report::catalog::events::balancing::HandoverStarted;
+use maestro::report::catalog::events::daemons::CommandAccepted;
+use maestro::report::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
+use maestro::report::{ClusterEvent, Code, Condition};
+use maestro::util::Name;
+
+use super::agents::PROBE_DEADLINE_US;
+use super::history::Wrong;
+use super::world::{Happening, MS_US, SECOND_US, World};
+
+/// In groups of up to this size, every aggregator has all producers.
+pub(crate) const HAS_ALL_UP_TO: usize = 3;
+/// The time from detecting a failure to sending the start commands to the remaining aggregators. [`ARRIVAL_US`] is
+/// added for their delivery.
+const TAKEOVER_US: u64 = 50 * MS_US;
+const ARRIVAL_US: u64 = 5 * MS_US;
+/// A reported loss requires that samples were missing within this period.
+const LOST_LATELY_US: u64 = 30 * SECOND_US;
+/// The producers of a hung aggregator must be collected elsewhere within this time after the probe deadline.
+const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
+/// For this long after a host returns, maestro may make its peers reconnect.
+const DEAD_CONNECTIONS_END_US: u64 = 15 * SECOND_US;
+/// For this long after its return, an aggregator may have looked up the same sets on two daemons.
+const LOOKED_UP_TWICE_US: u64 = 30 * SECOND_US;
+/// The longest time that a recovered aggregator may have to wait before it is trusted again.
+const LONGEST_TRUST_DELAY_US: u64 = 310 * SECOND_US;
+
+/// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
+pub(crate) const FINDINGS: [Code; 19] = [
+    daemon_settings::CommandIneffective::CODE,
+    daemon_settings::ConflictingWriter::CODE,
+    daemon_settings::DuplicateProducers::CODE,
+    daemon_settings::DuplicateUpdaters::CODE,
+    daemon_settings::OptionNeedsRestart::CODE,
+    daemon_settings::PluginChangeDeferred::CODE,
+    daemon_settings::SetDeletionDeferred::CODE,
+    daemon_settings::SetNamesWillChange::CODE,
+    daemons::ClockSkew::CODE,
+    metric_sets::SetsNotPermitted::CODE,
+    metric_sets::UpdaterMatchesNothing::CODE,
+    metric_sets::UpdaterOffsetConflict::CODE,
+    plugins::PluginTooSlow::CODE,
+    storage::StoreChangeBlocked::CODE,
+    storage::StoreColumnsChanged::CODE,
+    storage::StoreNeedsRestart::CODE,
+    storage::StoreNotSending::CODE,
+    storage::StoragePolicyCrashes::CODE,
+    storage::StoragePolicyMatchesNothing::CODE,
+];
+
+/// The conditions whose loss is in a store, so that they can be true while all samples arrive.
+const STORAGE_LOSSES: [Code; 10] = [
+    metric_sets::SetsNotPulled::CODE,
+    storage::DecompositionNoRows::CODE,
+    storage::DecompositionRequired::CODE,
+    storage::SchemaMismatch::CODE,
+    storage::StoragePolicyMatchesNothing::CODE,
+    storage::StoreColumnsChanged::CODE,
+    storage::StoreMetricMissing::CODE,
+    storage::StoreNotSending::CODE,
+    storage::StoreNotWriting::CODE,
+    storage::StoreStalled::CODE,
+];
+
+/// Returns the label of the violation for one of the [`FINDINGS`].
+pub(crate) fn unexpected_finding(code: &Code) -> String {
+    format!("unexpected {code}:")
+}
+
+/// Invariants that are checked while faults are active.
+impl World {
+    /// Checks that a producer is stopped only if it delivers nothing or another aggregator already collects it. On its
+    /// preferred aggregator, if that stayed up, a producer may be stopped only to be re-created.
+    pub(crate) fn check_stops(&mut self, aggregator: &Name, changes: &[Change]) {
+        let stops: Vec<&Name> = changes
+            .iter()
+            .filter_map(|change| match &change.subject {
+                Subject::ProducerStopped(producer) => Some(producer),
+                _ => None,
+            })
+            .collect();
+        if stops.is_empty() {
+            return;
+        }
+        let Some((_, group)) = self.group_of(aggregator) else { return };
+        if self.goes_by_sets(&group) {
+            // Moves that result from a split or a weight change are checked through their samples.
+            return;
+        }
+        // A subscription takes effect when its producer connects. The producer may have connected too early if the
+        // subscription is new or another instance manages the sampler.
+        let started_us = if self.board.is_some() { self.history.maestro_started_us } else { 0 };
+        let began_us = self.history.configured_us.max(started_us);
+        if !group.subscriptions.is_empty() && self.now_us() < began_us + DEAD_CONNECTIONS_END_US {
+            return;
+        }
+        let homes = self.homes(&group);
+        let collected = self.collected_on(aggregator);
+        let stuck = self.stuck_on(aggregator);
+        if stops.iter().any(|producer| stuck.contains(*producer)) {
+            // Stopping a stuck producer loses samples of its other sets, so it counts as a failure.
+            self.history.trouble_begins(self.network.now_us, Some(aggregator), Wrong::Fails);
+            self.history.trouble_ends(self.network.now_us, Some(aggregator), Wrong::Fails);
+        }
+        for producer in stops.into_iter().filter(|producer| !stuck.contains(*producer)) {
+            // The producer may just have been removed by a configuration that this instance has not received yet.
+            let Some(home) = homes.get(producer).filter(|_| group.producers.contains_key(producer)) else { continue };
+            let only_stands_by = self.settings.standby && !collected.contains(producer);
+            if only_stands_by || self.has_other_attributes(aggregator, producer, &group) {
+                continue;
+            }
+            let now_us = self.now_us();
+            let source = group.producers[producer].daemon.clone();
+            let is_silent = self.is_hung(&source) || self.network.is_silent(self.host(&source));
+            // A connection to a host that is silent, or has just come back, may be dead.
+            if is_silent || !self.history.undisturbed_since(&source, now_us - DEAD_CONNECTIONS_END_US) {
+                continue;
+            }
+            // A producer without a connection delivers nothing. It is restarted, or re-created to refresh its address.
+            let state = self.producers_on(aggregator).get(producer).map(|found| found.state);
+            if state == Some(ProducerState::Disconnected)
+                || self.network.is_connect_blocked(self.host(aggregator), producer, self.host(&source))
+            {
+                continue;
+            }
+            if self.may_look_up_twice(aggregator, &source) {
+                continue;
+            }
+            // On the development branch, maestro renews the connections to a daemon that several groups collect from.
+            let collecting = self
+                .cluster
+                .groups
+                .values()
+                .filter(|group| group.producers.values().any(|producer| producer.daemon == source));
+            if self.is_of_main_line() && collecting.count() > 1 {
+                continue;
+            }
+            if home == aggregator && self.history.undisturbed_since(home, now_us.saturating_sub(LONGEST_TRUST_DELAY_US))
+            {
+                self.violation(format!("{producer} is stopped at home on {aggregator}, which stayed up"));
+            }
+            if !self.is_up(&source) || !self.collects(aggregator, producer) {
+                continue;
+            }
+            let others: Vec<Name> = group.aggregators.iter().filter(|other| *other != aggregator).cloned().collect();
+            let just_lost = now_us.saturating_sub(PROBE_DEADLINE_US + 2 * SECOND_US);
+            let somebody = others
+                .iter()
+                .any(|other| self.collects(other, producer) || !self.history.undisturbed_since(other, just_lost));
+            // An aggregator that has just returned may have looked up the same sets on two daemons. Its connections
+            // must be closed before either daemon deletes those sets.
+            let may_lose_sets = !self.history.undisturbed_since(aggregator, now_us - LOOKED_UP_TWICE_US);
+            if !somebody && !may_lose_sets {
+                self.violation(format!("{producer} is stopped on {aggregator} while nobody else collects it"));
+            }
+        }
+    }
+
+    /// Returns whether `upstream` is giving up producers so soon after it or `downstream` has started one that
+    /// `downstream` may have looked their sets up on both owners. maestro then disconnects the two for the handover.
+    fn may_look_up_twice(&self, downstream: &Name, upstream: &Name) -> bool {
+        let mut recent = self.history.commands_since(self.now_us() - self.slowest_us() - DEAD_CONNECTIONS_END_US);
+        let has_started = recent
+            .any(|sent| sent.command.verb == Verb::PrdcrStartRegex && [downstream, upstream].contains(&&sent.daemon));
+        has_started
+            && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| moving.from == *upstream)
+    }
+
+    /// Returns whether samples of `producer` have recently reached `aggregator`.
+    fn collects(&mut self, aggregator: &Name, producer: &Name) -> bool {
+        let found = self.producers_on(aggregator).remove(producer);
+        if self.is_hung(aggregator) || found.is_none_or(|found| found.ready_sets().next().is_none()) {
+            return false;
+        }
+        let now_us = self.now_us();
+        let host = self.host(aggregator);
+        let last_us = self.history.collected_us.get(&(host.to_owned(), producer.to_string()));
+        last_us.is_some_and(|last_us| now_us - last_us < 5 * SECOND_US / 2 + self.slowest_us())
+    }
+
+    /// Schedules the check that the new owners start collecting immediately after `lost` has failed.
+    pub(crate) fn expect_takeover(&mut self, lost: &Name, before: &BTreeMap<(Name, Name), Name>) {
+        let taken: Vec<(Name, Name, Name)> = self
+            .owners()
+            .into_iter()
+            .filter(|(key, owner)| before.get(key) == Some(lost) && owner != lost)
+            .map(|((group, producer), owner)| (group, producer, owner))
+            .collect();
+        if !taken.is_empty() {
+            let at_us = self.now_us() + TAKEOVER_US + ARRIVAL_US;
+            self.at(at_us, Happening::TakeoverDue { taken });
+        }
+    }
+
+    pub(crate) fn check_takeover(&mut self, taken: &[(Name, Name, Name)]) {
+        let owners = self.owners();
+        let recently_us = self.now_us() - 5 * SECOND_US;
+        for (group, producer, to) in taken {
+            let owner = owners.get(&(group.clone(), producer.clone()));
+            let still = owner == Some(to);
+            // The sets of a share are collected with its whole producer until that stops.
+            let whole = parse_share_name(producer).map(|(whole, _)| whole);
+            // A producer that is connecting to an unresponsive host cannot be restarted.
+            let wholes = || [producer].into_iter().chain(whole.as_ref());
+            let source = wholes().find_map(|name| Some(&self.cluster.groups.get(group)?.producers.get(name)?.daemon));
+            let could = still
+                && self.is_well(to)
+                && source.is_none_or(|source| self.is_well(source))
+                && !self.slow.contains_key(to)
+                && self.history.undisturbed_since(to, recently_us);
+            let is_collected = |there: &BTreeSet<Name>| {
+                there.contains(producer) || whole.as_ref().is_some_and(|whole| there.contains(whole))
+            };
+            if could && !is_collected(&self.collected_on(to)) {
+                self.violation(format!("{producer} is not collected on {to} within 50 ms of the loss"));
+            }
+        }
+    }
+
+    /// Schedules the check that the producers of a hung aggregator soon run on other aggregators.
+    pub(crate) fn expect_replacement(&mut self, hung: &Name) {
+        let Some((group, config)) = self.group_of(hung) else { return };
+        let settled_us = self.now_us() - 20 * SECOND_US;
+        let is_asked_at_length = self.agent_of(hung).is_none_or(|agent| agent.awaits_at_length());
+        let others = config.aggregators.iter().filter(|other| *other != hung);
+        let ready = others.into_iter().any(|other| self.is_well(other));
+        if ready && self.history.maestro_started_us < settled_us && !is_asked_at_length && self.is_well(hung) {
+            let at_us = self.now_us() + PROBE_DEADLINE_US + AFTER_DEADLINE_US;
+            let hung_us = self.now_us();
+            self.at(at_us, Happening::ReplacementDue { group, hung: hung.clone(), hung_us });
+        }
+    }
+
+    pub(crate) fn check_replacement(&mut self, group: &Name, hung: &Name, hung_us: u64) {
+        let Some(config) = self.cluster.groups.get(group).cloned() else { return };
+        let quiet_us = hung_us - 20 * SECOND_US;
+        let others: Vec<Name> = config.aggregators.iter().filter(|other| *other != hung).cloned().collect();
+        let undisturbed =
+            |other: &Name| self.history.undisturbed_since(other, quiet_us) && !self.slow.contains_key(other);
+        // With long intervals, the verdict also needs a working aggregator downstream.
+        let applies = self.history.maestro_started_us < hung_us
+            && self.is_maestro_up()
+            && self.history.disturbed_us.get(hung) == Some(&hung_us)
+            && self.history.configured_us < quiet_us
+            && others.iter().all(undisturbed)
+            && (self.slowest_us() <= 2 * SECOND_US
+                || self.history.disturbed_us.values().all(|at_us| *at_us <= hung_us));
+        if !applies {
+            return;
+        }
+        let mut running = BTreeSet::new();
+        for other in &others {
+            let collected = self.collected_on(other);
+            running.extend(collected.into_iter().map(|name| parse_share_name(&name).map_or(name, |(whole, _)| whole)));
+        }
+        let has_been_well = |daemon: &Name| self.is_well(daemon) && self.history.undisturbed_since(daemon, hung_us);
+        let could_run = config.producers.values().filter(|producer| has_been_well(&producer.daemon));
+        let missing: Vec<&Name> =
+            could_run.map(|producer| &producer.name).filter(|name| !running.contains(*name)).collect();
+        if !missing.is_empty() {
+            self.violation(format!("{hung} hangs, and {missing:?} do not run elsewhere"));
+        }
+    }
+
+    /// Checks that a new condition is justified: it reports neither a loss while all samples arrive nor an operator
+    /// error.
+    pub(crate) fn check_condition(&mut self, condition: &Condition) {
+        if condition.lost.is_some()
+            && !STORAGE_LOSSES.contains(&condition.code)
+            && self.samples_missing(self.now_us().saturating_sub(LOST_LATELY_US)).is_empty()
+        {
+            self.violation(format!("said to be lost while everything arrives: {}", condition.line()));
+        }
+        if FINDINGS.contains(&condition.code) {
+            self.violation(format!("{} {}", unexpected_finding(&condition.code), condition.line()));
+        }
+    }
+
+    /// Checks that each rejection is reported only once, and tracks which daemons are reported as down.
+    pub(crate) fn check_event(&mut self, event: &ClusterEvent) {
+        let Some(daemon) = event.daemons.first().cloned() else { return };
+        if let Some(rejected) = event.details.get::<daemon_settings::CommandRejected>() {
+            let error = rejected.reply.split(' ').next().unwrap().to_owned();
+            if self.history.refused.insert((daemon, rejected.subject.clone()), error.clone()) == Some(error) {
+                self.violation(format!("told again: {}", event.line()));
+            }
+        } else if let Some(accepted) = event.details.get::<CommandAccepted>() {
+            self.history.refused.remove(&(daemon, accepted.subject.clone()));
+        } else if let Some(handover) = event.details.get::<HandoverStarted>() {
+            // A new handover sends a new stop command, whose rejection may be reported again.
+            let from = &handover.moving.from;
+            self.history.refused.retain(|(daemon, subject), _| daemon != from || !subject.starts_with("stop "));
+        } else if [daemons::SamplerDown::CODE, daemons::AggregatorDown::CODE].contains(&event.code) {
+            if event.is_resolved {
+                self.history.down.remove(&daemon);
+            } else {
+                self.history.down.insert(daemon);
+            }
+        }
+    }
+}
+
+/// Invariants that are checked after all faults have ended.
+impl World {
+    /// Returns all deviations from the configuration. Expects all daemons to be up.
+    pub(crate) fn faults_of_state(&mut self) -> Vec<String> {
+        // With several instances, another instance may have reported the recovery.
+        let is_alone = self.board.is_none();
+        let is_there = |daemon: &&Name| is_alone && self.cluster.daemons.contains_key(*daemon);
+        let down = self.history.down.iter().filter(is_there);
+        let mut faults: Vec<String> = down.map(|daemon| format!("{daemon} is up, and nobody was told")).collect();
+        for group in self.cluster.groups.clone().values() {
+            self.check_placement(group, &mut faults);
+        }
+        let site = self.site();
+        for daemon in site.cluster.daemons.keys().filter(|daemon| self.is_up(daemon)).collect::<Vec<_>>() {
+            let wrong = self.faults_of(&site, daemon).into_iter();
+            faults.extend(wrong.map(|(object, what)| format!("{daemon}: {object} {what}")));
+        }
+        faults
+    }
+
+    fn check_placement(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
+        if self.goes_by_sets(group) {
+            self.check_sets(group, faults);
+            return;
+        }
+        let homes = self.homes(group);
+        if self.keeps_standbys(group) {
+            self.check_standbys(group, faults);
+        }
+        let mut loads = Vec::new();
+        let fetches_all = group.updaters.iter().all(|updater| updater.sets.is_empty());
+        let has_all = group.aggregators.len() <= HAS_ALL_UP_TO;
+        for aggregator in &group.aggregators {
+            let producers = self.producers_on(aggregator);
+            for (producer, found) in producers.iter().filter(|(_, found)| !found.is_advertised()) {
+                let at_home = homes.get(producer) == Some(aggregator);
+                if !at_home && self.keeps_standbys(group) {
+                    continue;
+                }
+                if found.state.is_started() != at_home {
+                    let state = found.state;
+                    faults.push(format!("{producer} on {aggregator} is {state:?}, at home {at_home}"));
+                } else if at_home && fetches_all && !found.is_ready() {
+                    faults.push(format!("{producer} on {aggregator} is not ready: {found:?}"));
+                }
+            }
+            let is_missing = |producer: &&Name| {
+                !producers.contains_key(*producer) && (has_all || homes.get(*producer) == Some(aggregator))
+            };
+            for producer in group.producers.keys().filter(is_missing) {
+                faults.push(format!("{producer} is not on {aggregator}"));
+            }
+            loads.push(homes.values().filter(|home| *home == aggregator).count());
+        }
+        if homes.len() != group.producers.len()
+            || loads.iter().max() > loads.iter().min().map(|least| least + 1).as_ref()
+        {
+            faults.push(format!("{} of {} producers belong somewhere: {loads:?}", homes.len(), group.producers.len()));
+        }
+        if !group.listeners.is_empty() {
+            self.check_advertised(group, faults);
+        }
+    }
+
+    /// Checks that each advertised daemon is collected exactly once, and that the loads differ by at most one.
+    fn check_advertised(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
+        let mut owners: BTreeMap<Name, Vec<&Name>> = BTreeMap::new();
+        let mut loads = Vec::new();
+        for aggregator in &group.aggregators {
+            let producers = self.producers_on(aggregator);
+            loads.push(producers.values().filter(|found| found.state.is_started()).count());
+            let is_configured = |host: &str| self.cluster.daemons.values().any(|daemon| daemon.host == host);
+            let advertised =
+                producers.into_iter().filter(|(_, found)| found.is_advertised() && is_configured(&found.host));
+            for (producer, found) in advertised {
+                let owners = owners.entry(producer).or_default();
+                if found.state.is_started() && found.is_ready() {
+                    owners.push(aggregator);
+                }
+            }
+        }
+        for (producer, owners) in owners.iter().filter(|(_, owners)| owners.len() != 1) {
+            faults.push(format!("{producer} is collected by {owners:?}"));
+        }
+        let advertisers = self.cluster.samplers.values().flat_map(|group| &group.advertisers);
+        let expected: BTreeSet<&Name> = advertisers.flat_map(|advertiser| &advertiser.daemons).collect();
+        if owners.len() < expected.len() {
+            faults.push(format!("{} of {} daemons advertise themselves", owners.len(), expected.len()));
+        }
+        if loads.iter().max() > loads.iter().min().map(|least| least + 1).as_ref() {
+            faults.push(format!("the loads are {loads:?}"));
+        }
+    }
+
+    pub(crate) fn slowest_us(&self) -> u64 {
+        let updaters = self.cluster.groups.values().flat_map(|group| &group.updaters);
+        let plugins = self.cluster.plugins.values().filter_map(|plugin| plugin.interval.as_ref());
+        let intervals = updaters.map(|updater| &updater.interval).chain(plugins);
+        intervals.filter_map(|interval| interval.us()).filter_map(|us| u64::try_from(us).ok()).max().unwrap_or_default()
+    }
+}

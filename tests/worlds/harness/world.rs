@@ -1,0 +1,397 @@
+//! The simulation harness. A world runs the controller against simulated daemons on a virtual clock, and models the
+//! agents' connections and injected faults.
+//!
+//! All randomness comes from one seed and events run in a fixed order, so every failure is reproducible.
+
+mod control;
+mod disturbances;
+mod exchanges;
+
+mod wanted;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use maestro::agent::Batch;
+use maestro::config::model::{Cluster, Exemptions};
+use maestro::controller::{CheckpointEntries, Controller, Event, Now, Settings};
+use maestro::desired::Inventory;
+use maestro::ldmsd::{Command, Numbering, Verb};
+use maestro::report::status::Status;
+use maestro::report::{Condition, ConditionId};
+use maestro::simulation::VirtualCluster;
+use maestro::simulation::daemon::{LdmsVersion, Reply};
+use maestro::util::Name;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+
+use super::agents::Agent;
+use super::digest::Digest;
+use super::faults::Fault;
+use super::history::History;
+use crate::high_availability::fake_etcd::{Call, FakeEtcd};
+use crate::high_availability::instance::Message;
+
+pub(crate) const MS_US: u64 = 1_000;
+pub(crate) const SECOND_US: u64 = 1_000_000;
+/// The wall-clock time at which a world starts.
+const BEGIN_US: u64 = 1_795_328_000 * SECOND_US;
+/// The one-way latency between maestro and a daemon.
+const LATENCY_US: Range<u64> = 100..2_500;
+/// The error code (EINVAL) of an injected refusal.
+pub(crate) const REFUSAL: i32 = 22;
+/// The limit of events at one instant. Reaching it means that the controller is in an endless loop.
+const MOST_AT_ONCE: usize = 10_000;
+
+pub(crate) struct World {
+    random: StdRng,
+    imitation: LdmsVersion,
+    pub(crate) network: VirtualCluster,
+    pub(crate) cluster: Arc<Cluster>,
+    /// The cluster with all its samplers, including those that are currently removed from the configuration.
+    pub(crate) full_cluster: Cluster,
+    /// The host of each daemon, which identifies the daemon in the virtual cluster.
+    hosts: BTreeMap<Name, String>,
+    /// How often each daemon has been started. The count serves as its process ID.
+    processes: BTreeMap<Name, u32>,
+    pub(crate) settings: Settings,
+    /// The current instance. `controller`, `recorder` and `agents` belong to it; the other instances are kept in `away`.
+    pub(crate) instance: usize,
+    pub(crate) away: BTreeMap<usize, Instance>,
+    /// The fake etcd, if the world has several instances.
+    pub(crate) board: Option<FakeEtcd>,
+    controller: Option<Controller>,
+    /// The checkpoint, which survives a restart of maestro.
+    pub(crate) entries: CheckpointEntries,
+    recorder: BTreeMap<ConditionId, Condition>,
+    /// The objects that daemons may still have from previous configurations, as far as the running maestro can know.
+    former: BTreeMap<Name, Inventory>,
+    /// The commands that each daemon's current process has executed successfully, from any client.
+    pub(crate) carried_out: BTreeMap<Name, Vec<Command>>,
+    pub(crate) agents: BTreeMap<Name, Agent>,
+    /// The scheduled events and their instances, by time and sequence number.
+    queue: BTreeMap<(u64, u64), (usize, Happening)>,
+    numbers: u64,
+    /// Daemons that maestro cannot reach. The value is true if connections are refused, and false if they time out.
+    cut: BTreeMap<Name, bool>,
+    /// Batches that reached a hung daemon and are executed when it resumes.
+    held: BTreeMap<Name, Vec<Exchange>>,
+    pub(crate) refusing: BTreeMap<Name, Verb>,
+    breaking: BTreeSet<Name>,
+    /// The drains and pauses that operators have set.
+    exemptions: Exemptions,
+    /// The additional delay of each slow daemon's reply to a batch, in microseconds.
+    pub(crate) slow: BTreeMap<Name, u64>,
+    at_this_moment: (u64, usize),
+    pub(crate) has_ended: bool,
+    pub(crate) history: History,
+    digest: Option<Digest>,
+}
+
+/// A scheduled simulation event.
+#[derive(Debug)]
+pub(crate) enum Happening {
+    AgentConnects {
+        daemon: Name,
+        connection: u64,
+    },
+    AgentGivesUp {
+        daemon: Name,
+        connection: u64,
+    },
+    AgentTimer {
+        daemon: Name,
+        connection: u64,
+    },
+    Arrival(Exchange),
+    Answer(Answer),
+    Broken {
+        daemon: Name,
+        connection: u64,
+    },
+    /// The deadline by which these producers must run on their new owners. Each entry is (group, producer, owner).
+    TakeoverDue {
+        taken: Vec<(Name, Name, Name)>,
+    },
+    /// The deadline by which the producers of a hung aggregator must run on other aggregators.
+    ReplacementDue {
+        group: Name,
+        hung: Name,
+        hung_us: u64,
+    },
+    Fault(Fault),
+    /// A request from an instance reaches etcd.
+    Call(Call),
+    /// An instance receives a message from etcd or from one of its own timers.
+    Message(Message),
+}
+
+/// The state of a maestro instance other than the current one.
+#[derive(Debug, Default)]
+pub(crate) struct Instance {
+    controller: Option<Controller>,
+    recorder: BTreeMap<ConditionId, Condition>,
+    agents: BTreeMap<Name, Agent>,
+}
+
+/// A batch of commands in transit to a daemon.
+#[derive(Debug)]
+pub(crate) struct Exchange {
+    pub(crate) instance: usize,
+    pub(crate) daemon: Name,
+    pub(crate) connection: u64,
+    pub(crate) process: u32,
+    pub(crate) batch: Batch,
+    sent_us: u64,
+}
+
+/// A daemon's replies to a batch, in transit to the agent.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    daemon: Name,
+    connection: u64,
+    process: u32,
+    replies: Vec<Reply>,
+    directory: Option<String>,
+    sent_us: u64,
+}
+
+impl World {
+    /// Creates a world in which the daemons are unconfigured and maestro is not running.
+    pub(crate) fn new(seed: u64, imitation: LdmsVersion, cluster: Cluster) -> World {
+        let mut random = StdRng::seed_from_u64(seed);
+        let begin_us = BEGIN_US + random.random_range(0..SECOND_US);
+        let host = |name: &Name| cluster.daemons[name].host.clone();
+        let hosts: BTreeMap<Name, String> = cluster.daemons.keys().map(|name| (name.clone(), host(name))).collect();
+        let names: Vec<&str> = hosts.values().map(String::as_str).collect();
+        World {
+            random,
+            imitation,
+            network: VirtualCluster::new(imitation, &names, begin_us),
+            processes: hosts.keys().map(|name| (name.clone(), 1)).collect(),
+            full_cluster: cluster.clone(),
+            cluster: Arc::new(cluster),
+            hosts,
+            settings: Settings::default(),
+            instance: 0,
+            away: BTreeMap::new(),
+            board: None,
+            controller: None,
+            recorder: BTreeMap::new(),
+            entries: CheckpointEntries::default(),
+            former: BTreeMap::new(),
+            carried_out: BTreeMap::new(),
+            agents: BTreeMap::new(),
+            queue: BTreeMap::new(),
+            numbers: 0,
+            cut: BTreeMap::new(),
+            held: BTreeMap::new(),
+            refusing: BTreeMap::new(),
+            breaking: BTreeSet::new(),
+            exemptions: Exemptions::default(),
+            slow: BTreeMap::new(),
+            at_this_moment: (0, 0),
+            has_ended: false,
+            history: History::default(),
+            digest: Digest::from_env(),
+        }
+    }
+
+    pub(crate) fn now_us(&self) -> u64 {
+        self.network.now_us
+    }
+
+    /// Returns the current time in the form that the controller takes.
+    pub(crate) fn now(&self) -> Now {
+        Now::from_micros(self.now_us() - BEGIN_US, self.now_us())
+    }
+
+    /// Returns the seconds since the world started, for use in messages.
+    pub(crate) fn seconds(&self) -> f64 {
+        (self.now_us() - BEGIN_US) as f64 / 1e6
+    }
+
+    pub(crate) fn random(&mut self, range: Range<u64>) -> u64 {
+        self.random.random_range(range)
+    }
+
+    pub(crate) fn numbering(&self) -> Numbering {
+        self.imitation.numbering()
+    }
+
+    pub(crate) fn is_of_main_line(&self) -> bool {
+        self.imitation == LdmsVersion::Main
+    }
+
+    pub(crate) fn host(&self, daemon: &Name) -> &str {
+        &self.hosts[daemon]
+    }
+
+    pub(crate) fn process(&self, daemon: &Name) -> u32 {
+        self.processes[daemon]
+    }
+
+    /// Returns the controllers of all running instances.
+    fn controllers(&self) -> impl Iterator<Item = &Controller> {
+        self.away.values().filter_map(|other| other.controller.as_ref()).chain(&self.controller)
+    }
+
+    /// Returns whether any maestro instance is running.
+    pub(crate) fn is_maestro_up(&self) -> bool {
+        self.controllers().next().is_some()
+    }
+
+    /// Returns the controller that manages `group`, preferring one that is not suspended.
+    pub(crate) fn controller_of(&self, group: &Name) -> Option<&Controller> {
+        let having = self.controllers().filter(|controller| controller.owners(group).is_some());
+        having.min_by_key(|controller| controller.shard().is_suspended)
+    }
+
+    /// Returns the status that the current instance reports. The status is empty if that instance is not running.
+    pub(crate) fn status(&self) -> Status {
+        let now = self.now();
+        let status = self.controller.as_ref().map(|controller| controller.status(now)).unwrap_or_default();
+        Status { findings: self.recorder.values().cloned().collect(), ..status }
+    }
+
+    /// Returns the controller of the current instance.
+    pub(crate) fn controller_here(&self) -> Option<&Controller> {
+        self.controller.as_ref()
+    }
+
+    /// Returns an agent for `daemon` from any instance.
+    pub(crate) fn agent_of(&self, daemon: &Name) -> Option<&Agent> {
+        self.agents.get(daemon).or_else(|| self.away.values().find_map(|instance| instance.agents.get(daemon)))
+    }
+
+    /// Estimates the memory use of all controllers as the length of their `Debug` output.
+    pub(crate) fn controller_size(&self) -> usize {
+        format!("{:?} {:?}", self.controller, self.away).len()
+    }
+
+    fn number(&mut self) -> u64 {
+        self.numbers += 1;
+        self.numbers
+    }
+
+    pub(crate) fn new_connection(&mut self) -> u64 {
+        self.number()
+    }
+
+    pub(crate) fn new_session(&mut self) -> u64 {
+        self.number()
+    }
+
+    pub(crate) fn at(&mut self, at_us: u64, happening: Happening) {
+        let number = self.number();
+        self.queue.insert((at_us, number), (self.instance, happening));
+    }
+
+    fn latency_us(&mut self) -> u64 {
+        self.random.random_range(LATENCY_US)
+    }
+
+    /// Makes `instance` the current instance.
+    pub(crate) fn switch_to(&mut self, instance: usize) {
+        if instance != self.instance {
+            let there = self.away.remove(&instance).unwrap_or_default();
+            let controller = std::mem::replace(&mut self.controller, there.controller);
+            let agents = std::mem::replace(&mut self.agents, there.agents);
+            let recorder = std::mem::replace(&mut self.recorder, there.recorder);
+            self.away.insert(self.instance, Instance { controller, recorder, agents });
+            self.instance = instance;
+        }
+    }
+
+    /// Returns all instances, including stopped ones.
+    pub(crate) fn instances(&self) -> Vec<usize> {
+        self.away.keys().copied().chain([self.instance]).collect()
+    }
+
+    /// Returns the earliest time at which a controller must be woken, and that controller's instance.
+    fn next_wake(&self) -> Option<(u64, usize)> {
+        let others = self.away.iter().map(|(instance, other)| (*instance, &other.controller));
+        let running = others.chain([(self.instance, &self.controller)]);
+        let running = running.filter(|(instance, _)| !self.is_paused(*instance));
+        running
+            .filter_map(|(instance, controller)| {
+                Some((controller.as_ref()?.next_wake()?.as_micros() + BEGIN_US, instance))
+            })
+            .min()
+    }
+}
+
+/// The event loop.
+impl World {
+    pub(crate) fn run_for(&mut self, us: u64) {
+        self.run_until(self.now_us() + us);
+    }
+
+    /// Processes all events up to and including `end_us`.
+    pub(crate) fn run_until(&mut self, end_us: u64) {
+        loop {
+            let by_queue = self.queue.keys().next().map(|(at_us, _)| *at_us);
+            let by_controller = self.next_wake();
+            let by_network = self.network.next_event_us();
+            let next_us = by_queue.into_iter().chain(by_controller.map(|(at_us, _)| at_us)).chain(by_network).min();
+            let Some(next_us) = next_us.filter(|next_us| *next_us <= end_us) else { break };
+            let next_us = next_us.max(self.now_us());
+            self.network.run_for(next_us - self.now_us());
+            self.history.collected(self.network.samples.drain(..));
+            self.count_moment();
+            if by_queue.is_some_and(|at_us| at_us <= next_us) {
+                if let Some((_, (instance, happening))) = self.queue.pop_first() {
+                    self.switch_to(instance);
+                    self.happen(happening);
+                }
+            } else if let Some((_, instance)) = by_controller.filter(|(at_us, _)| *at_us <= next_us) {
+                self.switch_to(instance);
+                self.conduct(Event::Wake);
+            }
+        }
+        self.network.run_for(end_us - self.now_us());
+        assert!(self.network.ended.is_empty(), "daemons have died: {:?}", self.network.ended);
+    }
+
+    fn count_moment(&mut self) {
+        let now_us = self.now_us();
+        let count = if self.at_this_moment.0 == now_us { self.at_this_moment.1 + 1 } else { 0 };
+        self.at_this_moment = (now_us, count);
+        assert!(count < MOST_AT_ONCE, "time stands still at {}", self.seconds());
+    }
+
+    fn happen(&mut self, happening: Happening) {
+        let Some(happening) = self.unless_paused(happening) else { return };
+        match happening {
+            Happening::AgentConnects { daemon, connection } if self.is_current(&daemon, connection) => {
+                self.agent_connects(&daemon);
+            }
+            Happening::AgentGivesUp { daemon, connection } if self.is_current(&daemon, connection) => {
+                self.agent_gives_up(&daemon);
+            }
+            Happening::AgentTimer { daemon, connection } if self.is_current(&daemon, connection) => {
+                self.agent_wakes(&daemon);
+            }
+            Happening::Answer(answer) if self.is_current(&answer.daemon, answer.connection) => self.take_answer(answer),
+            Happening::Broken { daemon, connection } if self.is_current(&daemon, connection) => {
+                self.agent_loses_connection(&daemon);
+            }
+            Happening::AgentConnects { .. }
+            | Happening::AgentGivesUp { .. }
+            | Happening::AgentTimer { .. }
+            | Happening::Answer(_)
+            | Happening::Broken { .. } => {}
+            Happening::TakeoverDue { taken } => self.check_takeover(&taken),
+            Happening::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
+            Happening::Fault(fault) => self.suffer(fault),
+            Happening::Call(call) => self.take_call(call),
+            Happening::Message(message) => self.take_message(message),
+            Happening::Arrival(exchange) => self.arrive(exchange),
+        }
+    }
+
+    pub(crate) fn is_current(&self, daemon: &Name, connection: u64) -> bool {
+        self.agents.get(daemon).is_some_and(|agent| agent.connection == connection)
+    }
+}

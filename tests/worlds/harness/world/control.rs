@@ -1,0 +1,158 @@
+//! Runs the real controller in a world and executes its actions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use maestro::agent;
+use maestro::config::model::Cluster;
+use maestro::controller::{Action, CheckpointWrite, Controller, Event};
+use maestro::report::{ClusterEvent, MetricUpdate};
+
+use super::super::agents::Agent;
+use super::super::history::Wrong;
+use super::{Happening, World};
+
+impl World {
+    /// Starts or restarts maestro, which reads the existing checkpoint.
+    pub(crate) fn start_maestro(&mut self) {
+        self.stop_maestro();
+        self.history.trouble_ends(self.network.now_us, None, Wrong::Otherwise);
+        self.controller = Some(Controller::new(self.settings.clone()));
+        self.recorder = BTreeMap::new();
+        self.recall_former();
+        self.history.maestro_started(self.network.now_us);
+        self.introduce_to_peers();
+        self.conduct(Event::CheckpointRead(self.entries.clone()));
+        self.conduct(Event::Exempted(self.exemptions.clone()));
+        self.conduct(Event::Configured(Arc::clone(&self.cluster)));
+        self.configure_peers();
+    }
+
+    pub(crate) fn stop_maestro(&mut self) {
+        self.history.trouble_begins(self.network.now_us, None, Wrong::Otherwise);
+        self.controller = None;
+        self.agents.clear();
+    }
+
+    pub(crate) fn configure(&mut self, cluster: Cluster) {
+        self.note_former();
+        self.cluster = Arc::new(cluster);
+        self.history.log(self.network.now_us, || "*** another configuration".to_owned());
+        self.history.configured_us = self.network.now_us;
+        self.history.repetitions.forgive(self.network.now_us);
+        self.history.trouble_passes(self.network.now_us, None);
+        for instance in self.instances() {
+            self.switch_to(instance);
+            self.conduct(Event::Configured(Arc::clone(&self.cluster)));
+            self.configure_peers();
+        }
+    }
+
+    /// Sends the current drains and pauses to all instances.
+    pub(super) fn tell_exemptions(&mut self) {
+        for instance in self.instances() {
+            self.switch_to(instance);
+            self.conduct(Event::Exempted(self.exemptions.clone()));
+        }
+    }
+
+    /// Passes an event to the controller and executes the resulting actions.
+    pub(crate) fn conduct(&mut self, event: Event) {
+        self.note_for_peers(&event);
+        self.handle(event);
+    }
+
+    /// Works like [`World::conduct`], but skips the bookkeeping for other instances.
+    pub(crate) fn handle(&mut self, event: Event) {
+        let now = self.now();
+        let mut lost = None;
+        match &event {
+            Event::Daemon { daemon, event: agent::Report::Down { reason, .. } } => {
+                self.history.log(now.wall.as_micros(), || format!("{daemon} is down: {reason}"));
+                lost = Some(daemon.clone());
+            }
+            Event::Daemon { daemon, event: agent::Report::Up { .. } } => {
+                self.history.log(now.wall.as_micros(), || format!("{daemon} is up"));
+                self.history.repetitions.forgive(now.wall.as_micros());
+            }
+            _ => {}
+        }
+        let owners_before = lost.is_some().then(|| self.owners());
+        let Some(controller) = &mut self.controller else { return };
+        let actions = controller.handle(event, now);
+        if let Some(digest) = &mut self.digest {
+            digest.record_step(controller, &actions, now);
+        }
+        if let (Some(lost), Some(before)) = (lost, owners_before) {
+            self.expect_takeover(&lost, &before);
+        }
+        for action in actions {
+            self.act(action);
+        }
+    }
+
+    fn act(&mut self, action: Action) {
+        match action {
+            Action::Connect(target) => {
+                let daemon = target.daemon.clone();
+                let connection = self.new_connection();
+                self.agents.insert(daemon.clone(), Agent::new(target, connection));
+                self.at(self.now_us(), Happening::AgentConnects { daemon, connection });
+            }
+            Action::Forget(daemon) => {
+                self.agents.remove(&daemon);
+            }
+            Action::Send { daemon, message } => {
+                if let agent::Message::ApplyRequest(order) = &message
+                    && !order.changes.is_empty()
+                {
+                    self.check_order(&daemon);
+                    self.check_stops(&daemon, &order.changes);
+                }
+                let waits_for_probe = matches!(message, agent::Message::QuerySets { is_urgent: false, .. });
+                let now_us = self.now_us();
+                if let Some(agent) = self.agents.get_mut(&daemon) {
+                    agent.take(message, now_us);
+                }
+                if !waits_for_probe {
+                    self.agent_goes_on(&daemon);
+                }
+            }
+            Action::WriteCheckpoint(write) => self.note(write),
+            Action::Emit(event) => self.record_event(event),
+            Action::SetConditions(all) => {
+                let before = std::mem::replace(&mut self.recorder, all.clone());
+                for condition in all.values().filter(|condition| !before.contains_key(&condition.id())) {
+                    self.check_condition(condition);
+                    self.record_event(condition.started());
+                }
+            }
+            Action::Publish { daemon, source } => self.publish_source(daemon, source),
+        }
+    }
+
+    fn note(&mut self, write: CheckpointWrite) {
+        match write {
+            CheckpointWrite::Daemon { daemon, record: Some(record) } => {
+                drop(self.entries.daemons.insert(daemon, *record));
+            }
+            CheckpointWrite::Daemon { daemon, record: None } => drop(self.entries.daemons.remove(&daemon)),
+            CheckpointWrite::Producers { group, part, producers: Some(producers) } => {
+                self.entries.producers.insert((group, part), producers);
+            }
+            CheckpointWrite::Producers { group, part, producers: None } => {
+                drop(self.entries.producers.remove(&(group, part)));
+            }
+            CheckpointWrite::EndDrain(daemon) => drop(self.exemptions.drained.remove(&daemon)),
+        }
+    }
+
+    fn record_event(&mut self, event: ClusterEvent) {
+        self.history.log(self.network.now_us, || format!("{}: {}", event.code, event.line()));
+        self.check_event(&event);
+        if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
+            self.history.repetitions.forgive(self.network.now_us);
+        }
+        self.history.recorder.push((self.network.now_us, event));
+    }
+}

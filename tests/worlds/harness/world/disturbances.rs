@@ -1,0 +1,295 @@
+//! Injects faults and operator actions into the daemons of a world, and reverts them.
+
+use maestro::config::model::{EVERY_DAEMON, Exemption};
+use maestro::controller::Event;
+use maestro::ldmsd::{Command, Verb};
+use maestro::simulation::daemon::Conditions;
+use maestro::util::Name;
+
+use super::super::agents::Agent;
+use super::super::history::Wrong;
+use super::World;
+
+impl World {
+    /// Returns whether all agents of all instances are connected.
+    pub(crate) fn all_connected(&self) -> bool {
+        let others = self.away.values().flat_map(|instance| instance.agents.values());
+        others.chain(self.agents.values()).all(Agent::is_up)
+    }
+
+    pub(crate) fn is_up(&self, daemon: &Name) -> bool {
+        self.network.daemon(self.host(daemon)).is_some()
+    }
+
+    pub(crate) fn is_hung(&self, daemon: &Name) -> bool {
+        self.network.is_hung(self.host(daemon))
+    }
+
+    /// Returns whether the current instance cannot reach `daemon`.
+    pub(crate) fn is_unreachable(&self, daemon: &Name) -> bool {
+        let is_blind = self.board.as_ref().is_some_and(|board| board.blind.contains(&self.instance));
+        is_blind || self.is_cut(daemon)
+    }
+
+    /// Returns whether `daemon` is cut off from maestro or from the whole network.
+    pub(crate) fn is_cut(&self, daemon: &Name) -> bool {
+        self.cut.contains_key(daemon) || self.network.is_silent(self.host(daemon))
+    }
+
+    /// Kills a daemon, which loses all its state.
+    pub(crate) fn kill(&mut self, daemon: &Name) {
+        if !self.is_up(daemon) {
+            return;
+        }
+        self.fails(daemon, "is killed");
+        self.network.kill(&self.hosts[daemon]);
+        self.held.remove(daemon);
+        self.carried_out.remove(daemon);
+        if !self.is_cut(daemon) {
+            self.break_connections(daemon);
+        }
+    }
+
+    /// Starts a daemon that is down. The new process is unconfigured.
+    pub(crate) fn restart(&mut self, daemon: &Name) {
+        if self.is_up(daemon) || self.network.is_powerless(self.host(daemon)) {
+            return;
+        }
+        self.disturb(daemon, "is started");
+        *self.processes.entry(daemon.clone()).or_default() += 1;
+        self.network.start(&self.hosts[daemon]);
+        self.may_be_well(daemon);
+    }
+
+    /// Starts an unconfigured daemon on `host` and points the configuration's entry for `daemon` at it. The previous
+    /// daemon keeps running, and both may have the same process ID.
+    pub(crate) fn configure_at(&mut self, daemon: &Name, host: &str) {
+        self.disturb(daemon, "is another one");
+        self.network.start(host);
+        self.carried_out.remove(daemon);
+        self.hosts.insert(daemon.clone(), host.to_owned());
+        let mut cluster = (*self.cluster).clone();
+        cluster.daemons.entry(daemon.clone()).and_modify(|daemon| daemon.host = host.to_owned());
+        self.configure(cluster);
+    }
+
+    /// Replaces a daemon with an unconfigured one that has the same host name but a new IP address.
+    pub(crate) fn readdress(&mut self, daemon: &Name) {
+        self.kill(daemon);
+        self.network.readdress(&self.hosts[daemon]);
+        self.restart(daemon);
+    }
+
+    pub(crate) fn hang(&mut self, daemon: &Name) {
+        if self.is_up(daemon) && !self.is_hung(daemon) {
+            self.expect_replacement(daemon);
+            self.fails(daemon, "hangs");
+            self.network.hang(&self.hosts[daemon]);
+        }
+    }
+
+    /// Resumes a hung daemon, which then executes the commands that it received in the meantime.
+    pub(crate) fn resume(&mut self, daemon: &Name) {
+        if !self.is_hung(daemon) {
+            return;
+        }
+        self.disturb(daemon, "goes on");
+        self.network.resume(&self.hosts[daemon]);
+        for exchange in self.held.remove(daemon).unwrap_or_default() {
+            self.arrive(exchange);
+        }
+        self.may_be_well(daemon);
+    }
+
+    /// Disconnects a daemon's host from the network without closing any connection.
+    pub(crate) fn cut_off(&mut self, daemon: &Name) {
+        if !self.network.is_silent(self.host(daemon)) {
+            self.expect_replacement(daemon);
+            self.fails(daemon, "is cut off from everybody");
+            self.network.cut_off(&self.hosts[daemon]);
+        }
+    }
+
+    /// Reconnects a daemon's host to the network.
+    pub(crate) fn rejoin(&mut self, daemon: &Name) {
+        let host = self.host(daemon);
+        if self.network.is_silent(host) && !self.network.is_powerless(host) {
+            self.disturb(daemon, "has its network again");
+            self.network.rejoin(&self.hosts[daemon]);
+            self.may_be_well(daemon);
+        }
+    }
+
+    /// Powers a host off. Its daemon loses all state, and its peers are not notified.
+    pub(crate) fn power_off(&mut self, daemon: &Name) {
+        if !self.network.is_powerless(self.host(daemon)) {
+            self.expect_replacement(daemon);
+            self.fails(daemon, "has no power");
+            self.network.power_off(&self.hosts[daemon]);
+            self.held.remove(daemon);
+            self.carried_out.remove(daemon);
+        }
+    }
+
+    /// Powers a host on, with an unconfigured daemon.
+    pub(crate) fn power_on(&mut self, daemon: &Name) {
+        if self.network.is_powerless(self.host(daemon)) {
+            self.disturb(daemon, "has power again");
+            *self.processes.entry(daemon.clone()).or_default() += 1;
+            self.network.power_on(&self.hosts[daemon]);
+            self.may_be_well(daemon);
+        }
+    }
+
+    /// Sets a daemon's persistent conditions. Any non-default conditions are recorded as a fault.
+    pub(crate) fn set_conditions(&mut self, daemon: &Name, conditions: Conditions) {
+        self.disturb(daemon, "is under other conditions");
+        self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Otherwise);
+        if conditions != Conditions::default() {
+            self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Otherwise);
+        }
+        self.network.set_conditions(&self.hosts[daemon], conditions);
+    }
+
+    /// Makes a daemon unreachable from maestro only. The daemon and its peers are unaffected.
+    pub(crate) fn cut(&mut self, daemon: &Name, refuses: bool) {
+        if self.cut.contains_key(daemon) {
+            return;
+        }
+        self.disturb(daemon, if refuses { "is cut from maestro, which notices" } else { "is cut from maestro" });
+        self.cut.insert(daemon.clone(), refuses);
+        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::OutOfReach);
+        if refuses {
+            self.break_connections(daemon);
+        }
+    }
+
+    pub(crate) fn heal(&mut self, daemon: &Name) {
+        if self.cut.remove(daemon).is_some() {
+            self.disturb(daemon, "can be reached again");
+            self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::OutOfReach);
+        }
+    }
+
+    /// Makes a daemon refuse every command with `verb` until [`World::accept`] is called.
+    pub(crate) fn refuse(&mut self, daemon: &Name, verb: Verb) {
+        self.disturb(daemon, &format!("refuses {verb}"));
+        self.refusing.insert(daemon.clone(), verb);
+        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Otherwise);
+    }
+
+    pub(crate) fn accept(&mut self, daemon: &Name) {
+        if self.refusing.remove(daemon).is_some() {
+            self.disturb(daemon, "refuses no more");
+            self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Otherwise);
+        }
+    }
+
+    /// Breaks the connection during the next batch that contains a change, after a random number of its commands.
+    pub(crate) fn break_next_batch(&mut self, daemon: &Name) {
+        self.disturb(daemon, "will lose its next batch");
+        self.breaking.insert(daemon.clone());
+        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Otherwise);
+    }
+
+    /// Reports to the controller that an aggregator's storage disks are full.
+    pub(crate) fn fill_disk(&mut self, aggregator: &Name) {
+        self.disturb(aggregator, "has a full disk");
+        self.handle(Event::FullDisks([aggregator.clone()].into_iter().collect()));
+    }
+
+    /// Sends a command to a daemon as a client other than maestro.
+    pub(crate) fn meddle(&mut self, daemon: &Name, command: &Command) {
+        if self.is_up(daemon) && !self.is_hung(daemon) {
+            self.disturb(daemon, &format!("is given `{command}` by somebody"));
+            self.history.trouble_passes(self.network.now_us, Some(daemon));
+            if let Some(reply) = self.network.request_by_another(&self.hosts[daemon], command) {
+                self.note_carried_out(daemon, command, &reply);
+            }
+        }
+    }
+
+    /// Drains a daemon, as an operator would.
+    pub(crate) fn drain(&mut self, daemon: &Name) {
+        self.drain_as(daemon, Exemption::default());
+    }
+
+    pub(crate) fn drain_as(&mut self, daemon: &Name, said: Exemption) {
+        self.disturb(daemon, "is drained");
+        self.exemptions.drained.insert(daemon.clone(), said);
+        self.tell_exemptions();
+    }
+
+    pub(crate) fn is_drained(&self, daemon: &Name) -> bool {
+        self.exemptions.drained.contains_key(daemon)
+    }
+
+    pub(crate) fn undrain(&mut self, aggregator: &Name) {
+        if self.exemptions.drained.remove(aggregator).is_some() {
+            self.disturb(aggregator, "is drained no more");
+            self.tell_exemptions();
+        }
+    }
+
+    /// Pauses `daemon`, or all daemons if it is `None`.
+    pub(crate) fn leave_alone(&mut self, daemon: Option<&Name>) {
+        let paused = daemon.cloned().unwrap_or_else(|| EVERY_DAEMON.into());
+        self.disturb(&paused, "is paused");
+        self.exemptions.paused.insert(paused, Exemption::default());
+        self.tell_exemptions();
+    }
+
+    pub(crate) fn end_pauses(&mut self) {
+        if !std::mem::take(&mut self.exemptions.paused).is_empty() {
+            self.tell_exemptions();
+        }
+    }
+
+    /// Clears all faults of the configured daemons.
+    pub(crate) fn end_faults(&mut self) {
+        let daemons: Vec<Name> = self.cluster.daemons.keys().cloned().collect();
+        for daemon in std::mem::take(&mut self.breaking) {
+            self.history.trouble_ends(self.network.now_us, Some(&daemon), Wrong::Otherwise);
+        }
+        self.network.deaf.clear();
+        self.network.cached_hosts.clear();
+        self.network.name_servers_down = false;
+        self.network.taken_ports.clear();
+        for daemon in &daemons {
+            if self.network.conditions(&self.hosts[daemon]) != Conditions::default() {
+                self.set_conditions(daemon, Conditions::default());
+            }
+            self.resume(daemon);
+            self.rejoin(daemon);
+            self.power_on(daemon);
+            self.restart(daemon);
+            self.heal(daemon);
+            self.accept(daemon);
+            self.undrain(daemon);
+        }
+        self.end_pauses();
+        self.handle(Event::FullDisks(Default::default()));
+        if self.board.is_some() {
+            self.end_peer_faults();
+        } else if self.controller.is_none() {
+            self.start_maestro();
+        }
+    }
+
+    /// Records the start of a daemon's failure.
+    fn fails(&mut self, daemon: &Name, what: &str) {
+        self.disturb(daemon, what);
+        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Fails);
+    }
+
+    /// Records the end of a daemon's failure if the daemon is running, responsive and on the network.
+    fn may_be_well(&mut self, daemon: &Name) {
+        if self.is_up(daemon) && !self.is_hung(daemon) && !self.network.is_silent(self.host(daemon)) {
+            self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Fails);
+        }
+    }
+
+    pub(crate) fn disturb(&mut self, daemon: &Name, what: &str) {
+        self.history.disturbed(self.network.now_us, daemon, what);
+    }
+}

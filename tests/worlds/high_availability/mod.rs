@@ -1,0 +1,7 @@
+//! Worlds with several maestro instances, which coordinate through a fake etcd.
+
+pub(crate) mod fake_etcd;
+pub(crate) mod faults;
+pub(crate) mod instance;
+mod random_faults;
+mod single_faults;

@@ -1,0 +1,382 @@
+//! Tests the guarantees that hold after a single fault in a world with several maestro instances.
+
+use std::collections::BTreeSet;
+
+use maestro::ha::Role;
+use maestro::ldmsd::{Attribute, Verb};
+use maestro::report::status::Verdict;
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+
+use super::faults::PeerFault;
+use crate::configuration::subscriptions::{without_messages, without_streams};
+use crate::failover::single_faults::{name, running};
+use crate::harness::clusters::{fixture, generated};
+use crate::harness::history::Sent;
+use crate::harness::world::{MS_US, SECOND_US, World};
+
+/// Three instances with all at rest.
+fn calm_world(seed: u64) -> World {
+    let mut world = World::new(seed, LdmsVersion::Main, fixture("basic-current"));
+    world.start_instances(3);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    assert_eq!(leaders(&mut world).len(), 1);
+    world
+}
+
+fn leaders(world: &mut World) -> Vec<usize> {
+    (1..=3).filter(|instance| world.role_of(*instance) == Some(Role::Leader)).collect()
+}
+
+fn leader(world: &mut World) -> usize {
+    let leaders = leaders(world);
+    assert_eq!(leaders.len(), 1);
+    leaders[0]
+}
+
+/// Starts and stops of producers since then.
+fn moves(world: &World, since_us: u64) -> Vec<String> {
+    let is_move = |sent: &&Sent| {
+        matches!(sent.command.verb, Verb::PrdcrStart | Verb::PrdcrStartRegex | Verb::PrdcrStop | Verb::PrdcrStopRegex)
+    };
+    world.history.commands_since(since_us).filter(is_move).map(|s| format!("{}: {}", s.daemon, s.command)).collect()
+}
+
+/// Each producer of the first level runs on one aggregator.
+fn all_collected_once(world: &mut World) {
+    let (of_producer, _) = running(world, "l1-agg-[1-3]");
+    assert!(of_producer.len() == 8 && of_producer.values().all(|count| *count == 1), "{of_producer:?}");
+}
+
+fn at_home_and_nothing_lost(world: &mut World, since_us: u64) {
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    assert_eq!(world.lost_samples(since_us), [""; 0]);
+    assert_eq!(world.history.violations, [""; 0]);
+}
+
+#[test]
+fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
+    let mut world = calm_world(1);
+    let leader = leader(&mut world);
+    let mut all = BTreeSet::new();
+    for instance in 1..=3 {
+        world.switch_to(instance);
+        let mine = world.controller_here().unwrap().shard().daemons.clone().unwrap();
+        let (samplers, aggregators): (Vec<&Name>, Vec<&Name>) = mine.iter().partition(|name| name.contains("sampler"));
+        assert_eq!(samplers.len(), [3, 3, 2][instance - 1], "{mine:?}");
+        assert_eq!(aggregators.len(), if instance == leader { 4 } else { 0 }, "{mine:?}");
+        assert!(world.agents.keys().eq(&mine));
+        all.extend(mine);
+    }
+    assert_eq!(all.len(), 12);
+    world.assert_converges();
+}
+
+#[test]
+fn new_leader_sends_nothing_however_the_previous_one_stopped() {
+    for (seed, resigns) in [(1, false), (2, true), (3, false), (4, true)] {
+        let mut world = calm_world(seed);
+        let begin_us = world.now_us();
+        let first = leader(&mut world);
+        world.stop_instance(first, resigns);
+        world.run_for(if resigns { SECOND_US / 5 } else { 4 * SECOND_US });
+        let second = leader(&mut world);
+        assert_ne!(first, second);
+        world.run_for(20 * SECOND_US);
+        world.start_instance(first);
+        world.run_for(20 * SECOND_US);
+        assert_eq!(leader(&mut world), second, "who returns follows");
+        let sent = world.history.commands_since(begin_us).map(|s| format!("{}: {}", s.daemon, s.command));
+        assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "who gets a daemon knows what it was sent");
+        at_home_and_nothing_lost(&mut world, begin_us);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn suspended_leader_finds_its_successor_on_resume_and_sends_nothing() {
+    for seed in 0..3 {
+        let mut world = calm_world(seed);
+        let first = leader(&mut world);
+        world.pause(first);
+        world.run_for(4 * SECOND_US);
+        // While it sleeps an aggregator falls, which it must not take for its own affair when it wakes.
+        world.kill(&name("l1-agg-2"));
+        world.run_for(6 * SECOND_US);
+        let woken_us = world.now_us();
+        world.wake(first);
+        world.run_for(30 * MS_US);
+        let by_woken = world.history.commands_since(woken_us).filter(|sent| sent.instance == first);
+        assert_eq!(by_woken.count(), 0);
+        world.run_for(SECOND_US);
+        assert_ne!(leader(&mut world), first);
+        world.restart(&name("l1-agg-2"));
+        world.run_for(40 * SECOND_US);
+        at_home_and_nothing_lost(&mut world, woken_us);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
+    for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
+        let mut world = calm_world(1);
+        world.kill(&name(aggregator));
+        world.run_for(500 * MS_US);
+        let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
+        assert!(of_producer.len() == 8 && of_producer.values().all(|count| *count == 1), "{of_producer:?}");
+        assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [4, 4]);
+        world.run_for(10 * SECOND_US);
+        let returned_us = world.now_us();
+        world.restart(&name(aggregator));
+        world.run_for(30 * SECOND_US);
+        at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
+    for seed in 0..3 {
+        let mut world = calm_world(seed);
+        let first = leader(&mut world);
+        world.kill(&name("l1-agg-1"));
+        world.stop_instance(first, false);
+        world.run_for(4 * SECOND_US);
+        all_collected_once(&mut world);
+        world.restart(&name("l1-agg-1"));
+        let returned_us = world.now_us();
+        world.run_for(30 * SECOND_US);
+        at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn instances_without_quorum_send_nothing() {
+    for fault in 0..2 {
+        let mut world = calm_world(fault);
+        let begin_us = world.now_us();
+        if fault == 0 {
+            world.suffer_among_peers(PeerFault::BoardDown);
+        } else {
+            world.stop_instance(1, false);
+            world.stop_instance(2, false);
+        }
+        world.run_for(4 * SECOND_US);
+        world.kill(&name("l1-agg-2"));
+        world.kill(&name("sampler-5"));
+        world.run_for(20 * SECOND_US);
+        world.restart(&name("sampler-5"));
+        world.run_for(20 * SECOND_US);
+        let sent: Vec<String> =
+            world.history.commands_since(begin_us).map(|s| format!("{}: {}", s.daemon, s.command)).collect();
+        assert_eq!(sent, [""; 0]);
+
+        world.end_peer_faults();
+        world.run_for(5 * SECOND_US);
+        all_collected_once(&mut world);
+        world.restart(&name("l1-agg-2"));
+        let returned_us = world.now_us();
+        world.run_for(40 * SECOND_US);
+        at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn partitioned_instance_sends_nothing_once_another_may_lead() {
+    for seed in 0..3 {
+        let mut world = calm_world(seed);
+        let first = leader(&mut world);
+        world.suffer_among_peers(PeerFault::CutFromBoard(first));
+        world.run_for(3 * SECOND_US + 200 * MS_US);
+        // What it would make good at once: it reaches all of its daemons.
+        let begin_us = world.now_us();
+        world.kill(&name("l1-agg-3"));
+        world.run_for(10 * SECOND_US);
+        assert_eq!(world.history.commands_since(begin_us).filter(|sent| sent.instance == first).count(), 0);
+        all_collected_once(&mut world);
+        world.restart(&name("l1-agg-3"));
+        world.suffer_among_peers(PeerFault::ReachBoard(first));
+        let returned_us = world.now_us();
+        world.run_for(40 * SECOND_US);
+        at_home_and_nothing_lost(&mut world, returned_us);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
+    for seed in 0..3 {
+        let mut world = calm_world(seed);
+        let begin_us = world.now_us();
+        let first = leader(&mut world);
+        world.suffer_among_peers(PeerFault::Blind(first));
+        world.run_for(30 * SECOND_US);
+        let second = leader(&mut world);
+        assert_ne!(first, second);
+        assert_eq!(moves(&world, begin_us), [""; 0]);
+        // The new one replaces what is lost.
+        world.kill(&name("l1-agg-2"));
+        world.run_for(500 * MS_US);
+        all_collected_once(&mut world);
+        world.restart(&name("l1-agg-2"));
+        world.run_for(30 * SECOND_US);
+        let seeing_us = world.now_us();
+        world.suffer_among_peers(PeerFault::See(first));
+        world.run_for(60 * SECOND_US);
+        assert_eq!(leader(&mut world), first, "it has been alive for longest");
+        assert_eq!(moves(&world, seeing_us), [""; 0]);
+        at_home_and_nothing_lost(&mut world, seeing_us);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
+    let mut world = calm_world(1);
+    let begin_us = world.now_us();
+    let first = leader(&mut world);
+    world.board().is_full = true;
+    world.suffer_among_peers(PeerFault::Blind(first));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(leader(&mut world), first, "nobody else would lead");
+    world.board().is_full = false;
+    world.run_for(5 * SECOND_US);
+    assert_ne!(leader(&mut world), first);
+    assert_eq!(moves(&world, begin_us), [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn takeover_does_not_wait_for_etcd() {
+    let mut world = calm_world(1);
+    world.suffer_among_peers(PeerFault::BoardDown);
+    world.run_for(SECOND_US);
+    world.kill(&name("l1-agg-2"));
+    world.run_for(100 * MS_US);
+    all_collected_once(&mut world);
+    world.suffer_among_peers(PeerFault::BoardUp);
+    world.restart(&name("l1-agg-2"));
+    let returned_us = world.now_us();
+    world.run_for(40 * SECOND_US);
+    at_home_and_nothing_lost(&mut world, returned_us);
+    world.assert_converges();
+}
+
+#[test]
+fn restart_of_all_instances_moves_nothing() {
+    for aggregator_is_down in [false, true] {
+        let mut world = calm_world(1);
+        if aggregator_is_down {
+            world.kill(&name("l1-agg-3"));
+            world.run_for(20 * SECOND_US);
+        }
+        let begin_us = world.now_us();
+        for instance in 1..=3 {
+            world.stop_instance(instance, false);
+        }
+        world.run_for(5 * SECOND_US);
+        for instance in 1..=3 {
+            world.start_instance(instance);
+        }
+        world.run_for(30 * SECOND_US);
+        assert_eq!(moves(&world, begin_us), [""; 0]);
+        assert_eq!(world.history.violations, [""; 0]);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn subscription_to_a_sampler_of_another_instance_survives_its_restart() {
+    const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
+    for seed in 0..6 {
+        let mut world = World::new(seed, LdmsVersion::Main, fixture("streams-current"));
+        world.start_instances(3);
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(without_streams(&mut world, &AGGREGATORS), [""; 0]);
+        let leader = leader(&mut world);
+        world.switch_to(leader);
+        let is_anothers = |sampler: &&Name| !world.agents.contains_key(*sampler);
+        let sampler = world.cluster.daemons.keys().find(is_anothers).unwrap().clone();
+        let lost_us = world.now_us();
+        world.kill(&sampler);
+        world.run_for((seed % 8 + 1) * SECOND_US / 2);
+        world.restart(&sampler);
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        assert_eq!(without_streams(&mut world, &AGGREGATORS), [""; 0], "seed {seed}");
+        assert_eq!(without_messages(&mut world, &AGGREGATORS), [""; 0], "seed {seed}");
+        let stopped: BTreeSet<Option<&str>> = world
+            .history
+            .commands_since(lost_us)
+            .filter(|sent| sent.command.verb == Verb::PrdcrStop)
+            .map(|sent| sent.command.get(Attribute::Name))
+            .collect();
+        assert!(stopped.len() <= 1, "only its own producer connects again: {stopped:?}");
+        let begin_us = world.now_us();
+        world.run_for(100 * SECOND_US);
+        let sent = world.history.commands_since(begin_us).map(|s| format!("{}: {}", s.daemon, s.command));
+        assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "at rest nothing is sent");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn restarting_samplers_raise_no_critical_alert() {
+    let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
+    world.start_instances(3);
+    world.run_for(60 * SECOND_US);
+    let run = |world: &mut World, seconds: u64| {
+        for _ in 0..5 * seconds {
+            world.run_for(SECOND_US / 5);
+            let (verdict, sentence) = world.verdict();
+            assert_ne!(verdict, Verdict::Critical, "{sentence} after {} s", world.seconds());
+        }
+        world.verdict()
+    };
+    for sampler in [1, 60].map(|number| name(&format!("sampler-{number}"))) {
+        world.kill(&sampler);
+        assert_eq!(run(&mut world, 40), (Verdict::Warning, "1 of 60 producers is not collected".to_owned()));
+        world.restart(&sampler);
+        assert_eq!(run(&mut world, 20).0, Verdict::Ok);
+    }
+    world.assert_converges();
+}
+
+#[test]
+fn removed_aggregator_hands_over_its_producers() {
+    let mut world = calm_world(1);
+    let begin_us = world.now_us();
+    let leaving = name("l1-agg-3");
+    let mut cluster = (*world.cluster).clone();
+    cluster.daemons.remove(&leaving);
+    for group in cluster.groups.values_mut() {
+        group.aggregators.retain(|aggregator| *aggregator != leaving);
+        group.producers.retain(|_, producer| producer.daemon != leaving);
+    }
+    world.configure(cluster);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.collected_on(&leaving), BTreeSet::new());
+    at_home_and_nothing_lost(&mut world, begin_us);
+    world.assert_converges();
+}
+
+#[test]
+fn aggregator_failure_and_return_need_no_message_to_other_instances() {
+    let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
+    world.start_instances(3);
+    world.run_for(20 * SECOND_US);
+    let published_bytes = world.board().published_bytes;
+    assert!(published_bytes < 1_000, "{published_bytes}");
+    world.kill(&name("l1-agg-2"));
+    world.run_for(20 * SECOND_US);
+    world.restart(&name("l1-agg-2"));
+    world.run_for(40 * SECOND_US);
+    assert_eq!(world.board().published_bytes, published_bytes);
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    world.assert_converges();
+}

@@ -1,0 +1,258 @@
+//! Problems that only the operator can fix are reported once.
+
+use std::collections::BTreeSet;
+
+use maestro::config::model::Cluster;
+use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::Code;
+use maestro::report::catalog::daemon_settings::{DuplicateProducers, DuplicateUpdaters, SetNamesWillChange};
+use maestro::report::catalog::events::balancing::GroupBalanced;
+use maestro::report::catalog::events::daemons::{LogRotationIneffective, SettingUnsupported, Unsupported};
+use maestro::report::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
+use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
+use maestro::simulation::daemon::LdmsVersion;
+
+use crate::failover::single_faults::{calm, name};
+use crate::harness::clusters::{fixture, generated, read, written};
+use crate::harness::invariants::FINDINGS;
+use crate::harness::world::{SECOND_US, World};
+
+/// A finding is told when it has lasted for ten seconds, and aggregators are probed each second.
+const TOLD_WITHIN_US: u64 = 25 * SECOND_US;
+
+/// Returns the codes of all findings so far, and excuses them, because these tests cause them on purpose.
+fn found(world: &mut World) -> Vec<Code> {
+    for code in &FINDINGS {
+        world.history.excuse_findings(code);
+    }
+    let started = world.history.recorder.iter().filter(|(_, event)| !event.is_resolved);
+    started.map(|(_, event)| event.code.clone()).filter(|code| FINDINGS.contains(code)).collect()
+}
+
+fn lasting(world: &World) -> usize {
+    world.status().findings.len()
+}
+
+/// Returns each report that a group is balanced, with its time.
+fn balanced<'w>(world: &'w World, group: &str) -> Vec<(u64, &'w GroupBalanced)> {
+    let all = world.history.events_of::<GroupBalanced>().map(|(at_us, _, balanced)| (at_us, balanced));
+    all.filter(|(_, balanced)| balanced.group == group).collect()
+}
+
+fn with_schema(schema: &str) -> Cluster {
+    let mut cluster = fixture("basic-current");
+    let group = cluster.groups.get_mut(&name("l2-agg")).unwrap();
+    group.stores.get_mut(&name("csv-loadavg")).unwrap().schema = Some(schema.into());
+    cluster
+}
+
+#[test]
+fn idle_storage_policy_is_reported_once_per_configuration() {
+    let mut world = World::new(1, LdmsVersion::Main, with_schema("laodavg"));
+    world.start_maestro();
+    world.run_for(300 * SECOND_US);
+    assert_eq!(found(&mut world), [StoragePolicyMatchesNothing::CODE]);
+    assert_eq!(lasting(&world), 1);
+    world.configure(with_schema("loadavg"));
+    world.run_for(60 * SECOND_US);
+    assert_eq!((found(&mut world).len(), lasting(&world)), (1, 0));
+    world.configure(with_schema("laodavg"));
+    world.run_for(60 * SECOND_US);
+    assert_eq!(found(&mut world), [StoragePolicyMatchesNothing::CODE; 2]);
+    for StoragePolicyMatchesNothing { groups, policy, mismatch, .. } in world.history.reported() {
+        assert_eq!((groups.folded().as_str(), policy.as_str()), ("l2-agg", "csv-loadavg"));
+        assert_eq!((mismatch.field, mismatch.pattern.as_str()), (MatchedField::Schema, "laodavg"));
+        assert_eq!(mismatch.suggestion.as_deref(), Some("loadavg"));
+    }
+    world.configure(with_schema("loadavg"));
+    world.assert_converges();
+}
+
+#[test]
+fn updater_offset_conflict_is_reported_while_it_lasts() {
+    let mut world = World::new(1, LdmsVersion::Main, read(&written("basic-current")));
+    world.start_maestro();
+    world.run_for(TOLD_WITHIN_US);
+    assert_eq!(found(&mut world), [UpdaterOffsetConflict::CODE]);
+    assert_eq!(world.history.reported::<UpdaterOffsetConflict>()[0].groups.folded(), "l1-agg-[1-3],l2-agg");
+    world.kill(&name("sampler-3"));
+    world.run_for(300 * SECOND_US);
+    assert_eq!((found(&mut world).len(), lasting(&world)), (1, 1), "it lasts, and is told once");
+    world.configure(fixture("basic-current"));
+    world.run_for(TOLD_WITHIN_US);
+    assert_eq!((found(&mut world).len(), lasting(&world)), (1, 0));
+    world.assert_converges();
+}
+
+#[test]
+fn restart_of_all_samplers_causes_no_configuration_warning() {
+    let mut world = calm(1, fixture("basic-current"));
+    let samplers: Vec<_> = (1..=8).map(|number| name(&format!("sampler-{number}"))).collect();
+    samplers.iter().for_each(|sampler| world.kill(sampler));
+    world.run_for(100 * SECOND_US);
+    world.start_maestro();
+    world.run_for(100 * SECOND_US);
+    samplers.iter().for_each(|sampler| world.restart(sampler));
+    world.run_for(100 * SECOND_US);
+    assert_eq!(found(&mut world), []);
+    world.assert_converges();
+}
+
+#[test]
+fn manually_added_objects_are_reported_once_and_kept() {
+    let mut world = calm(1, fixture("basic-current"));
+    let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
+    let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
+    let updater = |name: &str| {
+        [
+            command(Verb::UpdtrAdd, name).with(Attribute::Interval, "1000000"),
+            command(Verb::UpdtrPrdcrAdd, name).with(Attribute::Regex, ".*"),
+            command(Verb::UpdtrStart, name),
+        ]
+    };
+    for aggregator in &aggregators {
+        updater("mine").iter().for_each(|command| world.meddle(aggregator, command));
+    }
+    world.run_for(TOLD_WITHIN_US);
+    assert_eq!(found(&mut world), [DuplicateUpdaters::CODE]);
+    let duplicates = world.history.reported::<DuplicateUpdaters>()[0];
+    assert_eq!([duplicates.aggregators.folded(), duplicates.updaters.folded()], ["l1-agg-[1-3]", "mine"]);
+
+    let twin = command(Verb::PrdcrAdd, "twin").with(Attribute::Type, "active").with(Attribute::Xprt, "sock");
+    let twin = twin.with(Attribute::Host, "node-5").with(Attribute::Port, 10002).with(Attribute::Interval, 1_000_000);
+    let start = Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, "^twin$");
+    [twin, start].iter().chain(&updater("other")).for_each(|command| world.meddle(&aggregators[0], command));
+    world.run_for(TOLD_WITHIN_US);
+    let told = found(&mut world);
+    assert_eq!(told, [DuplicateUpdaters::CODE, DuplicateProducers::CODE]);
+    let duplicates = world.history.reported::<DuplicateProducers>()[0];
+    assert_eq!([duplicates.aggregators.folded(), duplicates.producers.folded()], ["l1-agg-1", "twin"]);
+    world.run_for(300 * SECOND_US);
+    assert_eq!(found(&mut world), told);
+    let updaters: BTreeSet<_> = world.updaters_on(&aggregators[0]).into_keys().collect();
+    assert!(updaters.contains(&name("mine")) && updaters.contains(&name("other")), "{updaters:?}");
+    assert!(world.producers_on(&aggregators[0])[&name("twin")].state.is_started());
+
+    // The commands that the operator was told.
+    for (verb, stranger) in [(Verb::UpdtrStop, "mine"), (Verb::UpdtrDel, "mine"), (Verb::PrdcrStop, "twin")] {
+        aggregators.iter().for_each(|aggregator| world.meddle(aggregator, &command(verb, stranger)));
+    }
+    world.run_for(TOLD_WITHIN_US);
+    assert_eq!(lasting(&world), 1, "the updater `other` is left");
+    world.skip_convergence_check();
+}
+
+#[test]
+fn objects_created_by_maestro_are_not_reported_as_foreign() {
+    let mut world = calm(1, fixture("basic-current"));
+    let aggregator = name("l1-agg-1");
+    for updater in ["updtr_0_l1-agg-1", "boost-7"] {
+        let command = |verb| Command::new(verb).with(Attribute::Name, updater);
+        world.meddle(&aggregator, &command(Verb::UpdtrAdd).with(Attribute::Interval, "1000000"));
+        world.meddle(&aggregator, &command(Verb::UpdtrPrdcrAdd).with(Attribute::Regex, ".*"));
+        world.meddle(&aggregator, &command(Verb::UpdtrStart));
+    }
+    world.run_for(TOLD_WITHIN_US);
+    let mut renamed = fixture("basic-current");
+    let group = renamed.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
+    let mut producer = group.producers.remove(&name("node-5-10002")).unwrap();
+    producer.name = name("another");
+    group.producers.insert(producer.name.clone(), producer);
+    world.configure(renamed);
+    world.run_for(100 * SECOND_US);
+    assert_eq!(found(&mut world), []);
+    world.assert_converges();
+}
+
+#[test]
+fn set_names_that_a_restart_would_change_are_reported_in_advance() {
+    let mut world = World::new(1, LdmsVersion::Main, generated(4, 2, 0));
+    let samplers: Vec<_> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
+    for (number, sampler) in (1..).zip(&samplers) {
+        let command = |verb| Command::new(verb).with(Attribute::Name, "meminfo1");
+        let options = format!("producer=n{number} instance=n{number}/meminfo");
+        world.meddle(sampler, &command(Verb::Load).with(Attribute::Plugin, "meminfo"));
+        world.meddle(sampler, &command(Verb::Config).with(Attribute::String, options));
+        world.meddle(sampler, &command(Verb::Start).with(Attribute::Interval, "1000000").with(Attribute::Offset, "0"));
+    }
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    assert_eq!(found(&mut world), [SetNamesWillChange::CODE]);
+    let SetNamesWillChange { daemons, plugin, current, future } = world.history.reported::<SetNamesWillChange>()[0];
+    assert_eq!((daemons.folded().as_str(), plugin.as_str()), ("sampler-[1-4]", "meminfo1"));
+    assert_eq!([current, future], ["n1/meminfo", "sampler-1/meminfo1"]);
+    let sets = |world: &World, sampler: usize| {
+        let daemon = world.network.daemon(world.host(&samplers[sampler - 1])).unwrap();
+        daemon.directory_sets(world.now_us()).into_iter().map(|set| set.instance).collect::<Vec<_>>()
+    };
+    assert_eq!(sets(&world, 1), ["n1/meminfo"]);
+    for sampler in &samplers {
+        world.kill(sampler);
+        world.restart(sampler);
+    }
+    world.run_for(60 * SECOND_US);
+    assert_eq!(sets(&world, 1), ["sampler-1/meminfo1"], "as it was told");
+    assert_eq!((found(&mut world).len(), world.status().findings.len()), (1, 0));
+    world.assert_converges();
+}
+
+#[test]
+fn group_is_reported_as_balanced_when_its_data_arrives() {
+    for seed in 0..3 {
+        let mut world = World::new(seed, LdmsVersion::Main, fixture("basic-current"));
+        let begin_us = world.now_us();
+        world.start_maestro();
+        world.run_for(20 * SECOND_US);
+        for (group, aggregators) in
+            [("l1-agg-[1-3]", vec!["node-11", "node-12", "node-13"]), ("l2-agg", vec!["node-15"])]
+        {
+            let told = balanced(&world, group);
+            assert_eq!(told.len(), 1, "{told:?}");
+            for host in aggregators {
+                let series = world.history.series.iter().filter(|((collector, _), _)| collector == host);
+                let first_us = series.filter_map(|(_, sampled)| sampled.first()).min().unwrap();
+                assert!(
+                    told[0].0 + 2 * SECOND_US > *first_us && told[0].0 > begin_us + SECOND_US / 2,
+                    "{group}: {told:?}"
+                );
+            }
+        }
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
+    let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
+    world.kill(&name("sampler-3"));
+    world.refuse(&name("sampler-7"), Verb::Load);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    let told = balanced(&world, "l1-agg-[1-3]");
+    let [(_, GroupBalanced { loads, not_connected, without_sets, .. })] = told[..] else { panic!("{told:?}") };
+    let loads: Vec<(&str, usize)> = loads.iter().map(|each| (each.aggregator.as_str(), each.producers)).collect();
+    assert_eq!(loads, [("l1-agg-1", 3), ("l1-agg-2", 3), ("l1-agg-3", 2)]);
+    assert_eq!([not_connected.folded(), without_sets.folded()], ["node-3-10002", "node-7-10002"]);
+    assert_eq!(balanced(&world, "l2-agg").len(), 1);
+    world.assert_converges();
+}
+
+#[test]
+fn ineffective_log_settings_are_reported_once() {
+    for (imitation, told) in [(LdmsVersion::Main, 0), (LdmsVersion::V44, 1)] {
+        let mut cluster = fixture("basic-current");
+        let options = [("log_levels", "store=DEBUG"), ("log_rotation", "1m")];
+        let mut daemons = cluster.daemons.clone();
+        let sampler = daemons.get_mut(&name("sampler-1")).unwrap();
+        sampler.options = options.map(|(option, value)| (option.to_owned(), value.to_owned())).into();
+        cluster.daemons = daemons;
+        let mut world = World::new(1, imitation, cluster);
+        world.start_maestro();
+        world.run_for(200 * SECOND_US);
+        assert_eq!(world.history.count::<LogRotationIneffective>(), 1);
+        let unsupported = world.history.reported::<SettingUnsupported>();
+        assert_eq!(unsupported.iter().filter(|each| each.setting == Unsupported::LogLevels).count(), told);
+        assert_eq!(world.status().refusals, []);
+        world.assert_converges();
+    }
+}

@@ -1,0 +1,324 @@
+//! Compares the reported cluster status with the actual state of the daemons.
+
+use std::collections::BTreeMap;
+
+use maestro::report::catalog::collection::CollectionObstacle;
+use maestro::report::catalog::metric_sets::SetsNotReady;
+use maestro::report::status::{DaemonState, Uncollected, UncollectedReason};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+
+use crate::failover::single_faults::{calm, name};
+use crate::harness::clusters::{fixture, generated, read};
+use crate::harness::world::{SECOND_US, World};
+
+/// A producer whose samples have stayed away for so long has to be told. That takes the round of questions for samples,
+/// and the time in which a late sample may still come.
+const TOLD_AFTER_S: u32 = 30;
+/// A producer whose samples have come again for so long must not be told any more.
+const FORGOTTEN_AFTER_S: u32 = 10;
+/// The samplers of these worlds sample every second.
+const FRESH_US: u64 = 3 * SECOND_US;
+
+/// The producers that the lowest group does not collect, by the reason.
+fn uncollected(world: &World) -> Vec<Uncollected> {
+    world.status().groups.into_iter().next().map(|group| group.uncollected).unwrap_or_default()
+}
+
+#[test]
+fn failed_aggregator_is_reported_and_its_producers_fail_over() {
+    let mut world = calm(1, fixture("three-levels-current"));
+    let status = world.status();
+    assert!(status.is_complete(), "{status:#?}");
+    let lost = status.groups[0].aggregators[0].clone();
+    assert_eq!((&lost.state, lost.producers.is_empty()), (&DaemonState::Up, false));
+    world.kill(&lost.name);
+    world.run_for(10 * SECOND_US);
+    let status = world.status();
+    assert!(status.is_complete(), "{status:#?}");
+    let told = &status.groups[0].aggregators[0];
+    assert!(matches!(told.state, DaemonState::Down { .. }) && told.producers.is_empty(), "{told:?}");
+    world.assert_converges();
+}
+
+#[test]
+fn failback_reports_nothing_as_missing() {
+    let mut world = calm(6, fixture("three-levels-current"));
+    let returning = world.status().groups[0].aggregators[0].name.clone();
+    world.kill(&returning);
+    world.run_for(20 * SECOND_US);
+    world.restart(&returning);
+    for _ in 0..600 {
+        world.run_for(SECOND_US / 10);
+        assert!(world.status().is_complete(), "after {} s: {:#?}", world.seconds(), world.status().groups);
+    }
+    assert!(!world.status().groups[0].aggregators[0].producers.is_empty());
+    world.assert_converges();
+}
+
+#[test]
+fn advertised_daemons_are_not_missing() {
+    for seed in 0..8 {
+        let mut world = World::new(seed, LdmsVersion::Main, fixture("advertise-current"));
+        world.start_maestro();
+        world.run_for(15 * SECOND_US);
+        assert!(world.status().is_complete(), "seed {seed}: {:#?}", world.status().groups);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn samples_of_a_sampler_that_is_down_are_missing() {
+    for case in ["basic-current", "advertise-current"] {
+        let mut world = calm(2, fixture(case));
+        let sampler = name("sampler-3");
+        world.kill(&sampler);
+        world.run_for(5 * SECOND_US);
+        let missing = uncollected(&world);
+        assert!(matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]), "{missing:?}");
+        assert_eq!(missing[0].producers.len(), 1);
+        assert_eq!(world.status().samplers.down[0].daemons.first(), Some(&sampler));
+        world.restart(&sampler);
+        world.run_for(10 * SECOND_US);
+        assert_eq!(uncollected(&world), []);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn sampler_without_configured_plugins_is_missing_only_when_down() {
+    let mut cluster = fixture("basic-current");
+    cluster.samplers.clear();
+    let mut world = World::new(7, LdmsVersion::Main, cluster);
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    assert_eq!(uncollected(&world), [], "it may have none");
+    world.kill(&name("sampler-3"));
+    world.run_for(5 * SECOND_US);
+    let missing = uncollected(&world);
+    assert!(matches!(&missing[..], [Uncollected { why: UncollectedReason::DaemonDown { .. }, .. }]), "{missing:?}");
+    world.skip_convergence_check();
+}
+
+#[test]
+fn connected_sampler_without_samples_is_reported() {
+    let mut world = calm(3, fixture("basic-current"));
+    // Maestro cannot see that the sampler hangs.
+    world.cut(&name("sampler-3"), false);
+    world.run_for(30 * SECOND_US);
+    assert_eq!(uncollected(&world), [], "the aggregator collects from it");
+    world.hang(&name("sampler-3"));
+    world.run_for(40 * SECOND_US);
+    let missing = uncollected(&world);
+    assert!(matches!(&missing[..], [Uncollected { producers, .. }] if producers.len() == 1), "{missing:?}");
+    let status = world.status();
+    let stalest = status.groups[0].aggregators.iter().filter_map(|aggregator| aggregator.stalest.as_ref());
+    assert!(stalest.map(|stalest| stalest.age_ms).max() > Some(20_000));
+    world.assert_converges();
+}
+
+#[test]
+fn set_with_a_long_interval_is_not_late() {
+    let mut world = calm(4, fixture("basic-current"));
+    world.sample_every(120);
+    world.run_for(20 * SECOND_US);
+    for _ in 0..60 {
+        world.run_for(10 * SECOND_US);
+        assert_eq!(uncollected(&world), [], "after {} s", world.seconds());
+    }
+    world.assert_converges();
+}
+
+#[test]
+fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
+    let mut world = calm(1, read(crate::harness::clusters::TREE));
+    world.network.leak_set_name("top", "node-1/meminfo");
+    let owner = world.owners().into_iter().find(|((_, producer), _)| *producer == name("node-1-ep")).unwrap().1;
+    world.kill(&owner);
+    world.run_for(SECOND_US);
+    world.restart(&owner);
+    world.run_for(40 * SECOND_US);
+    let conditions = world.status().findings;
+    let mut not_ready = conditions.iter().filter_map(|condition| condition.details.get::<SetsNotReady>());
+    assert!(not_ready.any(|not_ready| not_ready.aggregator == "top"), "{conditions:?}");
+    world.kill(&name("top"));
+    world.restart(&name("top"));
+    world.run_for(30 * SECOND_US);
+    assert!(world.status().findings.is_empty(), "{:?}", world.status().findings);
+    world.assert_converges();
+}
+
+/// How many seconds pass until the status is complete, or is not any more.
+fn seconds_until(world: &mut World, is_complete: bool) -> u64 {
+    let begin_us = world.now_us();
+    while world.status().is_complete() != is_complete {
+        world.run_for(SECOND_US / 4);
+        assert!(world.now_us() < begin_us + 120 * SECOND_US, "{:#?}", world.status().groups);
+    }
+    (world.now_us() - begin_us).div_ceil(SECOND_US)
+}
+
+#[test]
+fn node_power_loss_and_recovery_are_both_reported_soon() {
+    for seed in 0..3 {
+        let mut world = calm(seed, fixture("basic-current"));
+        let node = name("sampler-3");
+        world.power_off(&node);
+        let noticed_s = seconds_until(&mut world, false);
+        world.run_for(20 * SECOND_US);
+        world.power_on(&node);
+        let begin_us = world.now_us();
+        let arrives = |world: &World| {
+            let of_node = world.history.series.iter().filter(|((_, set), _)| set.starts_with("sampler-3/"));
+            of_node.filter_map(|(_, times)| times.last()).any(|last_us| *last_us > begin_us)
+        };
+        while !arrives(&world) {
+            world.run_for(SECOND_US / 4);
+        }
+        let forgotten_s = seconds_until(&mut world, true);
+        assert!(noticed_s <= 10 && forgotten_s <= 5, "seed {seed}: {noticed_s} s, {forgotten_s} s");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn sample_queries_have_negligible_cost() {
+    let mut world = calm(5, generated(100, 5, 1));
+    let begin_us = world.now_us();
+    world.run_for(65 * SECOND_US);
+    let aggregators = world.status().groups[0].aggregators.clone();
+    assert!(aggregators.iter().all(|aggregator| aggregator.newest.is_some()));
+    assert_eq!(world.history.commands_since(begin_us).count(), 0, "questions only");
+    world.assert_converges();
+}
+
+/// For how many seconds something wrong has been told of a producer.
+#[derive(Debug, Default, Clone, Copy)]
+struct Mistake {
+    told_although_it_comes_s: u32,
+    untold_although_it_stays_away_s: u32,
+}
+
+/// Compares what is told of the lowest group with the samples that its aggregators get.
+fn compare(world: &World, mistakes: &mut BTreeMap<Name, Mistake>) -> Option<String> {
+    let (group, status) = (world.cluster.groups.values().next()?, world.status());
+    let missing = &status.groups.first()?.uncollected;
+    for producer in group.producers.keys() {
+        let hosts = group.aggregators.iter().map(|aggregator| world.host(aggregator).to_owned());
+        let last_us = hosts.filter_map(|host| world.history.collected_us.get(&(host, producer.to_string()))).max();
+        let comes = last_us.is_some_and(|last_us| world.now_us() < last_us + FRESH_US);
+        let is_told = missing.iter().any(|missing| missing.producers.contains(producer));
+        let mistake = mistakes.entry(producer.clone()).or_default();
+        let count = |is_wrong: bool, seconds: u32| if is_wrong { seconds + 1 } else { 0 };
+        *mistake = Mistake {
+            told_although_it_comes_s: count(comes && is_told, mistake.told_although_it_comes_s),
+            untold_although_it_stays_away_s: count(!comes && !is_told, mistake.untold_although_it_stays_away_s),
+        };
+        if mistake.told_although_it_comes_s > FORGOTTEN_AFTER_S
+            || mistake.untold_although_it_stays_away_s > TOLD_AFTER_S
+        {
+            return Some(format!("after {:.0} s, {producer}: {mistake:?}; {missing:?}", world.seconds()));
+        }
+    }
+    None
+}
+
+/// Daemons die, hang and come back at random.
+fn what_is_told_is_true(seed: u64) -> Vec<String> {
+    let mut world = calm(seed, fixture(["basic-current", "three-levels-current"][seed as usize % 2]));
+    let daemons: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
+    let mut mistakes = BTreeMap::new();
+    let mut failed = Vec::new();
+    for _ in 0..200 {
+        if world.random(0..20) == 0 {
+            let daemon = daemons[world.random(0..daemons.len() as u64) as usize].clone();
+            match (world.is_up(&daemon), world.is_hung(&daemon)) {
+                (false, _) => world.restart(&daemon),
+                (true, true) => world.resume(&daemon),
+                (true, false) if world.random(0..2) == 0 => world.hang(&daemon),
+                (true, false) => world.kill(&daemon),
+            }
+        }
+        world.run_for(SECOND_US);
+        if let Some(mistake) = compare(&world, &mut mistakes) {
+            failed.push(mistake);
+            break;
+        }
+    }
+    world.assert_converges();
+    failed
+}
+
+#[test]
+fn uncollected_producers_are_reported_and_no_others() {
+    crate::failover::random_faults::try_all(&(0..5).collect::<Vec<_>>(), what_is_told_is_true);
+}
+
+/// Two nodes that advertise themselves to some of two aggregators, which take some of them.
+fn advertising(listener: &str, advertise: &str) -> World {
+    let yaml = format!(
+        "daemons:
+- {{ names: \"node-[1-2]\", hosts: \"node-[1-2]\", endpoints: [ {{ ports: 10411, maestro_comm: true }} ] }}
+- {{ names: \"agg-[1-2]\", hosts: \"agg-[1-2]\", endpoints: [ {{ names: \"agg-[1-2]\", ports: 10412, maestro_comm: true }} ] }}
+aggregators:
+- {{ daemons: \"agg-[1-2]\", prdcr_listen: [ {{ {listener}updaters: [ {{ interval: 1s }} ] }} ] }}
+samplers:
+- {{ daemons: \"node-[1-2]\", plugins: [ meminfo ], advertise: {{ {advertise}, reconnect: 2s }} }}
+plugins: {{ meminfo: {{ interval: 1s }} }}
+"
+    );
+    let mut world = World::new(1, LdmsVersion::Main, read(&yaml));
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    world
+}
+
+#[test]
+fn unaccepted_daemons_are_reported_with_the_cause() {
+    let mut world = advertising("regex: \"compute.*\", ", "to: \"agg-[1-2]\"");
+    world.skip_convergence_check();
+    let filters = vec!["`regex: compute.*`".to_owned()];
+    let obstacle = CollectionObstacle::NoAdvertisement { group: name("agg-[1-2]"), filters };
+    assert_eq!(uncollected(&world)[0].cause_key, obstacle.key());
+}
+
+#[test]
+fn daemons_that_know_only_the_failed_aggregator_are_reported() {
+    let mut world = advertising("", "hosts: agg-1, port: 10412, xprt: sock");
+    assert_eq!(uncollected(&world), []);
+    world.kill(&name("agg-1"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(uncollected(&world)[0].cause_key, CollectionObstacle::NotAdvertisedToLiveAggregator.key());
+    world.skip_convergence_check();
+}
+
+#[test]
+fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
+    let mut world = calm(1, generated(12, 3, 1));
+    let samplers: Vec<Name> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
+    let below = world.status().groups[0].aggregators[0].producers.folded();
+    assert_eq!(below, "node-[1-4]-ep", "they are all that one aggregator collects");
+    samplers.iter().for_each(|sampler| world.kill(sampler));
+    world.run_for(30 * SECOND_US);
+    samplers.iter().for_each(|sampler| world.restart(sampler));
+    for half_seconds in 1..=20 {
+        world.run_for(SECOND_US / 2);
+        assert_eq!(world.status().groups[1].uncollected, [], "{half_seconds} half seconds after their return");
+    }
+    world.assert_converges();
+}
+
+#[test]
+fn uncollected_since_is_not_earlier_than_the_aggregator_failure() {
+    let mut world = calm(1, generated(12, 3, 1));
+    world.run_for(60 * SECOND_US);
+    world.kill(&name("l1-agg-1"));
+    let lost_ms = world.status().at_ms;
+    let mut since_ms = Vec::new();
+    for _ in 0..2_000 {
+        world.run_for(SECOND_US / 1_000);
+        since_ms.extend(uncollected(&world).iter().map(|these| these.since_ms));
+    }
+    assert!(since_ms.iter().min().is_some_and(|first| *first >= lost_ms), "{since_ms:?} with a loss at {lost_ms}");
+    world.assert_converges();
+}
