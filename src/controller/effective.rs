@@ -7,13 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use regex::RegexSet;
-
 use super::state::ClusterState;
 use crate::config::model::{AggregatorGroup, Cluster, Updater};
 use crate::desired::IndexedCluster;
 use crate::util::Name;
-use crate::util::regex::escape;
+use crate::util::regex::{Pattern, escape};
 
 #[derive(Debug, PartialEq)]
 pub(super) struct EffectiveCluster {
@@ -64,7 +62,7 @@ pub(super) fn effective_cluster(
 fn keep_producer(group: &mut AggregatorGroup, previous: &AggregatorGroup, producer: &Name) {
     let Some(definition) = previous.producers.get(producer) else { return };
     group.producers.entry(producer.clone()).or_insert_with(|| definition.clone());
-    let matches = |updater: &Updater| RegexSet::new(&updater.producers).is_ok_and(|set| set.is_match(producer));
+    let matches = |updater: &Updater| Pattern::any_of(&updater.producers).is_some_and(|any| any.is_match(producer));
     for updater in group.updaters.iter_mut().filter(|updater| !matches(updater)) {
         if previous.updaters.iter().any(|before| before.name == updater.name && matches(before)) {
             updater.producers.push(format!("^{}$", escape(producer)));

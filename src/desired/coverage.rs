@@ -1,10 +1,9 @@
 //! Evaluates the regular expressions of an updater to determine which producers and metric sets it covers.
 
-use regex::RegexSet;
-
 use crate::config::model::{MatchField, Updater, parse_share_name};
 use crate::ldmsd::observation::{ObservedProducerSet, ObservedUpdater};
 use crate::util::Name;
+use crate::util::regex::Pattern;
 
 /// The compiled producer and set expressions of an updater.
 #[derive(Debug)]
@@ -37,12 +36,12 @@ impl Coverage {
 }
 
 #[derive(Debug)]
-pub(super) struct ProducerCoverage(RegexSet);
+pub(super) struct ProducerCoverage(Pattern);
 
 impl ProducerCoverage {
     /// Returns `None` if an expression cannot be compiled.
     pub(super) fn of(updater: &Updater) -> Option<ProducerCoverage> {
-        RegexSet::new(&updater.producers).ok().map(ProducerCoverage)
+        Pattern::any_of(&updater.producers).map(ProducerCoverage)
     }
 
     /// Returns whether a producer is covered. An expression that matches a whole producer also covers its shares.
@@ -53,8 +52,8 @@ impl ProducerCoverage {
 
 #[derive(Debug)]
 pub(super) struct SetCoverage {
-    instances: RegexSet,
-    schemas: RegexSet,
+    instances: Pattern,
+    schemas: Pattern,
     has_all: bool,
 }
 
@@ -68,7 +67,7 @@ impl SetCoverage {
     fn of<'a>(matches: impl Iterator<Item = (&'a str, &'a str)>) -> Option<SetCoverage> {
         let (schemas, instances): (Vec<_>, Vec<_>) =
             matches.partition(|(field, _)| *field == MatchField::Schema.word());
-        let compiled = |list: &[(&str, &str)]| RegexSet::new(list.iter().map(|(_, regex)| *regex)).ok();
+        let compiled = |list: &[(&str, &str)]| Pattern::any_of(list.iter().map(|(_, regex)| *regex));
         Some(SetCoverage {
             has_all: schemas.is_empty() && instances.is_empty(),
             instances: compiled(&instances)?,

@@ -9,6 +9,7 @@ use crate::config::model::{
     AggregatorGroup, Plugin, PluginConfig, Producer, ProducerListener, StoragePolicy, Subscription, Updater, levels,
 };
 use crate::config::parse::plugins::PluginTable;
+use crate::util::regex::Pattern;
 use crate::util::{Name, hostlist};
 
 /// A regular expression that matches all producers.
@@ -234,7 +235,7 @@ fn attach_updater(name: &Name, updater: &Updater, producers: &mut BTreeMap<Name,
 
 /// Returns a predicate for the producers that match any of the expressions.
 fn selected_by(expressions: &[String]) -> impl Fn(&Producer) -> bool + use<> {
-    let compiled: Vec<_> = expressions.iter().filter_map(|expression| ::regex::Regex::new(expression).ok()).collect();
+    let compiled: Vec<_> = expressions.iter().filter_map(|expression| Pattern::new(expression)).collect();
     move |producer| compiled.iter().any(|expression| expression.is_match(&producer.name))
 }
 

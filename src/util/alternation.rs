@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::regex::{MEANINGFUL, escape};
+use super::regex::{MEANINGFUL, Pattern, escape};
 
 /// The maximum number of names in one alternation. A few hundred keep both compiling and matching cheap in the daemon
 /// ([`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::scale`]).
@@ -35,7 +35,7 @@ pub fn distinguishing_patterns(names: &[String], others: &[String]) -> Vec<Strin
     let patterns: Vec<String> = patterns(names).chunks(MAX_NAMES_PER_ALTERNATION).map(anchored).collect();
     let length = |expressions: &[String]| expressions.iter().map(String::len).sum::<usize>();
     let matches_none =
-        || ::regex::RegexSet::new(&patterns).is_ok_and(|set| !others.iter().any(|name| set.is_match(name)));
+        || Pattern::any_of(&patterns).is_some_and(|pattern| !others.iter().any(|name| pattern.is_match(name)));
     if length(&patterns) < length(&exact) && matches_none() { patterns } else { exact }
 }
 

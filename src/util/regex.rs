@@ -1,15 +1,16 @@
-//! Escapes names in regular expressions, and finds faults in these before any daemon sees them.
+//! The regular expressions of LDMS: matching, escaping, and syntax checks.
 //!
-//! ldmsd compiles regular expressions with `regcomp`, as POSIX extended expressions. Only faults that every such
-//! compiler refuses are found here. So a daemon may still refuse an expression in which no fault was found, but it
-//! never accepts one with a fault.
+//! ldmsd compiles them with `regcomp`, as POSIX extended expressions. maestro uses the `regex` crate, which agrees on
+//! the expressions that sites write, but not on all.
+
+use ::regex::RegexSet;
 
 use super::ParseError;
 
-/// The characters that mean something in an expression.
+/// The characters that have a special meaning in an expression.
 pub const MEANINGFUL: &str = "\\.[]()*+?{}^$|";
 
-/// The text with every character that means something in an expression escaped.
+/// Returns an expression that matches `text` literally.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
@@ -21,15 +22,44 @@ pub fn escape(text: &str) -> String {
     escaped
 }
 
-/// Whether an expression matches one of the names. What cannot be known counts as a match.
-pub(crate) fn matches_any<S: AsRef<str>>(regex: &str, names: impl IntoIterator<Item = S>) -> bool {
-    match ::regex::Regex::new(regex) {
-        Ok(compiled) if !regex.contains("${") => names.into_iter().any(|name| compiled.is_match(name.as_ref())),
+/// One or more compiled expressions. A name matches if any of them matches any part of it.
+///
+/// ldmsd may accept an expression that does not compile here, so each caller decides what that case means.
+#[derive(Debug, Clone)]
+pub struct Pattern(RegexSet);
+
+impl Pattern {
+    /// Returns `None` if the expression does not compile.
+    pub fn new(expression: &str) -> Option<Pattern> {
+        Pattern::any_of([expression])
+    }
+
+    /// Returns `None` if one of the expressions does not compile. Without expressions, nothing matches.
+    pub fn any_of<S: AsRef<str>>(expressions: impl IntoIterator<Item = S>) -> Option<Pattern> {
+        RegexSet::new(expressions).ok().map(Pattern)
+    }
+
+    /// Returns whether there are no expressions.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn is_match(&self, name: &str) -> bool {
+        self.0.is_match(name)
+    }
+}
+
+/// Returns whether an expression may match one of the names. An expression that has a variable, or does not compile,
+/// counts as a match.
+pub(crate) fn matches_any<S: AsRef<str>>(expression: &str, names: impl IntoIterator<Item = S>) -> bool {
+    match Pattern::new(expression) {
+        Some(pattern) if !expression.contains("${") => names.into_iter().any(|name| pattern.is_match(name.as_ref())),
         _ => true,
     }
 }
 
-/// Looks for faults that every compiler of POSIX extended expressions refuses.
+/// Checks for syntax errors that every compiler of POSIX extended expressions rejects. ldmsd may still reject an
+/// expression that passes.
 ///
 /// A text with `${VAR}` is not checked, since only the daemon knows the value of the variable.
 ///
@@ -42,7 +72,7 @@ pub fn check(text: &str) -> Result<(), ParseError> {
     }
     let bytes = text.as_bytes();
     let mut groups: Vec<usize> = Vec::new();
-    // Whether nothing has come yet that could be repeated.
+    // A repetition operator would have nothing to repeat here.
     let mut at_start = true;
     let mut at = 0;
     while let Some(&byte) = bytes.get(at) {
@@ -84,10 +114,10 @@ pub fn check(text: &str) -> Result<(), ParseError> {
     }
 }
 
-/// The byte behind the `]` that closes the bracket whose inside begins at `at`.
+/// Returns the index after the `]` that closes a bracket expression, whose content begins at `at`.
 fn bracket_end(bytes: &[u8], at: usize) -> Option<usize> {
     let mut at = at + usize::from(bytes.get(at) == Some(&b'^'));
-    // A `]` right at the beginning stands for itself.
+    // A leading `]` is a literal.
     at += usize::from(bytes.get(at) == Some(&b']'));
     loop {
         match (bytes.get(at)?, bytes.get(at + 1)) {

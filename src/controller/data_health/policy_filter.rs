@@ -1,19 +1,18 @@
 //! Decides which metric sets a storage policy matches.
 
-use regex::Regex;
-
 use crate::config::model::StoragePolicy;
+use crate::util::regex::Pattern;
 
 /// The schema and producer conditions of a storage policy. An invalid regular expression matches nothing.
 pub(super) struct PolicyFilter<'a> {
     schema: SchemaFilter<'a>,
     /// `None` if the policy accepts all producers.
-    producers: Option<Vec<Regex>>,
+    producers: Option<Vec<Pattern>>,
 }
 
 enum SchemaFilter<'a> {
     Exact(&'a str),
-    Pattern(Regex),
+    Pattern(Pattern),
     Nothing,
 }
 
@@ -22,13 +21,13 @@ impl<'a> PolicyFilter<'a> {
     pub(super) fn new(schema: Option<&'a str>, regex: Option<&str>, producers: &[String]) -> PolicyFilter<'a> {
         let schema = match (schema, regex) {
             (Some(schema), _) => SchemaFilter::Exact(schema),
-            (None, Some(regex)) => Regex::new(regex).map_or(SchemaFilter::Nothing, SchemaFilter::Pattern),
+            (None, Some(regex)) => Pattern::new(regex).map_or(SchemaFilter::Nothing, SchemaFilter::Pattern),
             (None, None) => SchemaFilter::Nothing,
         };
         if producers.is_empty() {
             return PolicyFilter { schema, producers: None };
         }
-        let patterns = producers.iter().filter_map(|pattern| Regex::new(pattern).ok()).collect();
+        let patterns = producers.iter().filter_map(|pattern| Pattern::new(pattern)).collect();
         PolicyFilter { schema, producers: Some(patterns) }
     }
 

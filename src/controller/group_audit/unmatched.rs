@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use regex::Regex;
-
 use crate::config::model::{AggregatorGroup, MatchField, StoragePolicy, Updater};
 use crate::config::yaml::diagnostic::nearest;
 use crate::controller::data_health::schemas_of;
@@ -13,6 +11,7 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet};
 use crate::report::catalog::metric_sets::{MatchedField, Mismatch, UpdaterMatchesNothing};
 use crate::report::catalog::storage::StoragePolicyMatchesNothing;
+use crate::util::regex::Pattern;
 use crate::util::{Name, NameSet};
 
 /// The maximum number of names that are searched for a similar one.
@@ -75,7 +74,7 @@ fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<
     let first_pattern = policy.producers.first()?;
     let may_match = |pattern: &String| {
         has_variable(pattern)
-            || Regex::new(pattern).is_ok_and(|regex| group.producers.keys().any(|name| regex.is_match(name)))
+            || Pattern::new(pattern).is_some_and(|regex| group.producers.keys().any(|name| regex.is_match(name)))
     };
     if !group.listeners.is_empty() || policy.producers.iter().any(may_match) {
         return None;
@@ -90,7 +89,7 @@ fn missing_schema(policy: &StoragePolicy, schemas: &BTreeSet<&str>) -> Option<Mi
         return (!schemas.contains(schema)).then(|| explain(schema));
     }
     let pattern = policy.regex.as_deref().filter(|pattern| !has_variable(pattern))?;
-    let regex = Regex::new(pattern).ok()?;
+    let regex = Pattern::new(pattern)?;
     (!schemas.iter().any(|schema| regex.is_match(schema))).then(|| explain(pattern))
 }
 

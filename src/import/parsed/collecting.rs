@@ -9,6 +9,7 @@ use crate::config::model::{
 use crate::import::{DEFAULT_PORT, Location};
 use crate::ldmsd::Verb;
 use crate::util::Interval;
+use crate::util::regex::Pattern;
 
 /// A producer and the address that it connects to.
 #[derive(Debug, Clone)]
@@ -54,7 +55,7 @@ impl Reader<'_> {
                 self.read_start(command);
             }
             Verb::PrdcrStartRegex => {
-                let regex = command.get("regex").and_then(|regex| ::regex::Regex::new(regex).ok());
+                let regex = command.get("regex").and_then(Pattern::new);
                 let names = self.parsed.producers.iter().map(|producer| producer.producer.name.to_string());
                 let started = names.filter(|name| regex.as_ref().is_none_or(|regex| regex.is_match(name)));
                 self.started.extend(started.map(|name| (Verb::PrdcrAdd, name)));
