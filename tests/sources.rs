@@ -71,6 +71,23 @@ struct Imports {
     handed_on: BTreeMap<String, Module>,
 }
 
+/// The order of the layers is that of the table in `src/lib.rs`.
+#[test]
+fn modules_use_only_the_layers_above_them() {
+    let modules = modules();
+    let row = Regex::new(r"(?m)^//! \| \[`(\w+)`\]").unwrap();
+    let layers: Vec<&str> = row.captures_iter(&modules[&Vec::new()]).map(|row| row.get(1).unwrap().as_str()).collect();
+    let position = |name: &String| layers.iter().position(|layer| layer == name);
+    for (module, code) in modules.iter().filter(|(module, _)| !module.is_empty()) {
+        let own = position(&module[0]).unwrap_or_else(|| panic!("the table in src/lib.rs lacks {}", module[0]));
+        let imports = imports(code, module);
+        for path in imports.all.iter().chain(imports.handed_on.values()) {
+            let used = path.first().and_then(position);
+            assert!(used <= Some(own), "{} uses {}", module.join("::"), path.join("::"));
+        }
+    }
+}
+
 #[test]
 fn no_file_imports_itself_by_a_detour() {
     let modules: BTreeMap<Module, Imports> =

@@ -61,7 +61,6 @@ pages! {
     yaml_keys,
 }
 
-#[allow(rustdoc::private_intra_doc_links, reason = "this page is meant for --document-private-items")]
 pub mod ways_through_the_code;
 
 /// The YAML key reference, as Markdown.
