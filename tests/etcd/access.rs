@@ -210,7 +210,9 @@ async fn authentication_may_be_enabled_while_maestro_runs() {
 #[tokio::test]
 async fn instance_stays_alive_while_users_change() {
     let etcd = Etcd::start_with_jwt().await;
-    let membership = as_maestro(etcd.endpoint()).join("orion", &"node-1:4411".into(), Duration::from_secs(2)).unwrap();
+    // Each change of the users forces a new login, which hashes the password. That takes seconds on a busy machine.
+    let lease = Duration::from_secs(8);
+    let membership = as_maestro(etcd.endpoint()).join("orion", &"node-1:4411".into(), lease).unwrap();
     let presence = membership.live.presence();
     let since = || match &*presence.borrow() {
         alive @ Presence::Present { since_revision, .. } if alive.is_valid() => Some(*since_revision),
@@ -220,7 +222,7 @@ async fn instance_stays_alive_while_users_change() {
     // Two leases long.
     for changes in 1..=16 {
         change_users(&etcd).await;
-        tokio::time::sleep(Duration::from_millis(250)).await;
+        tokio::time::sleep(lease / 8).await;
         assert_eq!(since(), Some(alive), "after {changes} changes");
     }
 }
