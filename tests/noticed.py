@@ -36,7 +36,7 @@ FUNCTIONS = [
     ("who is out of reach may still work", "src/controller/failure_detector.rs", "evidence", "Some(Evidence::Failed)", WORLDS),
     ("a lost aggregator is found out by the level above", "src/controller/failure_detector.rs", "evidence", "None", WORLDS),
     ("dead connections are renewed", "src/controller/connection_repair.rs", "diagnose", "Verdict::Cleared", WORLDS),
-    ("deletions spare daemons that lose count", "src/controller/deletion_guard.rs", "wear", "None", WORLDS),
+    ("deletions spare daemons that lose count", "src/controller/deletion_guard.rs", "refcount_loss", "None", WORLDS),
     ("who fails again and again rests", "src/controller/crash_loops.rs", "on_down", "", WORLDS),
     ("who cannot store does not collect", "src/controller/store_failover.rs", "poll", "None", WORLDS),
     ("stops fall far from ticks", "src/controller/update_schedule.rs", "until_best_handover", "Duration::ZERO", WORLDS),
@@ -49,14 +49,14 @@ FUNCTIONS = [
     ("who just returned may go again", "src/controller/group/eligibility.rs", "return_delay", "Duration::ZERO", WORLDS),
     ("a new host inherits no backoff", "src/controller/group/eligibility.rs", "forget", "", WORLDS),
     ("homes outlive maestro", "src/controller/checkpoint.rs", "homes", "BTreeMap::new()", WORLDS),
-    ("the cost of a loss is counted", "src/controller/gap_tracker.rs", "on_takeover", "None", WORLDS),
+    ("the cost of a loss is counted", "src/controller/gap_tracker.rs", "gap", "None", WORLDS),
     ("silence is noticed", "src/agent/session/silence.rs", "on_timeout", "None", WORLDS),
     ("a suspended instance sends nothing", "src/agent/lease.rs", "is_valid", "true", WORLDS),
     ("a majority has to be alive", "src/ha/role.rs", "majority", "members.min(1)", WORLDS),
-    ("who reaches no daemon gets none", "src/ha/role.rs", "able",
+    ("who reaches no daemon gets none", "src/ha/role.rs", "eligible_members",
      "configured(members, live).into_iter().map(|member| member.name.clone()).collect()", WORLDS),
-    ("who gets a daemon knows what it was sent", "src/ha/coordinator.rs", "recall",
-     "{ self.have(self.shard.clone()); vec![self.standing()] }", WORLDS),
+    ("who gets a daemon knows what it was sent", "src/ha/coordinator.rs", "adopt_checkpoint",
+     "{ self.set_daemons(self.shard.clone()); vec![self.shard_event()] }", WORLDS),
     ("what a daemon does not show is remembered", "src/desired/write_only.rs", "contradicts", "false", WORLDS),
     ("what was sent outlives maestro", "src/desired/last_applied.rs", "to_remember", "LastApplied::default()", WORLDS),
     ("a set that does not arrive is missed", "src/controller/data_health/collection.rs", "is_late", "false", WORLDS),
@@ -67,21 +67,21 @@ FUNCTIONS = [
     ("secrets are hidden", "src/report/logged_event.rs", "public", "line.to_owned()", ["lib", "programs"]),
     ("a group of which nobody tells counts as such", "src/report/status/join.rs", "add_unknown_groups", "", ["lib"]),
     ("stores whose aggregator is lost are named", "src/report/status/conditions/aggregators.rs", "lost_stores", "NameSet::default()", WORLDS),
-    ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "too_much", "None", ["lib", "programs"]),
-    ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "former", "Ok(None)", ["programs"]),
+    ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "excessive_removal", "None", ["lib", "programs"]),
+    ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "previous_configuration", "Ok(None)", ["programs"]),
     ("one maestro of a host works on a file", "src/runtime/file_claim.rs", "on",
      "UnixListener::bind(std::env::temp_dir().join(format!(\"{:?}\", std::time::Instant::now())))"
      ".map(|listener| FileClaim { _listener: listener }).map_err(|_| Box::default())", ["programs"]),
     ("an instance that ends gives up its place", "src/runtime/peers.rs", "leave", "", ["programs"]),
     ("so does a single maestro", "src/runtime/single.rs", "leave", "", ["programs"]),
     ("foreign pages get no answer", "src/http/host.rs", "has", "true", ["lib", "programs"]),
-    ("a notice that hangs is ended", "src/http/notify_command.rs", "run", "Ok(())", ["programs"]),
-    ("systemd hears that maestro is ready", "src/http/systemd.rs", "say", "", ["programs"]),
+    ("a notice that hangs is ended", "src/http/notify_command.rs", "run_command", "Ok(())", ["programs"]),
+    ("systemd hears that maestro is ready", "src/http/systemd.rs", "notify", "", ["programs"]),
     ("a full log holds nothing up", "src/cli/log.rs", "log_without_waiting", "{ log_to_stderr(LogLevel::Info); Ok(()) }",
      ["programs"]),
     ("one save at a time", "src/config_store/etcd/lock.rs", "is_held", "Compare::version(\"-\", CompareOp::Equal, 0)",
      ["etcd"]),
-    ("a half saved cluster is not read", "src/config_store/etcd/read.rs", "is_as_saved", "true", ["etcd"]),
+    ("a half saved cluster is not read", "src/config_store/etcd/read.rs", "is_unmodified", "true", ["etcd"]),
     ("who has lost its place writes nothing", "src/config_store/etcd/membership/keep_alive.rs", "fencing_token",
      "FencingToken { key: self.key.clone() + \"-\", create_revision: 0 * since_revision }", ["etcd", "programs"]),
 ]
@@ -139,7 +139,7 @@ def change_functions(changes):
     """Has each function return at once what it is to return."""
     for behaviour, path, function, returned, tests in FUNCTIONS:
         text = (COPY / path).read_text()
-        begin = re.search(rf"^ *(pub(\([a-z ]+\))? )?(async )?fn {function}\b.*?\{{$", text, re.M | re.S)
+        begin = re.search(rf"^ *(pub(\([a-z_: ]+\))? )?(async )?fn {function}\b.*?\{{$", text, re.M | re.S)
         if not begin:
             sys.exit(f"noticed.py: {path} has no function {function}: mend the list of functions")
         number = len(changes)

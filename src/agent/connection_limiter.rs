@@ -63,18 +63,18 @@ impl ConnectionLimiter {
     }
 
     /// Reserves one connection for each aggregator, connected or not. Samplers that are connected stay connected.
-    pub fn reserve_for_aggregators(&self, aggregators: usize) {
+    pub(crate) fn reserve_for_aggregators(&self, aggregators: usize) {
         self.lock_samplers().limit = self.max_connections.saturating_sub(aggregators);
         self.permit_available.notify_one();
     }
 
     /// Returns the number of agents that cannot connect because of the limit or a shortage on this host.
-    pub fn waiting_agents(&self) -> usize {
+    pub(crate) fn waiting_agents(&self) -> usize {
         self.waiting_agents.load(Ordering::Relaxed)
     }
 
     /// Returns the error with which this host refuses connections that are within the limit, if it does.
-    pub fn shortage(&self) -> Option<io::Error> {
+    pub(crate) fn shortage(&self) -> Option<io::Error> {
         let errno = self.shortage_errno.load(Ordering::Relaxed);
         (errno != 0).then(|| io::Error::from_raw_os_error(errno))
     }

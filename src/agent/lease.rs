@@ -19,7 +19,7 @@ impl LeaseCheck {
         LeaseCheck(None)
     }
 
-    pub fn is_valid(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         self.0.as_ref().is_none_or(|is_valid| is_valid())
     }
 }

@@ -143,12 +143,12 @@ impl DownReason {
     /// Returns the reason for a daemon that hangs: its host accepts connections, but the handshake times out.
     ///
     /// This has no variant of its own, because older releases that run side by side could not read it.
-    pub fn handshake_timeout() -> DownReason {
+    pub(crate) fn handshake_timeout() -> DownReason {
         DownReason::Unreachable(HANGS.to_owned())
     }
 
     /// Returns whether the daemon merely fails to respond, so that it may still be running out of maestro's reach.
-    pub fn may_be_alive(&self) -> bool {
+    pub(crate) fn may_be_alive(&self) -> bool {
         matches!(self, DownReason::Unreachable(_) | DownReason::Silent(_))
     }
 }
@@ -180,12 +180,12 @@ pub enum FailureKind {
 
 impl FailureKind {
     /// Returns whether the fault is on maestro's own host, and so affects many daemons in the same way.
-    pub fn is_local_fault(self) -> bool {
+    pub(crate) fn is_local_fault(self) -> bool {
         matches!(self, FailureKind::LocalFault | FailureKind::LocalFaultInHandshake)
     }
 
     /// Returns whether the daemon is running, but the handshake with it failed.
-    pub fn is_rejection(self) -> bool {
+    pub(crate) fn is_rejection(self) -> bool {
         matches!(self, FailureKind::Rejected | FailureKind::LocalFaultInHandshake)
     }
 }

@@ -24,7 +24,7 @@ const NO_SUCH_PRODUCER: i32 = 2;
 const NOT_IMPLEMENTED: i32 = 38;
 
 /// Returns the scope that covers everything worth querying on a daemon with these sections.
-pub fn full_scope(sections: Sections) -> Scope {
+pub(crate) fn full_scope(sections: Sections) -> Scope {
     Scope {
         all_producers: has_producers(sections),
         producers: Vec::new(),
@@ -38,7 +38,7 @@ pub fn full_scope(sections: Sections) -> Scope {
 
 /// The counters that a probe reads. While they stay the same, the daemon does not need to be queried again.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Fingerprint {
+pub(crate) struct Fingerprint {
     pub(super) cfg_cntr: Option<u64>,
     /// Boxed, because nearly all daemons are samplers and have no producers.
     producers: Option<Box<ProducerCounts>>,
@@ -63,7 +63,7 @@ impl Fingerprint {
 
 /// One query of a daemon's state, made of several commands.
 #[derive(Debug, Clone)]
-pub struct StatusQuery {
+pub(crate) struct StatusQuery {
     scope: Scope,
     sections: Sections,
     /// Whether to send `strgp_pi_stats`. Only the development branch knows that command, and nothing else identifies
@@ -74,7 +74,7 @@ pub struct StatusQuery {
 
 impl StatusQuery {
     /// Creates a query for `scope`. If `needs_version` is set, a query for the plugins also reads the LDMS version.
-    pub fn new(scope: Scope, sections: Sections, numbering: Numbering, needs_version: bool) -> StatusQuery {
+    pub(crate) fn new(scope: Scope, sections: Sections, numbering: Numbering, needs_version: bool) -> StatusQuery {
         let is_v45 = numbering == Numbering::V45;
         let queries_version = is_v45 && needs_version && scope.plugins;
         let queries_branch = queries_version || (is_v45 && scope.all_producers && sections.aggregates);
@@ -83,7 +83,7 @@ impl StatusQuery {
 
     /// Returns the commands to send. The counters of the [`Fingerprint`] come first, so that the next probe notices a
     /// change that happens during the query.
-    pub fn commands(&self) -> Vec<Command> {
+    pub(crate) fn commands(&self) -> Vec<Command> {
         let scope = &self.scope;
         let mut commands = vec![Command::new(Verb::CfgCntr)];
         if scope.all_producers {
@@ -129,12 +129,12 @@ impl StatusQuery {
     }
 
     /// Returns whether the directory of metric sets must be listed too. The directory contains the sets' update hints.
-    pub fn needs_directory(&self) -> bool {
+    pub(crate) fn needs_directory(&self) -> bool {
         self.scope.plugins && self.sections.samples
     }
 
     /// Parses the responses to [`StatusQuery::commands`], in the same order. `directory` is empty if it is not needed.
-    pub fn parse(&self, responses: &[Response], directory: Vec<SetInfo>) -> (Observed, Fingerprint) {
+    pub(crate) fn parse(&self, responses: &[Response], directory: Vec<SetInfo>) -> (Observed, Fingerprint) {
         let scope = &self.scope;
         let mut responses = responses.iter();
         let mut observed =

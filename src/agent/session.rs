@@ -23,7 +23,7 @@ use std::time::Duration;
 pub use self::exchange::Batch;
 use self::exchange::Exchange;
 use self::schedule::PollSchedule;
-pub use self::silence::LATE_REPLY_AGE;
+pub(crate) use self::silence::LATE_REPLY_AGE;
 use self::silence::Responsiveness;
 use super::execution::Execution;
 use super::query::{Fingerprint, StatusQuery, full_scope};
@@ -179,7 +179,7 @@ impl Session {
     }
 
     /// Returns whether changes remain to be sent or answered.
-    pub fn has_pending_changes(&self) -> bool {
+    pub(crate) fn has_pending_changes(&self) -> bool {
         self.queued_orders.iter().any(|queued| !queued.order.changes.is_empty())
             || self.execution.as_deref().is_some_and(Execution::has_pending_changes)
     }
@@ -200,7 +200,7 @@ impl Session {
     }
 
     /// Returns the response time of the last probe, once for each probe.
-    pub fn take_probe_latency(&mut self) -> Option<Duration> {
+    pub(crate) fn take_probe_latency(&mut self) -> Option<Duration> {
         self.probe_latency.take()
     }
 

@@ -16,7 +16,7 @@ pub struct Target {
 
 impl Target {
     /// Returns whether `other` differs at most in its sections, and does not turn a non-aggregator into an aggregator.
-    pub fn can_reuse_connection_for(&self, other: &Target) -> bool {
+    pub(crate) fn can_reuse_connection_for(&self, other: &Target) -> bool {
         let with_other_sections = Target { sections: other.sections, ..self.clone() };
         let becomes_aggregator = !self.sections.aggregates && other.sections.aggregates;
         with_other_sections == *other && !becomes_aggregator

@@ -37,7 +37,7 @@ pub fn read_cluster(path: &Path) -> anyhow::Result<Cluster> {
 ///
 /// # Errors
 /// See [`read_cluster`].
-pub fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
+pub(crate) fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
     let yaml = read(path, SizeLimit::CONFIGURATION)?;
     let (cluster, diagnostics) = parse::read_cluster(&path.display().to_string(), &yaml);
     match cluster {
@@ -83,7 +83,7 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
 }
 
 /// Warns if a cluster YAML file contains passwords and other users can read it.
-pub fn warn_if_secrets_exposed(path: &Path) {
+pub(crate) fn warn_if_secrets_exposed(path: &Path) {
     // A pipe cannot be read twice, and opening a named one again would block.
     if path.is_file()
         && restrict_access_command(path).is_some()
@@ -122,7 +122,7 @@ fn restrict_access_command(path: &Path) -> Option<String> {
 ///
 /// # Errors
 /// No directory is given, and the user has no home directory.
-pub fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
+pub(crate) fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<PathBuf> {
     let directory = match directory {
         Some(directory) => directory.to_owned(),
         None => std::env::home_dir()
@@ -149,7 +149,7 @@ fn read(path: &Path, limit: SizeLimit) -> anyhow::Result<String> {
 
 /// Reloads etcd.yaml on each SIGHUP. The new settings apply to all later connections of `store`. An invalid file
 /// changes nothing. Changes to `members` are only logged, and take effect after a restart.
-pub async fn reload_etcd_file_on_hangup(
+pub(crate) async fn reload_etcd_file_on_hangup(
     path: Option<PathBuf>,
     members: Vec<Member>,
     store: EtcdStore,

@@ -10,7 +10,7 @@ use crate::util::Name;
 ///
 /// # Errors
 /// No member or several members match this host, or `named` is not a member. The message explains the fix.
-pub async fn own_member(members: &[Member], named: Option<&str>) -> anyhow::Result<Option<Name>> {
+pub(crate) async fn own_member(members: &[Member], named: Option<&str>) -> anyhow::Result<Option<Name>> {
     if members.is_empty() && named.is_none() {
         return Ok(None);
     }

@@ -65,7 +65,7 @@ pub struct Logging {
 }
 
 /// Installs a blocking logger for standard error. Intended for short-lived commands.
-pub fn log_to_stderr(level: LogLevel) {
+pub(crate) fn log_to_stderr(level: LogLevel) {
     install(Logging { level, format: LogFormat::Text }, io::stderr, None);
 }
 
@@ -140,7 +140,7 @@ pub enum LogFormat {
 
 impl LogFormat {
     /// Returns `Journal` if standard error is connected to the systemd journal, and `Text` otherwise.
-    pub fn for_stderr() -> LogFormat {
+    pub(crate) fn for_stderr() -> LogFormat {
         if is_stderr_journal() { LogFormat::Journal } else { LogFormat::Text }
     }
 

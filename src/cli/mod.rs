@@ -21,24 +21,23 @@ use std::process;
 use clap::error::ContextValue;
 use clap::{Arg, ArgMatches, Command, Parser};
 use git_version::git_version;
-pub use instance::own_member;
-pub use log::{LogFormat, LogLevel, Logging, log_to_stderr};
+pub(crate) use instance::own_member;
+pub(crate) use log::log_to_stderr;
+pub use log::{LogFormat, LogLevel, Logging};
 pub use maestro::{maestro, maestro_definition};
 pub use maestro_ctrl::{maestro_ctrl, maestro_ctrl_definition};
 pub use operator::operator;
 use output::errln;
-pub use state_directory::state_directory;
+pub(crate) use state_directory::state_directory;
 
 pub use daemon_main::run_daemon;
-pub use files::{
-    directory_or_home, etcd_file, read_cluster, read_cluster_and_yaml, reload_etcd_file_on_hangup,
-    warn_if_secrets_exposed,
-};
+pub(crate) use files::{directory_or_home, read_cluster_and_yaml, reload_etcd_file_on_hangup, warn_if_secrets_exposed};
+pub use files::{etcd_file, read_cluster};
 
 use crate::util::excerpt;
 
 /// The version of the programs and, where they are built from a clone, the commit.
-pub const VERSION: &str = git_version!(
+pub(crate) const VERSION: &str = git_version!(
     args = ["--always", "--abbrev=9", "--exclude=*"],
     prefix = concat!(env!("CARGO_PKG_VERSION"), " ("),
     suffix = ")",
@@ -54,7 +53,7 @@ pub fn arguments<A: Parser>() -> A {
 ///
 /// # Errors
 /// The arguments are invalid, or request the help or the version.
-pub fn try_arguments<A: Parser>() -> Result<(A, ArgMatches), clap::Error> {
+pub(crate) fn try_arguments<A: Parser>() -> Result<(A, ArgMatches), clap::Error> {
     let command = manual::with_option(A::command());
     let arguments = normalize_option_spelling(&command, without_output_syntax(std::env::args_os()).into_iter());
     // An empty variable counts as unset. `--manual` excludes all other options, and variables must not count as such.
@@ -75,7 +74,7 @@ pub fn try_arguments<A: Parser>() -> Result<(A, ArgMatches), clap::Error> {
 }
 
 /// Prints a usage error, the help or the version, and exits.
-pub fn exit_with(error: &clap::Error) -> ! {
+pub(crate) fn exit_with(error: &clap::Error) -> ! {
     if !error.use_stderr() {
         error.exit();
     }
@@ -84,7 +83,7 @@ pub fn exit_with(error: &clap::Error) -> ! {
 }
 
 /// Returns the text of a usage error, with the value that it quotes shortened and escaped.
-pub fn usage_message(error: &clap::Error) -> String {
+pub(crate) fn usage_message(error: &clap::Error) -> String {
     let mut message = error.render().ansi().to_string();
     for (_, value) in error.context() {
         if let ContextValue::String(value) = value
@@ -98,7 +97,7 @@ pub fn usage_message(error: &clap::Error) -> String {
 
 /// Returns the subcommand of a command line that may be invalid: the first word that names a subcommand and is not the
 /// value of an option.
-pub fn find_subcommand_name<A: Parser>() -> Option<String> {
+pub(crate) fn find_subcommand_name<A: Parser>() -> Option<String> {
     let command = A::command();
     let takes_value = |word: &str| {
         let is_word = |option: &&Arg| option.get_long().is_some_and(|long| word.strip_prefix("--") == Some(long));
@@ -113,7 +112,7 @@ pub fn find_subcommand_name<A: Parser>() -> Option<String> {
 }
 
 /// Parses the command line of another process. Returns `None` if the arguments are invalid.
-pub fn parse_arguments_of_process<A: Parser>(words: Vec<OsString>) -> Option<A> {
+pub(crate) fn parse_arguments_of_process<A: Parser>(words: Vec<OsString>) -> Option<A> {
     let words = without_output_syntax(words.into_iter());
     A::try_parse_from(normalize_option_spelling(&A::command(), words.into_iter())).ok()
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 /// Returns the state directory: `named` if given, otherwise that of the systemd service, otherwise that of the user.
 /// Returns `None` if none is set and the user has no home directory.
-pub fn state_directory(named: Option<PathBuf>) -> Option<PathBuf> {
+pub(crate) fn state_directory(named: Option<PathBuf>) -> Option<PathBuf> {
     let service_paths = env::var_os("STATE_DIRECTORY");
     let xdg_state_home = env::var_os("XDG_STATE_HOME");
     named.or_else(|| choose(service_paths.as_deref(), xdg_state_home.as_deref(), env::home_dir().as_deref()))

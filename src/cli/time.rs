@@ -90,7 +90,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
 ///
 /// # Errors
 /// The text is neither, or the end is not between now and the year 9999.
-pub fn parse_time_left(text: &str) -> Result<Duration, TimeError> {
+pub(crate) fn parse_time_left(text: &str) -> Result<Duration, TimeError> {
     time_left(text, SystemTime::now())
 }
 
@@ -98,7 +98,7 @@ pub fn parse_time_left(text: &str) -> Result<Duration, TimeError> {
 ///
 /// # Errors
 /// The text is neither, or the time is in the future.
-pub fn parse_time_ago(text: &str) -> Result<Duration, TimeError> {
+pub(crate) fn parse_time_ago(text: &str) -> Result<Duration, TimeError> {
     time_ago(text, SystemTime::now())
 }
 

@@ -13,7 +13,7 @@ use crate::util::Name;
 
 /// The file with the drains of a cluster, or with its pauses.
 #[derive(Debug, Clone)]
-pub struct ExemptionFile {
+pub(crate) struct ExemptionFile {
     copies: LocalCopies,
     path: PathBuf,
 }
@@ -21,7 +21,7 @@ pub struct ExemptionFile {
 /// The file exists, but is damaged or cannot be opened. Writing it would destroy the entries that it still holds.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot read {}: {cause}", path.display())]
-pub struct UnreadableFile {
+pub(crate) struct UnreadableFile {
     pub path: PathBuf,
     pub cause: io::Error,
     /// The entries before the damage.
@@ -30,17 +30,17 @@ pub struct UnreadableFile {
 
 /// Prevents other processes from changing drains and pauses until it is dropped.
 #[derive(Debug)]
-pub struct ExemptionLock {
+pub(crate) struct ExemptionLock {
     _directory: fs::File,
 }
 
 impl ExemptionFile {
     /// `kind` is [`StateKind::Drained`] or [`StateKind::Paused`].
-    pub fn of(copies: &LocalCopies, cluster: &str, kind: StateKind) -> ExemptionFile {
+    pub(crate) fn of(copies: &LocalCopies, cluster: &str, kind: StateKind) -> ExemptionFile {
         ExemptionFile { copies: copies.clone(), path: copies.path(cluster, kind.word()) }
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
@@ -48,7 +48,7 @@ impl ExemptionFile {
     ///
     /// # Errors
     /// [`UnreadableFile`]
-    pub fn read(&self) -> Result<ExemptionMap, UnreadableFile> {
+    pub(crate) fn read(&self) -> Result<ExemptionMap, UnreadableFile> {
         let mut entries = ExemptionMap::new();
         let outcome = match fs::read(&self.path) {
             Ok(text) => parse_into(&mut entries, &text).map_err(io::Error::from),
@@ -65,7 +65,7 @@ impl ExemptionFile {
     ///
     /// # Errors
     /// The state directory cannot be written.
-    pub fn write(&self, entries: &ExemptionMap) -> io::Result<()> {
+    pub(crate) fn write(&self, entries: &ExemptionMap) -> io::Result<()> {
         self.copies.replace(&self.path, &serde_json::to_vec(entries)?)
     }
 
@@ -73,7 +73,7 @@ impl ExemptionFile {
     ///
     /// # Errors
     /// The state directory cannot be opened.
-    pub fn lock(&self) -> io::Result<ExemptionLock> {
+    pub(crate) fn lock(&self) -> io::Result<ExemptionLock> {
         let directory = fs::File::open(self.copies.directory())?;
         directory.lock()?;
         Ok(ExemptionLock { _directory: directory })

@@ -13,14 +13,14 @@ use crate::util::Name;
 use crate::util::words::LATEST_MS;
 
 /// The new exemption of each daemon. `None` removes the exemption.
-pub type ExemptionChanges = BTreeMap<Name, Option<Exemption>>;
+pub(crate) type ExemptionChanges = BTreeMap<Name, Option<Exemption>>;
 
-pub fn read_exemptions(state: &State) -> BTreeMap<Name, Exemption> {
+pub(crate) fn read_exemptions(state: &State) -> BTreeMap<Name, Exemption> {
     state.entries.iter().map(|(key, text)| (Name::from(key.name.as_str()), parse_exemption(text))).collect()
 }
 
 /// Converts exemption changes into etcd state changes. `kind` is [`StateKind::Drained`] or [`StateKind::Paused`].
-pub fn write_exemptions(kind: StateKind, changes: &ExemptionChanges) -> StateChanges {
+pub(crate) fn write_exemptions(kind: StateKind, changes: &ExemptionChanges) -> StateChanges {
     let key = |daemon: &Name| StateKey { kind, name: daemon.to_string(), part: None };
     let text = |exemption: &Exemption| serde_json::to_string(exemption).unwrap_or_default();
     changes.iter().map(|(daemon, exemption)| (key(daemon), exemption.as_ref().map(text))).collect()

@@ -26,7 +26,7 @@ pub enum FileEvent {
 /// reported only when two consecutive polls, a second apart, agree, because an editor may still be writing.
 ///
 /// Needs a running tokio runtime.
-pub fn watch_file(path: impl Into<PathBuf>) -> mpsc::Receiver<FileEvent> {
+pub(crate) fn watch_file(path: impl Into<PathBuf>) -> mpsc::Receiver<FileEvent> {
     watch_file_every(POLL_INTERVAL, path.into())
 }
 

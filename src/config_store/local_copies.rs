@@ -29,7 +29,7 @@ const ANOTHER_ETCD: &str = "another-etcd";
 
 /// A directory with a file for each cluster. Only its owner can read the files, since a configuration may hold secrets.
 #[derive(Debug, Clone)]
-pub struct LocalCopies {
+pub(crate) struct LocalCopies {
     directory: PathBuf,
     /// The etcd endpoints of the clusters. Empty when running without etcd.
     etcd: Arc<Mutex<Vec<String>>>,
@@ -37,17 +37,17 @@ pub struct LocalCopies {
 
 impl LocalCopies {
     /// Uses `directory`, which is created when the first copy is written.
-    pub fn in_directory(directory: PathBuf) -> LocalCopies {
+    pub(crate) fn in_directory(directory: PathBuf) -> LocalCopies {
         LocalCopies { directory, etcd: Arc::default() }
     }
 
     /// Uses the state directory for clusters in the etcd cluster with the endpoints `addresses`.
-    pub fn of_etcd(state: PathBuf, addresses: &[String]) -> LocalCopies {
+    pub(crate) fn of_etcd(state: PathBuf, addresses: &[String]) -> LocalCopies {
         LocalCopies { directory: state, etcd: Arc::new(Mutex::new(addresses.to_vec())) }
     }
 
     /// Replaces the etcd endpoints, and updates the files that list any of the previous endpoints.
-    pub fn set_etcd_endpoints(&self, addresses: &[String]) {
+    pub(crate) fn set_etcd_endpoints(&self, addresses: &[String]) {
         let before = std::mem::replace(&mut *self.etcd(), addresses.to_vec());
         let mut directory = self.directory.clone();
         while let Ok(files) = fs::read_dir(&directory) {
@@ -83,22 +83,22 @@ impl LocalCopies {
 
     /// Uses the subdirectory of the state directory for clusters that are read from YAML files, which separates them
     /// from clusters in etcd.
-    pub fn of_files(state: PathBuf) -> LocalCopies {
+    pub(crate) fn of_files(state: PathBuf) -> LocalCopies {
         LocalCopies::in_directory(state.join("files"))
     }
 
-    pub fn directory(&self) -> &Path {
+    pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }
 
     /// Returns the cluster name if exactly one cluster has a copy.
-    pub fn only_cluster(&self) -> Option<String> {
+    pub(crate) fn only_cluster(&self) -> Option<String> {
         let [only] = self.clusters().try_into().ok()?;
         Some(only)
     }
 
     /// The names of the clusters that have a copy.
-    pub fn clusters(&self) -> Vec<String> {
+    pub(crate) fn clusters(&self) -> Vec<String> {
         let mut found = Vec::new();
         let mut directory = self.directory.clone();
         while let Ok(files) = fs::read_dir(&directory) {
@@ -112,12 +112,12 @@ impl LocalCopies {
     }
 
     /// Reads the copy of a cluster's configuration. Returns `None` if it is missing or unreadable.
-    pub fn read(&self, cluster: &str) -> Option<Tree> {
+    pub(crate) fn read(&self, cluster: &str) -> Option<Tree> {
         read_copy(&self.path_of(cluster)).ok()
     }
 
     /// Returns the path of the copy of a cluster's configuration.
-    pub fn path_of(&self, cluster: &str) -> PathBuf {
+    pub(crate) fn path_of(&self, cluster: &str) -> PathBuf {
         self.path(cluster, EXTENSION)
     }
 
@@ -125,7 +125,7 @@ impl LocalCopies {
     ///
     /// # Errors
     /// The directory cannot be created, or the file cannot be written.
-    pub fn write(&self, cluster: &str, tree: &Tree) -> io::Result<()> {
+    pub(crate) fn write(&self, cluster: &str, tree: &Tree) -> io::Result<()> {
         let recorded = self.path(cluster, ETCD);
         let etcd = self.etcd().clone();
         if !etcd.is_empty() && addresses_in(&recorded) != etcd {
@@ -135,7 +135,7 @@ impl LocalCopies {
     }
 
     /// Reads the checkpoint of a cluster without etcd, skipping invalid lines.
-    pub fn read_checkpoint(&self, cluster: &str) -> BTreeMap<StateKey, String> {
+    pub(crate) fn read_checkpoint(&self, cluster: &str) -> BTreeMap<StateKey, String> {
         let text = fs::read(self.path(cluster, CHECKPOINT)).unwrap_or_default();
         text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
     }
@@ -145,7 +145,7 @@ impl LocalCopies {
     ///
     /// # Errors
     /// The errors of [`LocalCopies::write`].
-    pub fn preserve_damaged_checkpoint(&self, cluster: &str) -> io::Result<Option<PathBuf>> {
+    pub(crate) fn preserve_damaged_checkpoint(&self, cluster: &str) -> io::Result<Option<PathBuf>> {
         let text = fs::read(self.path(cluster, CHECKPOINT)).unwrap_or_default();
         let is_intact = |line: &[u8]| line.is_empty() || serde_json::from_slice::<IgnoredAny>(line).is_ok();
         if text.split(|byte| *byte == b'\n').all(is_intact) {
@@ -160,7 +160,7 @@ impl LocalCopies {
     ///
     /// # Errors
     /// The errors of [`LocalCopies::write`].
-    pub fn write_checkpoint(&self, cluster: &str, entries: &BTreeMap<StateKey, String>) -> io::Result<()> {
+    pub(crate) fn write_checkpoint(&self, cluster: &str, entries: &BTreeMap<StateKey, String>) -> io::Result<()> {
         let mut text = Vec::new();
         for entry in entries {
             serde_json::to_writer(&mut text, &entry)?;
@@ -199,7 +199,7 @@ fn addresses_in(path: &Path) -> Vec<String> {
 ///
 /// # Errors
 /// The file cannot be read, or is not a configuration copy.
-pub fn read_copy(path: &Path) -> io::Result<Tree> {
+pub(crate) fn read_copy(path: &Path) -> io::Result<Tree> {
     Ok(serde_json::from_slice(&fs::read(path)?)?)
 }
 

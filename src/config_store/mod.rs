@@ -22,14 +22,18 @@ pub use edition::{Edition, EditionDraft, Origin};
 pub use error::StoreError;
 pub use etcd::{
     Absence, Cause, EtcdOptions, EtcdStore, FencingToken, Instance, LeaseInstant, LiveKey, LiveMember, Login, Lost,
-    Membership, Presence, Progress, Publication, SaveCheck, SaveOptions, SaveReport, Space, State, StateChanges,
-    StateStore, TlsFiles, Topic, WatchEvent, machine_id, process_id,
+    Membership, Presence, Progress, Publication, SaveOptions, SaveReport, Space, State, StateChanges, StateStore,
+    TlsFiles, Topic, WatchEvent,
 };
-pub use exemption_file::{ExemptionFile, ExemptionLock, UnreadableFile};
-pub use exemptions::{ExemptionChanges, read_exemptions, write_exemptions};
-pub use file::{FileEvent, read_file, watch_file};
-pub use local_copies::{LocalCopies, digest, read_copy};
-pub use tree::{Change, Difference, Tree};
+pub(crate) use etcd::{machine_id, process_id};
+pub(crate) use exemption_file::{ExemptionFile, UnreadableFile};
+pub(crate) use exemptions::{ExemptionChanges, read_exemptions, write_exemptions};
+pub(crate) use file::watch_file;
+pub use file::{FileEvent, read_file};
+pub use local_copies::digest;
+pub(crate) use local_copies::{LocalCopies, read_copy};
+pub(crate) use tree::Difference;
+pub use tree::{Change, Tree};
 
 pub use etcd_keys::{StateKey, StateKind};
 

@@ -194,7 +194,7 @@ pub(super) fn unescape(segment: &str) -> Cow<'_, str> {
 
 /// The changes that turn one tree into another. Every list is in key order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Difference<'a> {
+pub(crate) struct Difference<'a> {
     /// Keys that only the new tree has, with their texts.
     pub added: Vec<(&'a str, &'a str)>,
     pub changed: Vec<Change<'a>>,
@@ -211,7 +211,7 @@ pub struct Change<'a> {
 }
 
 impl<'a> Difference<'a> {
-    pub fn between(old: &'a Tree, new: &'a Tree) -> Difference<'a> {
+    pub(crate) fn between(old: &'a Tree, new: &'a Tree) -> Difference<'a> {
         let mut difference = Difference::default();
         for (key, new_text) in new {
             match old.get(key) {
@@ -227,11 +227,11 @@ impl<'a> Difference<'a> {
         difference
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.added.len() + self.changed.len() + self.removed.len()
     }
 }

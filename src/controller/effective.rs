@@ -92,7 +92,7 @@ pub(super) fn removed_advertisers(state: &ClusterState, previous: &IndexedCluste
 
 /// Maps each group of a cluster to its predecessor: the previous group of the same name, or one that has been renamed.
 /// `previous` lists the previous groups with their aggregators.
-pub fn match_renamed_groups<'a>(
+pub(crate) fn match_renamed_groups<'a>(
     cluster: &'a Cluster,
     previous: impl Iterator<Item = (&'a Name, &'a [Name])>,
 ) -> BTreeMap<&'a Name, &'a Name> {

@@ -7,30 +7,30 @@ use crate::util::regex::Pattern;
 
 /// The compiled producer and set expressions of an updater.
 #[derive(Debug)]
-pub struct Coverage {
+pub(crate) struct Coverage {
     producers: ProducerCoverage,
     sets: SetCoverage,
 }
 
 impl Coverage {
     /// Returns `None` if an expression cannot be compiled.
-    pub fn of(updater: &Updater) -> Option<Coverage> {
+    pub(crate) fn of(updater: &Updater) -> Option<Coverage> {
         let sets = updater.sets.iter().map(|set| (set.field.word(), set.regex.as_str()));
         Some(Coverage { producers: ProducerCoverage::of(updater)?, sets: SetCoverage::of(sets)? })
     }
 
     /// Returns whether the updater covers a producer.
-    pub fn has(&self, producer: &Name) -> bool {
+    pub(crate) fn has(&self, producer: &Name) -> bool {
         self.producers.has(producer)
     }
 
     /// Returns whether the updater fetches a set, provided that it covers the set's producer.
-    pub fn fetches(&self, set: &ObservedProducerSet) -> bool {
+    pub(crate) fn fetches(&self, set: &ObservedProducerSet) -> bool {
         self.sets.has(&set.instance, &set.schema)
     }
 
     /// Returns whether the updater may fetch a set. An unknown (empty) schema matches any schema expression.
-    pub fn may_fetch(&self, instance: &str, schema: &str) -> bool {
+    pub(crate) fn may_fetch(&self, instance: &str, schema: &str) -> bool {
         self.sets.has(instance, schema) || (schema.is_empty() && !self.sets.schemas.is_empty())
     }
 }

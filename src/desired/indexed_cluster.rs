@@ -57,13 +57,13 @@ impl IndexedCluster {
         self.cluster.groups.get(self.relations.group_of(aggregator)?)
     }
 
-    pub fn aggregators_below(&self, group: &Name) -> Option<&BTreeSet<Name>> {
+    pub(crate) fn aggregators_below(&self, group: &Name) -> Option<&BTreeSet<Name>> {
         self.aggregators_below.get(group)
     }
 
     /// Returns whether a daemon is expected to have metric sets of its own: it has sampler plugins in the
     /// configuration, or it is a sampler that maestro does not manage.
-    pub fn should_sample(&self, daemon: &Name) -> bool {
+    pub(crate) fn should_sample(&self, daemon: &Name) -> bool {
         let IndexedCluster { cluster, relations, .. } = self;
         let has_plugins = relations.plugins_of(cluster, daemon).any(|plugin| !plugin.stores());
         has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
@@ -71,7 +71,7 @@ impl IndexedCluster {
 
     /// Returns whether the configuration leaves open whether a daemon has metric sets of its own. The daemon may load
     /// plugins from its own configuration file.
-    pub fn may_sample(&self, daemon: &Name) -> bool {
+    pub(crate) fn may_sample(&self, daemon: &Name) -> bool {
         self.relations.group_of(daemon).is_none() && self.relations.sampler_groups_of(daemon).is_empty()
     }
 

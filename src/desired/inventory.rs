@@ -68,7 +68,7 @@ impl Inventory {
 
     /// Returns the objects that a daemon still has. Advertisers and listeners cannot be deleted, so they count as
     /// removed once they are stopped.
-    pub fn remaining_on(&self, observed: &Observation, numbering: Numbering) -> Inventory {
+    pub(crate) fn remaining_on(&self, observed: &Observation, numbering: Numbering) -> Inventory {
         let advertises =
             |name: &Name| observed.producers.get(name).is_some_and(|found| found.state != ProducerState::Stopped);
         let mut left = self.clone();

@@ -86,7 +86,7 @@ impl LastApplied {
     }
 
     /// Returns whether something else was last sent under the entry's key.
-    pub fn contradicts(&self, entry: &AppliedEntry) -> bool {
+    pub(crate) fn contradicts(&self, entry: &AppliedEntry) -> bool {
         match &entry.0 {
             Entry::Sent { key, digest } => self.sent.get(key).is_some_and(|sent| sent.digest != *digest),
             Entry::Producer(name, given) => self.producers.contradicts(name, *given),
@@ -107,7 +107,7 @@ impl LastApplied {
     }
 
     /// Returns whether anything was sent for a subject to the daemon's current process.
-    pub fn knows(&self, subject: &Subject) -> bool {
+    pub(crate) fn knows(&self, subject: &Subject) -> bool {
         self.sent.contains_key(&subject.to_string())
     }
 
@@ -122,12 +122,12 @@ impl LastApplied {
     }
 
     /// Returns whether updaters are recorded for the daemon's current process.
-    pub fn has_updaters(&self) -> bool {
+    pub(crate) fn has_updaters(&self) -> bool {
         !self.updaters.is_empty()
     }
 
     /// Records an entry as sent and active.
-    pub fn enter(&mut self, entry: AppliedEntry) {
+    pub(crate) fn enter(&mut self, entry: AppliedEntry) {
         match entry.0 {
             Entry::Sent { key, digest } => drop(self.sent.insert(key, Sent { digest, state: ApplyState::Active })),
             Entry::Producer(name, given) => self.producers.enter(&name, given),
@@ -159,7 +159,7 @@ impl LastApplied {
 
     /// Marks all entries as stale, because another client has changed the daemon. Commands that are safe to repeat are
     /// then resent. Plugins are not reloaded, since their digests are kept.
-    pub fn invalidate(&mut self) {
+    pub(crate) fn invalidate(&mut self) {
         self.sent.iter_mut().for_each(|(_, sent)| sent.invalidate());
     }
 
@@ -184,7 +184,7 @@ impl LastApplied {
 
     /// Records that the connection was lost while these changes were in flight. Some of their commands may have been
     /// executed.
-    pub fn record_interrupted(&mut self, changes: &[Change]) {
+    pub(crate) fn record_interrupted(&mut self, changes: &[Change]) {
         self.invalidate();
         for change in changes {
             let Some(entry) = change.remember.clone() else { continue };
@@ -208,7 +208,7 @@ impl LastApplied {
 
     /// Returns the part to save in the checkpoint: everything, unless the daemon has very many undeletable producers.
     /// Their entries sort last, so they are the ones that are omitted.
-    pub fn to_remember(&self) -> LastApplied {
+    pub(crate) fn to_remember(&self) -> LastApplied {
         let first = self.sent.iter().take(MAX_CHECKPOINT_ENTRIES);
         LastApplied {
             producers: self.producers.clone(),

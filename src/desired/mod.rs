@@ -34,25 +34,28 @@ mod unmanaged;
 mod updaters;
 mod write_only;
 
-pub use advertising::advertisers_to_all;
 pub use change::{AppliedEntry, Change, Step, Subject};
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
     ProducerDefinition, ProducerWanted, Roles, Run, Schedule, UpdaterWanted,
 };
-pub use coverage::Coverage;
+pub(crate) use coverage::Coverage;
 pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};
-pub use plugins::{SamplerPlugin, restart_plugin, samplers};
-pub use producers::{invalidate_message_subscriptions, undeletable};
-pub use pruning::record_removed_objects;
+pub(crate) use plugins::restart_plugin;
+pub use plugins::{SamplerPlugin, samplers};
+pub(crate) use producers::invalidate_message_subscriptions;
+pub use producers::undeletable;
+pub(crate) use pruning::record_removed_objects;
 pub use renamed::Renamed;
-pub use review::{needing_restart, review};
-pub use second_cluster::is_shared;
-pub use services::{failed_to_listen, has_per_log_levels, is_enabled, no_log_file};
-pub use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
-pub use unmanaged::UnmanagedObjects;
-pub use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
+pub(crate) use review::needing_restart;
+pub use review::review;
+pub(crate) use second_cluster::is_shared;
+pub use services::is_enabled;
+pub(crate) use services::{failed_to_listen, has_per_log_levels, no_log_file};
+pub(crate) use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
+pub(crate) use unmanaged::UnmanagedObjects;
+pub(crate) use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 pub(crate) use updaters::{belongs_to, is_made_by_maestro};
 
 use crate::ldmsd::{Numbering, Observation};

@@ -194,7 +194,7 @@ pub(super) fn is_event_driven(library: &str) -> bool {
 }
 
 /// Returns the change that restarts a sampler plugin that ldmsd has stopped. `should_reload` also reloads the plugin.
-pub fn restart_plugin(
+pub(crate) fn restart_plugin(
     config: &DaemonConfig,
     observed: &Observation,
     plugin: &Name,

@@ -34,7 +34,7 @@ impl Inventory {
 }
 
 /// Updates each daemon's inventory of objects to prune when the configuration changes from `before` to `after`.
-pub fn record_removed_objects<'a>(
+pub(crate) fn record_removed_objects<'a>(
     before: &IndexedCluster,
     after: &IndexedCluster,
     daemons: impl Iterator<Item = (&'a Name, &'a mut Inventory)>,

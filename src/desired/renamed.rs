@@ -22,7 +22,12 @@ pub struct Renamed {
 
 impl IndexedCluster {
     /// Returns the first plugin of a daemon whose metric sets `config` would rename.
-    pub fn renamed(&self, config: &DaemonConfig, observed: &Observation, numbering: Numbering) -> Option<Renamed> {
+    pub(crate) fn renamed(
+        &self,
+        config: &DaemonConfig,
+        observed: &Observation,
+        numbering: Numbering,
+    ) -> Option<Renamed> {
         // An event-driven plugin names its sets after the events. A restart gives those sets a hint too.
         let periodic = config.plugins.iter().filter(|(_, wanted)| !is_event_driven(&wanted.plugin));
         let mut plugins = periodic.filter(|(_, wanted)| wanted.schedule.is_some());

@@ -56,7 +56,11 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
 
 /// Returns the items that were removed from a daemon's configuration but stay active until the daemon restarts:
 /// environment variables, listening addresses, settings and subscriptions.
-pub fn needing_restart(config: &DaemonConfig, last_applied: &LastApplied, numbering: Numbering) -> BTreeSet<String> {
+pub(crate) fn needing_restart(
+    config: &DaemonConfig,
+    last_applied: &LastApplied,
+    numbering: Numbering,
+) -> BTreeSet<String> {
     let mut wanted: Vec<Change> = Vec::new();
     services::changes(config, &LastApplied::default(), numbering, &mut wanted);
     services::sampler_policy(config, &LastApplied::default(), &mut wanted);

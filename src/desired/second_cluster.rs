@@ -16,14 +16,14 @@ const SECOND_CLUSTER_MARKER: &str = "_updtr_";
 const ALL: &str = ".*";
 
 /// Returns whether two clusters have updaters on a daemon.
-pub fn is_shared(observed: &Observation) -> bool {
+pub(crate) fn is_shared(observed: &Observation) -> bool {
     observed.updaters.keys().any(|name| name.contains(SECOND_CLUSTER_MARKER))
 }
 
 impl IndexedCluster {
     /// Returns whether another cluster configured an aggregator first: updaters with maestro's names are running there,
     /// but none of the aggregator's producers belongs to this cluster.
-    pub fn is_second_cluster(
+    pub(crate) fn is_second_cluster(
         &self,
         aggregator: &Name,
         producers: &BTreeMap<Name, ObservedProducer>,
@@ -42,7 +42,7 @@ impl IndexedCluster {
 
     /// Returns whether a producer has advertised itself, and belongs to a daemon that the aggregator's group lists under
     /// `peers`. The daemon is identified by the names of its metric sets.
-    pub fn is_former_advertiser(&self, aggregator: &Name, producer: &ObservedProducer) -> bool {
+    pub(crate) fn is_former_advertiser(&self, aggregator: &Name, producer: &ObservedProducer) -> bool {
         if !producer.is_advertised() {
             return false;
         }
@@ -67,7 +67,12 @@ impl IndexedCluster {
 
     /// Restricts the updaters and policies that cover all producers to this cluster's producers, because another
     /// cluster also has producers on the aggregator.
-    pub fn restrict_to_own_producers(&self, aggregator: &Name, config: &mut DaemonConfig, observed: &Observation) {
+    pub(crate) fn restrict_to_own_producers(
+        &self,
+        aggregator: &Name,
+        config: &mut DaemonConfig,
+        observed: &Observation,
+    ) {
         let others: Vec<String> =
             self.others(aggregator, &observed.producers).into_iter().map(Name::to_string).collect();
         let own = self.producers_of(aggregator).into_iter().flat_map(|group| group.definitions.keys());

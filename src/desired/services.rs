@@ -171,19 +171,19 @@ pub(super) fn log_file(config: &DaemonConfig) -> Option<AppliedEntry> {
 }
 
 /// Returns the entry that records that a daemon writes no log file.
-pub fn no_log_file() -> AppliedEntry {
+pub(crate) fn no_log_file() -> AppliedEntry {
     AppliedEntry::new(Subject::LogFile.to_string(), "none")
 }
 
 /// Returns whether the configuration sets the level of any single log.
-pub fn has_per_log_levels(config: &DaemonConfig) -> bool {
+pub(crate) fn has_per_log_levels(config: &DaemonConfig) -> bool {
     config.settings.iter().any(|setting| log_of(setting).is_some())
 }
 
 /// Returns the entry that records that a daemon failed to listen on an address. The daemon keeps the address anyway,
 /// and refuses a retry because the address exists. Nothing listens there until the daemon restarts
 /// ([`crate::ldmsd::operations::settings`]).
-pub fn failed_to_listen(listener: &Subject) -> AppliedEntry {
+pub(crate) fn failed_to_listen(listener: &Subject) -> AppliedEntry {
     AppliedEntry::new(listener.to_string(), "failed")
 }
 

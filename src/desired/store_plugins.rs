@@ -81,7 +81,7 @@ pub(super) fn review(
 }
 
 /// Records what sending a change has revealed. `refusal` is the rejected step with its result code.
-pub fn record_store_change(change: &Change, refusal: Option<(&Step, i32)>, last_applied: &mut LastApplied) {
+pub(crate) fn record_store_change(change: &Change, refusal: Option<(&Step, i32)>, last_applied: &mut LastApplied) {
     let Subject::Plugin(name) = &change.subject else { return };
     if change.is_withheld() {
         return;
@@ -142,7 +142,7 @@ pub(super) fn restriction(
 
 /// Removes the changes that would add a policy before its plugin has accepted its only configuration. Such a policy
 /// would send rows with default settings, for example without TLS, until ldmsd restarts.
-pub fn withhold_premature_policies(
+pub(crate) fn withhold_premature_policies(
     changes: &mut Vec<Change>,
     config: &DaemonConfig,
     last_applied: &LastApplied,
@@ -159,7 +159,7 @@ pub fn withhold_premature_policies(
 }
 
 /// Returns the store plugins that keep a configuration other than the desired one until ldmsd restarts.
-pub fn stores_needing_restart<'c>(
+pub(crate) fn stores_needing_restart<'c>(
     config: &'c DaemonConfig,
     last_applied: &LastApplied,
 ) -> impl Iterator<Item = &'c Name> {

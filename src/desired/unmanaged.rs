@@ -20,7 +20,7 @@ use crate::util::{Name, NameSet};
 const MAX_COMPARED_PRODUCERS: usize = 1_000;
 
 #[derive(Debug, Default)]
-pub struct UnmanagedObjects {
+pub(crate) struct UnmanagedObjects {
     /// Unmanaged updaters that fetch sets that maestro's updaters also fetch.
     pub updaters: NameSet,
     /// Unmanaged producers that connect to the same address as a producer of the group.
@@ -29,7 +29,7 @@ pub struct UnmanagedObjects {
 
 impl IndexedCluster {
     /// Returns the unmanaged objects on an aggregator whose desired state is `config`.
-    pub fn unmanaged_objects(
+    pub(crate) fn unmanaged_objects(
         &self,
         aggregator: &Name,
         config: &DaemonConfig,

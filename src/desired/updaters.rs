@@ -21,7 +21,7 @@ use std::borrow::Cow;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
+pub(crate) use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
 
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{Assignment, BoostConfig, DaemonConfig, UpdaterWanted};
@@ -256,7 +256,7 @@ fn set_matches(wanted: &UpdaterWanted) -> Cow<'_, [SetMatch]> {
 }
 
 /// Returns a match list for exactly these sets.
-pub fn sets_by_name(sets: &BTreeSet<String>) -> Vec<SetMatch> {
+pub(crate) fn sets_by_name(sets: &BTreeSet<String>) -> Vec<SetMatch> {
     let regexes = alternations(sets.iter().map(String::as_str)).into_iter();
     regexes.map(|regex| SetMatch { regex, field: MatchField::Instance }).collect()
 }

@@ -231,7 +231,7 @@ fn loads(situation: &PlacementInput) -> Vec<Collected> {
 
 impl Forecast {
     /// Returns how many producers would move from one aggregator to another.
-    pub fn moving(&self) -> usize {
+    pub(crate) fn moving(&self) -> usize {
         self.moves.iter().filter(|moved| moved.from.is_some()).map(|moved| moved.producers.len()).sum()
     }
 }

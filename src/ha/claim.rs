@@ -8,11 +8,11 @@ use crate::report::catalog::events::instances::{ClusterInUse, ClusterTakenOver, 
 use crate::report::catalog::instances::InstanceNotRegistered;
 
 /// The reason when a request to etcd has neither succeeded nor failed yet.
-pub const NO_RESPONSE: &str = "etcd has not responded in time";
+pub(crate) const NO_RESPONSE: &str = "etcd has not responded in time";
 
 /// The state of a standalone instance's claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ClaimState {
+pub(crate) enum ClaimState {
     /// The instance is waiting for etcd to report whether another instance manages the cluster.
     Starting,
     Managing,
@@ -22,7 +22,7 @@ pub enum ClaimState {
 
 /// The claim of a standalone instance on its cluster.
 #[derive(Debug)]
-pub struct Claim {
+pub(crate) struct Claim {
     /// The name of the cluster.
     cluster: String,
     state: ClaimState,
@@ -31,17 +31,17 @@ pub struct Claim {
 
 impl Claim {
     /// Creates a claim in the state `Starting`.
-    pub fn on(cluster: &str, recorder: EventRecorder) -> Claim {
+    pub(crate) fn on(cluster: &str, recorder: EventRecorder) -> Claim {
         Claim { cluster: cluster.to_owned(), state: ClaimState::Starting, recorder }
     }
 
-    pub fn state(&self) -> ClaimState {
+    pub(crate) fn state(&self) -> ClaimState {
         self.state
     }
 
     /// Updates the claim from the registration state in etcd, and emits the resulting events. `is_overdue` means that a
     /// starting instance has waited long enough for etcd.
-    pub fn review(&mut self, seen: &Presence, is_overdue: bool) {
+    pub(crate) fn review(&mut self, seen: &Presence, is_overdue: bool) {
         let cluster = &self.cluster;
         let may_begin = is_overdue && self.state == ClaimState::Starting;
         let unregistered_reason = match seen {

@@ -122,7 +122,7 @@ impl Coordinator {
         }
     }
 
-    pub fn me(&self) -> &Name {
+    pub(crate) fn me(&self) -> &Name {
         &self.me
     }
 

@@ -11,7 +11,7 @@ use crate::util::Name;
 ///
 /// # Errors
 /// The member is not listed or is ambiguous. The message explains the fix.
-pub fn find_self(
+pub(crate) fn find_self(
     members: &[Member],
     named: Option<&str>,
     machine: &str,

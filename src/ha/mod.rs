@@ -15,8 +15,8 @@ mod role;
 mod shard;
 mod status;
 
-pub use claim::{Claim, ClaimState, NO_RESPONSE};
+pub(crate) use claim::{Claim, ClaimState, NO_RESPONSE};
 pub use coordinator::{Coordinator, CoordinatorActions, Liveness, MemberRecord, PROBE_INTERVAL};
-pub use identity::find_self;
+pub(crate) use identity::find_self;
 pub use role::{Role, majority, role};
 pub use shard::daemons_of;

@@ -22,7 +22,7 @@ fn log(event: impl Into<ClusterEvent>) {
 
 impl Coordinator {
     /// Returns the name of this instance and the status of all members.
-    pub fn maestros(&self, seen: &Liveness) -> (Name, Vec<Maestro>) {
+    pub(crate) fn maestros(&self, seen: &Liveness) -> (Name, Vec<Maestro>) {
         let status = |member: &Name| Maestro {
             name: member.clone(),
             is_alive: seen.live.iter().any(|live| live.name == *member),

@@ -19,7 +19,7 @@ const MAX_LOOKUPS: usize = 8;
 /// Returns the hostlist with IP addresses replaced by host names.
 ///
 /// An address is kept if the cluster configuration uses it as a host, or if its reverse lookup fails.
-pub async fn resolve_addresses(hostlist: String, cluster: &Cluster) -> String {
+pub(crate) async fn resolve_addresses(hostlist: String, cluster: &Cluster) -> String {
     let hosts = LazyLock::new(|| cluster.daemons.values().flat_map(hosts_of).collect::<HashSet<&str>>());
     let mut names = Vec::new();
     let mut looked_up = 0;

@@ -21,7 +21,7 @@ mod systemd;
 
 pub use client::{QueryError, get_json};
 pub use control_loop::{ControlQuery, Overview};
-pub use host_names::resolve_addresses;
+pub(crate) use host_names::resolve_addresses;
 pub use identity::{ConfigSource, Identity, directory_id};
 pub use metrics::Metrics;
 pub use server::HttpServer;
@@ -35,4 +35,4 @@ const CLUSTER_HEADER: &str = "maestro-cluster";
 const WAITING_HEADER: &str = "maestro-waiting";
 
 /// The default address that `maestro` listens on and `maestro_ctrl` queries.
-pub const DEFAULT_ADDRESS: &str = "127.0.0.1:4411";
+pub(crate) const DEFAULT_ADDRESS: &str = "127.0.0.1:4411";

@@ -140,7 +140,7 @@ impl Notifier {
         for pending in due {
             let _in_progress = self.recorder.lock_notifications().await;
             let input = Input { cluster: &status.cluster, notification: &pending.notification };
-            if let Err(error) = self.options.run(&input).await {
+            if let Err(error) = self.options.run_command(&input).await {
                 state.record_failure(&pending, now_ms());
                 self.report_failure(me, error);
                 // The program may have hung, so the other notifications wait for a current status.
@@ -174,7 +174,7 @@ impl Notifier {
 
 impl Notify {
     /// Runs the program until it exits or times out.
-    async fn run(&self, input: &Input<'_>) -> Result<(), NotifierError> {
+    async fn run_command(&self, input: &Input<'_>) -> Result<(), NotifierError> {
         let cannot_start = |error: io::Error| NotifierError::CannotStart(error.to_string());
         let mut json = serde_json::to_vec(input).map_err(|error| cannot_start(error.into()))?;
         json.push(b'\n');

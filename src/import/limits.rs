@@ -14,7 +14,7 @@ const MAX_TOKENS: usize = 10_000_000;
 const MAX_LINE_BYTES: usize = 8 << 20;
 
 /// The maximum number of daemons that one script, unit or process list starts.
-pub const MAX_DAEMONS: usize = 400_000;
+pub(crate) const MAX_DAEMONS: usize = 400_000;
 
 /// The maximum total size of the command lines and environments in one script, unit or process list: about 3 kB for
 /// each of 158,976 daemons.

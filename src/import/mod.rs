@@ -28,8 +28,9 @@ mod sources;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use limits::{Limit, LimitExceeded, MAX_DAEMONS};
-pub use observed::render_running_daemon;
+pub(crate) use limits::MAX_DAEMONS;
+pub use limits::{Limit, LimitExceeded};
+pub(crate) use observed::render_running_daemon;
 pub use remark::{Location, Remark, RemarkKind};
 
 use crate::config::model::Cluster;
@@ -73,7 +74,7 @@ impl ConfigurationFile {
 }
 
 /// Resolves an `include` to files. The arguments are the included path or pattern, and the path of the including file.
-pub type Included<'i> = &'i dyn Fn(&str, &str) -> Result<Vec<ConfigurationFile>, String>;
+pub(crate) type Included<'i> = &'i dyn Fn(&str, &str) -> Result<Vec<ConfigurationFile>, String>;
 
 /// Builds a cluster from files and running daemons. Also returns remarks on what was guessed or omitted.
 ///

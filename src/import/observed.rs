@@ -19,7 +19,7 @@ const DEFAULT_DOMAIN: &str = "DEFAULT";
 const ADVERTISER: &str = "advertiser";
 
 /// Returns the configuration file for the daemon that was queried at this address with this authentication.
-pub fn render_running_daemon(
+pub(crate) fn render_running_daemon(
     (host, port): (&str, u16),
     auth: &AuthDomain,
     observed: &Observation,

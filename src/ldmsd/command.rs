@@ -39,7 +39,7 @@ impl Command {
     }
 
     /// Returns the line that [`Command`]'s `Display` prints, with passwords and other secrets redacted for logging.
-    pub fn without_secrets(&self) -> String {
+    pub(crate) fn without_secrets(&self) -> String {
         let is_secret = match self.verb {
             Verb::AuthAdd | Verb::DefaultAuth => secrets::is_secret_auth_option,
             _ => secrets::is_secret,

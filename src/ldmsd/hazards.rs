@@ -41,10 +41,10 @@ use super::verb::{Numbering, Verb};
 use crate::util::Interval;
 
 /// The maximum number of alternatives in a regular expression. 5,000 take 387 MB and 0.9 s; 1,000 are negligible.
-pub const MAX_ALTERNATIVES: usize = 2_000;
+pub(crate) const MAX_ALTERNATIVES: usize = 2_000;
 
 /// The maximum number of match entries for one updater in a batch. 1,200 entries on as many sets cost 40% of a core.
-pub const MAX_MATCHES: usize = 5_000;
+pub(crate) const MAX_MATCHES: usize = 5_000;
 
 /// ENOENT.
 const NO_SUCH_POLICY: i32 = 2;

@@ -40,7 +40,7 @@ impl Command {
     ///
     /// # Errors
     /// Fails if ldmsd would misread a value.
-    pub fn append_line(&self, file: &mut String) -> Result<(), LineError> {
+    pub(crate) fn append_line(&self, file: &mut String) -> Result<(), LineError> {
         let begin = file.len();
         file.push_str(self.verb.word());
         let words = file.len();

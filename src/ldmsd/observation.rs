@@ -336,14 +336,14 @@ pub struct PublishedSet {
 impl Observation {
     /// Returns whether `start` never waits for a hung plugin, and restarts a failed plugin without a preceding `stop`
     /// ([`crate::ldmsd::operations::blocking`]). That is true of the 4.5 releases.
-    pub fn start_is_safe(&self) -> bool {
+    pub(crate) fn start_is_safe(&self) -> bool {
         // 4.4 reports no version. Builds from a source archive report UNKNOWN, so the version alone is not enough. The
         // development branch, which calls itself 4.5.1.N, changed `start` some weeks before it got `strgp_pi_stats`.
         !self.version.is_empty() && !self.is_development_branch && !self.version.starts_with("4.5.1.")
     }
 
     /// Returns the sets in a directory that the daemon publishes itself.
-    pub fn published_from(directory: &[SetInfo]) -> LiteMap<String, PublishedSet> {
+    pub(crate) fn published_from(directory: &[SetInfo]) -> LiteMap<String, PublishedSet> {
         let own = directory.iter().filter(|set| set.origin != SetOrigin::Remote);
         own.map(|set| {
             let published = PublishedSet {
@@ -361,7 +361,7 @@ impl Observation {
     }
 
     /// Returns the newest sample of each plugin that has metric sets.
-    pub fn newest_from(plugins: &[PluginSets], directory: &[SetInfo]) -> LiteMap<Name, NewestSample> {
+    pub(crate) fn newest_from(plugins: &[PluginSets], directory: &[SetInfo]) -> LiteMap<Name, NewestSample> {
         let sets: HashMap<&str, &SetInfo> = directory.iter().map(|set| (&*set.name, set)).collect();
         let newest = |plugin: &PluginSets| {
             let own = plugin.sets.iter().filter_map(|set| sets.get(&**set));
@@ -389,7 +389,7 @@ impl Observation {
         entries.into_iter().map(|entry| (entry.name.clone(), dense(entry))).collect()
     }
 
-    pub fn listeners_from(entries: Vec<ObservedListener>) -> BTreeMap<Name, ObservedListener> {
+    pub(crate) fn listeners_from(entries: Vec<ObservedListener>) -> BTreeMap<Name, ObservedListener> {
         entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
     }
 
@@ -408,12 +408,12 @@ impl Observation {
         updaters
     }
 
-    pub fn policies_from(entries: Vec<ObservedPolicy>) -> BTreeMap<Name, ObservedPolicy> {
+    pub(crate) fn policies_from(entries: Vec<ObservedPolicy>) -> BTreeMap<Name, ObservedPolicy> {
         entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect()
     }
 
     /// Indexes plugins by name, and attaches the directory entries of their sets.
-    pub fn plugins_from(
+    pub(crate) fn plugins_from(
         entries: Vec<ObservedPlugin>,
         sets: Vec<PluginSets>,
         directory: Vec<SetInfo>,

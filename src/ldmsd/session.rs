@@ -240,7 +240,7 @@ impl ClientSession {
     }
 
     /// Returns the number of bytes that are buffered for incomplete messages and answers.
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         self.frames.held_bytes() + self.records.held_bytes() + self.directory_bytes
     }
 
@@ -259,7 +259,7 @@ impl ClientSession {
         std::mem::take(&mut self.output)
     }
 
-    pub fn output_bytes(&self) -> usize {
+    pub(crate) fn output_bytes(&self) -> usize {
         self.output.len()
     }
 

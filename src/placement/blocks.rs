@@ -12,12 +12,16 @@ pub fn blocks(items: &[Name], holders: &[Name]) -> BTreeMap<Name, Name> {
 }
 
 /// Like [`blocks`], but only the holders in `usable` get items. The blocks of the others are spread evenly.
-pub fn blocks_among(items: &[Name], holders: &[Name], usable: &BTreeSet<Name>) -> BTreeMap<Name, Name> {
+pub(crate) fn blocks_among(items: &[Name], holders: &[Name], usable: &BTreeSet<Name>) -> BTreeMap<Name, Name> {
     blocks_by(items, holders, |holder| Aggregator::of(100, usable.contains(holder)))
 }
 
 /// Like [`blocks`], but `aggregator` returns the capacity of each holder and whether it is usable.
-pub fn blocks_by(items: &[Name], holders: &[Name], aggregator: impl Fn(&Name) -> Aggregator) -> BTreeMap<Name, Name> {
+pub(crate) fn blocks_by(
+    items: &[Name],
+    holders: &[Name],
+    aggregator: impl Fn(&Name) -> Aggregator,
+) -> BTreeMap<Name, Name> {
     let units = vec![Unit { weight: Weight::unit(), ..Unit::default() }; items.len()];
     let placement = place(&units, &holders.iter().map(aggregator).collect::<Vec<_>>(), Tolerance::default());
     let placed = items.iter().zip(placement.owners);

@@ -77,7 +77,7 @@ impl Candidate {
         }
     }
 
-    pub fn readiness(&self) -> Readiness {
+    pub(crate) fn readiness(&self) -> Readiness {
         Readiness {
             is_down: !self.is_up,
             is_paused: self.is_paused,
@@ -98,13 +98,13 @@ impl Candidate {
 }
 
 impl PlacementInput {
-    pub fn place(&self) -> Placement {
+    pub(crate) fn place(&self) -> Placement {
         place(&self.units, &self.aggregators(), self.band)
     }
 
     /// Decides which aggregator should collect each advertised producer, on top of the loads of `placement`. `None`
     /// means that the producer stays where it is.
-    pub fn place_advertised(&self, placement: &Placement) -> Vec<Option<u16>> {
+    pub(crate) fn place_advertised(&self, placement: &Placement) -> Vec<Option<u16>> {
         let mut held = vec![0; self.candidates.len()];
         for owner in placement.owners.iter().flatten() {
             if let Some(count) = held.get_mut(usize::from(*owner)) {
@@ -134,7 +134,7 @@ impl PlacementInput {
     }
 
     /// Returns the aggregator that would take over each producer.
-    pub fn standbys(&self) -> Vec<Option<u16>> {
+    pub(crate) fn standbys(&self) -> Vec<Option<u16>> {
         standbys(&self.units, &self.aggregators_in(standby_roles(&self.candidates)), self.band)
     }
 
@@ -152,7 +152,7 @@ impl PlacementInput {
 
     /// Returns by how many percent the heaviest aggregator's load exceeds that of the best placement.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive, and not large")]
-    pub fn above_best_percent(&self) -> u64 {
+    pub(crate) fn above_best_percent(&self) -> u64 {
         let advertised = self.advertised.values().map(|each| each.owner);
         let advertised = advertised.map(|owner| Unit { weight: Weight::unit(), owner, ..Unit::default() });
         let units: Vec<Unit> = self.units.iter().copied().chain(advertised).collect();
@@ -166,12 +166,12 @@ impl PlacementInput {
         if best > 0.0 { ((heaviest / best - 1.0) * 100.0).round() as u64 } else { 0 }
     }
 
-    pub fn name_of(&self, number: Option<u16>) -> Option<&Name> {
+    pub(crate) fn name_of(&self, number: Option<u16>) -> Option<&Name> {
         self.candidates.get(usize::from(number?)).map(|candidate| &candidate.name)
     }
 
     /// Returns the role of each candidate.
-    pub fn roles(&self) -> Vec<Role> {
+    pub(crate) fn roles(&self) -> Vec<Role> {
         roles(&self.candidates.iter().map(Candidate::readiness).collect::<Vec<_>>())
     }
 
@@ -191,7 +191,7 @@ impl PlacementInput {
 }
 
 /// Returns the roles by which standbys are placed. A downstream connection is missing only briefly, so it moves none.
-pub fn standby_roles(candidates: &[Candidate]) -> Vec<Role> {
+pub(crate) fn standby_roles(candidates: &[Candidate]) -> Vec<Role> {
     roles(&candidates.iter().map(|candidate| candidate.readiness().once_connected()).collect::<Vec<_>>())
 }
 

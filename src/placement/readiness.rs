@@ -22,12 +22,12 @@ pub struct Readiness {
 
 impl Readiness {
     /// Returns whether the aggregator can start a producer at all, if no better one exists.
-    pub fn is_available(self) -> bool {
+    pub(crate) fn is_available(self) -> bool {
         !self.is_down && !self.is_paused
     }
 
     /// Returns whether the aggregator is fully ready, or will be without an operator's help.
-    pub fn is_spare(self) -> bool {
+    pub(crate) fn is_spare(self) -> bool {
         self.once_connected().once_returned() == Readiness::default()
     }
 

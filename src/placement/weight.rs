@@ -32,12 +32,8 @@ impl Weight {
         Weight(u64::try_from(scaled).unwrap_or(u64::MAX))
     }
 
-    pub fn abs_diff(self, other: Weight) -> Weight {
-        Weight(self.0.abs_diff(other.0))
-    }
-
     /// Returns the mean weight, or zero for an empty slice.
-    pub fn average(weights: &[Weight]) -> Weight {
+    pub(crate) fn average(weights: &[Weight]) -> Weight {
         let total: Weight = weights.iter().copied().sum();
         Weight(total.0 / (weights.len().max(1) as u64))
     }

@@ -12,7 +12,7 @@ use crate::util::{Name, NameSet, printable, serde_hostlist};
 
 /// The target of log messages that must not be copied to the event log. They may contain secrets, or are recorded
 /// already.
-pub const LOG_ONLY: &str = "maestro::log_only";
+pub(crate) const LOG_ONLY: &str = "maestro::log_only";
 
 /// An event for operators, as built from an entry of the [`catalog`](super::catalog).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -109,7 +109,7 @@ impl ClusterEvent {
     }
 
     /// Logs the event without copying it to the event log.
-    pub fn log_only(&self) {
+    pub(crate) fn log_only(&self) {
         log_event!(LOG_ONLY, self);
     }
 
@@ -130,7 +130,7 @@ impl ClusterEvent {
         ClusterEvent { daemons: daemons.into_iter().cloned().collect(), ..self }
     }
 
-    pub fn in_group(self, group: &Name) -> ClusterEvent {
+    pub(crate) fn in_group(self, group: &Name) -> ClusterEvent {
         ClusterEvent { group: Some(group.clone()), ..self }
     }
 }

@@ -15,7 +15,7 @@ impl Code {
     ///
     /// # Errors
     /// The catalog has no such code. The message suggests the most similar code.
-    pub fn lookup(word: &str) -> Result<Code, String> {
+    pub(crate) fn lookup(word: &str) -> Result<Code, String> {
         let typed_code = Code::from(word.trim().to_ascii_uppercase());
         let mut known = condition_codes();
         known.extend(event_codes());

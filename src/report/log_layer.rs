@@ -17,7 +17,7 @@ use crate::util::{Name, hostlist};
 /// Copies the first line of each log message to the event log, with its code, daemons and group. The filter of this
 /// layer decides which messages it sees.
 #[derive(Debug)]
-pub struct EventLogLayer(pub EventRecorder);
+pub(crate) struct EventLogLayer(pub EventRecorder);
 
 impl<S: Subscriber> Layer<S> for EventLogLayer {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {

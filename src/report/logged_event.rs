@@ -38,7 +38,7 @@ pub struct LoggedEvent {
 
 impl LoggedEvent {
     /// Creates an entry for the current time, with only a text.
-    pub fn from_text(is_warning: bool, text: String) -> LoggedEvent {
+    pub(crate) fn from_text(is_warning: bool, text: String) -> LoggedEvent {
         LoggedEvent { at_ms: now_ms(), is_warning, text, ..LoggedEvent::default() }
     }
 }

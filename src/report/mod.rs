@@ -19,9 +19,9 @@ mod template;
 
 pub use code::Code;
 pub use condition::{Cases, Condition, ConditionId, Severity};
-pub use event::{ClusterEvent, Gap, LOG_ONLY, MetricUpdate, Moving};
+pub use event::{ClusterEvent, Gap, MetricUpdate, Moving};
 pub use event_filter::{EventFilter, select};
-pub use log_layer::EventLogLayer;
+pub(crate) use log_layer::EventLogLayer;
 pub use logged_event::LoggedEvent;
 pub(crate) use logged_event::{in_ms, now_ms};
 pub use recorder::EventRecorder;

@@ -45,7 +45,7 @@ struct Shared {
 /// Reporting.
 impl EventRecorder {
     /// Starts a condition, or updates its details. Only the start is logged.
-    pub fn raise(&self, condition: impl Into<Condition>) {
+    pub(crate) fn raise(&self, condition: impl Into<Condition>) {
         let mut condition = condition.into();
         let event = condition.started();
         let mut lasting = lock(&self.0.in_process);
@@ -68,12 +68,12 @@ impl EventRecorder {
     }
 
     /// Removes a condition without logging a resolution, because it no longer applies or another one replaces it.
-    pub fn withdraw(&self, id: impl Into<ConditionId>) {
+    pub(crate) fn withdraw(&self, id: impl Into<ConditionId>) {
         lock(&self.0.in_process).remove(&id.into());
     }
 
     /// Replaces the conditions of the cluster, and logs those that are new.
-    pub fn set_cluster_conditions(&self, all: BTreeMap<ConditionId, Condition>) {
+    pub(crate) fn set_cluster_conditions(&self, all: BTreeMap<ConditionId, Condition>) {
         let before = std::mem::replace(&mut *lock(&self.0.in_cluster), all.clone());
         for (id, condition) in all {
             if !before.contains_key(&id) {
@@ -135,7 +135,7 @@ impl EventRecorder {
     }
 
     /// Returns the events of this instance that are at most `ago` old.
-    pub fn own_since(&self, ago: Duration) -> Vec<Arc<LoggedEvent>> {
+    pub(crate) fn own_since(&self, ago: Duration) -> Vec<Arc<LoggedEvent>> {
         let is_selected = predicate(ago, None);
         lock(&self.0.recent).own().filter(|event| is_selected(event)).cloned().collect()
     }
@@ -146,7 +146,7 @@ impl EventRecorder {
     }
 
     /// Requests a new read of the events of other instances, and waits for it for at most [`REFRESH_TIMEOUT`].
-    pub async fn refresh_peer_events(&self) {
+    pub(crate) async fn refresh_peer_events(&self) {
         let refreshed = self.0.refreshed.notified();
         self.0.refresh_requested.notify_one();
         // After a timeout, the cached events are used.
@@ -154,12 +154,12 @@ impl EventRecorder {
     }
 
     /// Resolves when a new read of the events of other instances is requested.
-    pub async fn refresh_requested(&self) {
+    pub(crate) async fn refresh_requested(&self) {
         self.0.refresh_requested.notified().await;
     }
 
     /// Replaces the cached events of other instances, and wakes the waiting clients. `None` means that the read failed.
-    pub fn set_peer_events(&self, others: Option<Vec<LoggedEvent>>) {
+    pub(crate) fn set_peer_events(&self, others: Option<Vec<LoggedEvent>>) {
         if let Some(others) = others {
             lock(&self.0.recent).set_peer_events(others);
         }
@@ -167,34 +167,34 @@ impl EventRecorder {
     }
 
     /// Returns the events that are new or have changed since the last call, each with its key number.
-    pub fn take_unwritten(&self) -> Vec<(u16, LoggedEvent)> {
+    pub(crate) fn take_unwritten(&self) -> Vec<(u16, LoggedEvent)> {
         let unwritten = lock(&self.0.recent).take_unwritten();
         unwritten.into_iter().map(|(number, event)| (number, event.to_event())).collect()
     }
 
     /// Marks the events with these key numbers as unwritten, after a failed write.
-    pub fn mark_unwritten(&self, numbers: &BTreeSet<u16>) {
+    pub(crate) fn mark_unwritten(&self, numbers: &BTreeSet<u16>) {
         lock(&self.0.recent).mark_unwritten(numbers);
         self.0.changed.notify_one();
     }
 
     /// Returns the serialized notification state.
-    pub fn notification_state(&self) -> Option<String> {
+    pub(crate) fn notification_state(&self) -> Option<String> {
         lock(&self.0.notification_state).0.clone()
     }
 
     /// Waits for the notification in progress, if any. No other notification starts while the guard exists.
-    pub async fn lock_notifications(&self) -> tokio::sync::MutexGuard<'_, ()> {
+    pub(crate) async fn lock_notifications(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.0.notifications.lock().await
     }
 
     /// Sets the notification state that was read from the checkpoint.
-    pub fn load_notification_state(&self, notification_state: String) {
+    pub(crate) fn load_notification_state(&self, notification_state: String) {
         *lock(&self.0.notification_state) = (Some(notification_state), false);
     }
 
     /// Sets the notification state, and schedules a write if it has changed.
-    pub fn set_notification_state(&self, notification_state: String) {
+    pub(crate) fn set_notification_state(&self, notification_state: String) {
         let mut known = lock(&self.0.notification_state);
         if known.0.as_ref() != Some(&notification_state) {
             *known = (Some(notification_state), true);
@@ -203,13 +203,13 @@ impl EventRecorder {
     }
 
     /// Returns the notification state if it has unwritten changes, and marks it as written.
-    pub fn take_unwritten_notification_state(&self) -> Option<String> {
+    pub(crate) fn take_unwritten_notification_state(&self) -> Option<String> {
         let mut known = lock(&self.0.notification_state);
         std::mem::take(&mut known.1).then(|| known.0.clone()).flatten()
     }
 
     /// Replaces the written events with the stored ones, given by key number. Unwritten events are kept.
-    pub fn load_events(&self, written: BTreeMap<u16, LoggedEvent>) {
+    pub(crate) fn load_events(&self, written: BTreeMap<u16, LoggedEvent>) {
         lock(&self.0.recent).load(written);
     }
 }
@@ -240,7 +240,7 @@ mod tests {
     fn cluster_condition_is_logged_once_each_time_it_starts() {
         let recorder = EventRecorder::default();
         let set_cluster_conditions = |daemons: &[&str]| {
-            recorder.set_cluster_conditions(BTreeMap::from([(conflict(daemons).id(), conflict(daemons))]))
+            recorder.set_cluster_conditions(BTreeMap::from([(conflict(daemons).id(), conflict(daemons))]));
         };
         set_cluster_conditions(&["a"]);
         set_cluster_conditions(&["a", "b"]);

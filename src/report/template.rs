@@ -33,12 +33,12 @@ impl MessageTemplate {
         MessageTemplate { thing, begun, over, ..MessageTemplate::default() }
     }
 
-    pub fn begun(&self, names: &NameSet) -> String {
+    pub(crate) fn begun(&self, names: &NameSet) -> String {
         self.render(names, &self.begun)
     }
 
     /// Describes the condition for a number of daemons in any group.
-    pub fn begun_anywhere(&self, count: usize) -> String {
+    pub(crate) fn begun_anywhere(&self, count: usize) -> String {
         MessageTemplate { of: String::new(), ..self.clone() }.render_count(count, &self.begun)
     }
 
@@ -47,12 +47,12 @@ impl MessageTemplate {
     }
 
     /// Describes the end of the condition for a number of daemons, without naming them.
-    pub fn over_for(&self, count: usize) -> String {
+    pub(crate) fn over_for(&self, count: usize) -> String {
         self.render_count(count, &self.over)
     }
 
     /// Returns whether the text for `names` contains the name of the only daemon.
-    pub fn has_name_of(&self, names: &NameSet) -> bool {
+    pub(crate) fn has_name_of(&self, names: &NameSet) -> bool {
         self.by_name && names.len() == 1
     }
 

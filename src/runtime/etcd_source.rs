@@ -34,7 +34,7 @@ const UNREADABLE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// A cluster whose configuration is in etcd.
 #[derive(Debug, Clone)]
-pub struct EtcdSource {
+pub(crate) struct EtcdSource {
     pub store: EtcdStore,
     /// The name of the cluster; `None` selects the only cluster in etcd.
     pub prefix: Option<String>,
@@ -54,7 +54,7 @@ impl EtcdSource {
     ///
     /// # Errors
     /// etcd is unreachable, has no such cluster, or has several and none was named. The message includes the fix.
-    pub async fn follow(&self) -> anyhow::Result<Source> {
+    pub(crate) async fn follow(&self) -> anyhow::Result<Source> {
         let (prefix, snapshot) = load(&self.store, self.prefix.clone()).await?;
         let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
         let mut reader = layout::Reader::default();
@@ -145,7 +145,7 @@ impl EtcdSource {
     /// Returns a source that serves the local copy, if an `error` of [`EtcdSource::follow`] can clear without a
     /// restart: etcd is unreachable, or the cluster has to be loaded again. The configuration of that source never
     /// changes, but its drains and pauses still expire.
-    pub fn start_from_copy(&mut self, error: &anyhow::Error) -> Option<Source> {
+    pub(crate) fn start_from_copy(&mut self, error: &anyhow::Error) -> Option<Source> {
         if !is_outage(error) && !needs_load(error) {
             return None;
         }
@@ -176,7 +176,7 @@ impl EtcdSource {
     ///
     /// # Errors
     /// Without a local copy, any error of [`EtcdSource::follow`] other than an outage of etcd.
-    pub async fn follow_with_retries(&self) -> anyhow::Result<Source> {
+    pub(crate) async fn follow_with_retries(&self) -> anyhow::Result<Source> {
         let source_conditions = SourceConditions(self.event_log.recorder.clone());
         let mut delay = RETRY_DELAY;
         loop {
@@ -209,7 +209,7 @@ async fn read_all_exemptions(store: &EtcdStore, prefix: &str) -> Result<Exemptio
 }
 
 /// Returns whether an error of [`EtcdSource::follow`] means that etcd is unreachable.
-pub fn is_outage(error: &anyhow::Error) -> bool {
+pub(crate) fn is_outage(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(StoreError::Unreachable { .. }))
 }
 

@@ -84,7 +84,7 @@ pub(super) fn take_notification_entry(recorder: &EventRecorder) -> Option<(State
 ///
 /// # Errors
 /// etcd cannot be read, or has several clusters and none was named. The message includes the fix.
-pub async fn read_event_log(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<Vec<LoggedEvent>> {
+pub(crate) async fn read_event_log(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<Vec<LoggedEvent>> {
     let prefix = cluster_name(store, prefix).await?;
     let state = store.state(&prefix)?.read(StateKind::EventLog).await?;
     let mut events: Vec<LoggedEvent> = parse_events(state).map(|(_, event)| event).collect();

@@ -36,7 +36,7 @@ pub struct HistoryEntry {
 
 /// Where the drains and pauses of a cluster are stored.
 #[derive(Debug, Clone)]
-pub enum ExemptionStore {
+pub(crate) enum ExemptionStore {
     Etcd {
         store: EtcdStore,
         prefix: String,
@@ -63,7 +63,7 @@ impl ExemptionStore {
     ///
     /// # Errors
     /// [`StoreError`] or [`UnreadableFile`](crate::config_store::UnreadableFile).
-    pub async fn read(&self, kind: StateKind) -> anyhow::Result<ExemptionMap> {
+    pub(crate) async fn read(&self, kind: StateKind) -> anyhow::Result<ExemptionMap> {
         match self {
             ExemptionStore::Etcd { store, prefix } => Ok(read_exemptions(&store.state(prefix)?.read(kind).await?)),
             ExemptionStore::Files { copies, cluster } => {
@@ -79,7 +79,7 @@ impl ExemptionStore {
     /// # Errors
     /// The error of `decide`, [`UnreadableFile`](crate::config_store::UnreadableFile), or etcd or the state directory rejects
     /// the write.
-    pub async fn update(
+    pub(crate) async fn update(
         &self,
         kind: StateKind,
         decide: impl FnMut(&ExemptionMap) -> anyhow::Result<Update>,
@@ -161,7 +161,7 @@ async fn prune_history(state: &mut StateStore) -> Result<(), StoreError> {
 ///
 /// # Errors
 /// etcd cannot be read.
-pub async fn read_command_history(store: &EtcdStore, prefix: &str) -> Result<Vec<HistoryEntry>, StoreError> {
+pub(crate) async fn read_command_history(store: &EtcdStore, prefix: &str) -> Result<Vec<HistoryEntry>, StoreError> {
     let known = store.state(prefix)?.read(StateKind::Commands).await?.entries;
     Ok(known.values().filter_map(|text| serde_json::from_str(text).ok()).collect())
 }

@@ -19,7 +19,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// An exclusive claim on a file, held as an abstract Unix socket. The claim applies to all users of the host, and the
 /// kernel releases it when the process exits.
 #[derive(Debug)]
-pub struct FileClaim {
+pub(crate) struct FileClaim {
     _listener: UnixListener,
 }
 
@@ -28,7 +28,7 @@ impl FileClaim {
     ///
     /// # Errors
     /// An event that describes the failure. Usually another process has claimed the file.
-    pub fn on(path: &Path) -> Result<FileClaim, Box<ClusterEvent>> {
+    pub(crate) fn on(path: &Path) -> Result<FileClaim, Box<ClusterEvent>> {
         let failed =
             |error: io::Error| Box::new(FileClaimFailed { path: path.to_owned(), error: error.to_string() }.into());
         let whole = path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -45,7 +45,7 @@ impl FileClaim {
     }
 
     /// Waits until the file can be claimed.
-    pub async fn wait_for(path: &Path) -> FileClaim {
+    pub(crate) async fn wait_for(path: &Path) -> FileClaim {
         loop {
             match FileClaim::on(path) {
                 Ok(claim) => return claim,

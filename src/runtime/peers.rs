@@ -98,7 +98,7 @@ impl Peers {
         let mut events = Vec::new();
         tokio::select! {
             Ok(()) = self.presence.changed() => {}
-            () = result_of(valid_until.map(|time| sleep(time.from_now()))) => {}
+            () = result_of(valid_until.map(|time| sleep(time.remaining()))) => {}
             is_reached = self.probe.result() => self.coordinator.on_probe_result(is_reached),
             entries = self.checkpoint_read.result() => events.extend(self.coordinator.adopt_checkpoint(entries)),
             Some(publication) = self.membership.next_publication() => events.extend(self.on_publication(publication)),

@@ -34,7 +34,7 @@ impl SingleMaestro {
     ///
     /// # Errors
     /// `prefix` is invalid.
-    pub fn claim(
+    pub(crate) fn claim(
         store: &EtcdStore,
         prefix: &str,
         lease: Duration,

@@ -52,7 +52,7 @@ impl ConfigEvent {
 ///
 /// # Errors
 /// etcd is unreachable, has no such cluster, or has several and none was named. The message includes the fix.
-pub async fn read_from_etcd(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<(String, Cluster)> {
+pub(crate) async fn read_from_etcd(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<(String, Cluster)> {
     let (prefix, snapshot) = load(store, prefix).await?;
     let cluster = layout::read(&snapshot.tree).with_context(|| ConfigOrigin::Etcd { prefix: prefix.clone() })?;
     Ok((prefix, cluster))
@@ -88,7 +88,7 @@ pub(super) async fn load(store: &EtcdStore, prefix: Option<String>) -> anyhow::R
 ///
 /// # Errors
 /// No cluster was named, and etcd is unreachable or does not have exactly one cluster.
-pub async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<String> {
+pub(crate) async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<String> {
     if let Some(prefix) = prefix {
         return Ok(prefix);
     }

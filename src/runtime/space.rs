@@ -16,7 +16,7 @@ const FULL_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Periodically updates the metrics for the availability and size of etcd, and reports corruption. Never returns.
-pub async fn measure_etcd(store: EtcdStore, metrics: Metrics, recorder: EventRecorder) {
+pub(crate) async fn measure_etcd(store: EtcdStore, metrics: Metrics, recorder: EventRecorder) {
     loop {
         let space = store.space().await;
         let is_up = space.is_ok();

@@ -25,7 +25,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// An aggregator is skipped if a process that maestro did not start already listens on its address. Dropping the future
 /// leaves all aggregators running.
-pub async fn supervise_aggregators(
+pub(crate) async fn supervise_aggregators(
     mut clusters: watch::Receiver<Arc<Cluster>>,
     directory: PathBuf,
     program: PathBuf,

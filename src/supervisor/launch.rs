@@ -16,7 +16,7 @@ use crate::util::NameSet;
 
 /// The program, arguments and environment with which a daemon is started.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Launch {
+pub(crate) struct Launch {
     /// The absolute path of ldmsd.
     pub program: PathBuf,
     pub arguments: Vec<OsString>,
@@ -27,14 +27,14 @@ pub struct Launch {
 impl Launch {
     /// Returns the launch of a daemon that reads its whole configuration from a file, including its options and
     /// listening addresses. These are not repeated on the command line, because ldmsd rejects duplicate settings.
-    pub fn with_file(program: &Path, daemon: &Daemon, conf: &Path, log: &Path) -> Launch {
+    pub(crate) fn with_file(program: &Path, daemon: &Daemon, conf: &Path, log: &Path) -> Launch {
         let arguments = ["-F".into(), "-c".into(), conf.into(), "-l".into(), log.into()];
         Launch { program: program.into(), arguments: arguments.into(), environment: environment(daemon) }
     }
 
     /// Returns the launch of a daemon that only listens on its control endpoint, over which maestro configures it.
     /// Returns `None` if the daemon has no such endpoint.
-    pub fn bare(program: &Path, daemon: &Daemon, log: &Path) -> Option<Launch> {
+    pub(crate) fn bare(program: &Path, daemon: &Daemon, log: &Path) -> Option<Launch> {
         let endpoint = daemon.control_endpoint()?;
         let mut listen = format!("{}:{}", endpoint.xprt, endpoint.port);
         if !endpoint.bind_all {
@@ -55,7 +55,7 @@ impl Launch {
     }
 
     /// Sets a variable for the daemon, unless the configuration sets it.
-    pub fn with_default(mut self, variable: &str, value: &str) -> Launch {
+    pub(crate) fn with_default(mut self, variable: &str, value: &str) -> Launch {
         self.environment.entry(variable.to_owned()).or_insert_with(|| value.to_owned());
         self
     }
@@ -76,7 +76,7 @@ fn environment(daemon: &Daemon) -> BTreeMap<String, String> {
 
 /// Returns an event that lists the configured variables which are withheld from these daemons, or `None` if there are
 /// none.
-pub fn withheld_variables<'d>(daemons: impl IntoIterator<Item = &'d Daemon>) -> Option<ClusterEvent> {
+pub(crate) fn withheld_variables<'d>(daemons: impl IntoIterator<Item = &'d Daemon>) -> Option<ClusterEvent> {
     let mut withheld: BTreeMap<&str, NameSet> = BTreeMap::new();
     for daemon in daemons {
         for variable in
@@ -92,7 +92,7 @@ pub fn withheld_variables<'d>(daemons: impl IntoIterator<Item = &'d Daemon>) -> 
 ///
 /// # Errors
 /// Fails if no ldmsd is found. The message lists the directories that were searched and suggests a fix.
-pub fn find_ldmsd(explicit: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result<PathBuf> {
+pub(crate) fn find_ldmsd(explicit: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result<PathBuf> {
     let found = match explicit {
         Some(explicit) => {
             let metadata =
@@ -112,7 +112,7 @@ pub fn find_ldmsd(explicit: Option<&Path>, search_path: Option<&OsStr>) -> anyho
 }
 
 /// Returns the executable that `name` refers to. A name without a slash is searched for in `search_path`.
-pub fn find_program(name: &Path, search_path: &OsStr) -> Option<PathBuf> {
+pub(crate) fn find_program(name: &Path, search_path: &OsStr) -> Option<PathBuf> {
     let is_path = name.as_os_str().as_encoded_bytes().contains(&b'/');
     let directories = env::split_paths(search_path).filter(|directory| !is_path && !directory.as_os_str().is_empty());
     let mut candidates = directories.map(|directory| directory.join(name)).chain(is_path.then(|| name.to_owned()));

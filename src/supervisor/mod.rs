@@ -24,10 +24,10 @@ mod restarts;
 mod store_disks;
 mod this_host;
 
-pub use aggregators::supervise_aggregators;
-pub use launch::{Launch, find_ldmsd, find_program, withheld_variables};
-pub use private_file::replace_private;
-pub use restarts::{LocalDaemon, supervise};
-pub use store_disks::{aggregators_with_unwritable_disks, watch_disks};
+pub(crate) use aggregators::supervise_aggregators;
+pub(crate) use launch::{Launch, find_ldmsd, find_program, withheld_variables};
+pub(crate) use private_file::replace_private;
+pub(crate) use restarts::{LocalDaemon, supervise};
+pub(crate) use store_disks::{aggregators_with_unwritable_disks, watch_disks};
 
-pub use this_host::{ThisHost, local_daemons, local_hosts};
+pub(crate) use this_host::{ThisHost, local_daemons, local_hosts};

@@ -55,7 +55,7 @@ fn check_owned(metadata: &Metadata) -> io::Result<()> {
 ///
 /// # Errors
 /// Fails if the file cannot be written.
-pub fn replace_private(path: &Path, text: &str) -> io::Result<bool> {
+pub(crate) fn replace_private(path: &Path, text: &str) -> io::Result<bool> {
     if open(path, OpenOptions::new().read(true)).and_then(|file| has_content(&file, text)).unwrap_or(false) {
         return Ok(false);
     }

@@ -39,7 +39,7 @@ const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A daemon to supervise on this host, and its files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LocalDaemon {
+pub(crate) struct LocalDaemon {
     name: Name,
     launch: Launch,
     paths: Paths,
@@ -51,7 +51,7 @@ impl LocalDaemon {
     /// Describes a daemon that starts from a configuration file with the text `conf`. All its files are in `directory`,
     /// an absolute path: `NAME.conf`, `NAME.log`, `NAME.pid`. `host_name` is the value of `${HOSTNAME}` for the
     /// configuration, if the environment has none.
-    pub fn with_file(
+    pub(crate) fn with_file(
         program: &Path,
         directory: &Path,
         daemon: &Daemon,
@@ -65,7 +65,12 @@ impl LocalDaemon {
 
     /// Describes a daemon that only listens and waits for maestro to configure it; see [`Launch::bare`]. Returns `None`
     /// if the daemon has no control endpoint.
-    pub fn bare(program: &Path, directory: &Path, daemon: &Daemon, host_name: Option<&str>) -> Option<LocalDaemon> {
+    pub(crate) fn bare(
+        program: &Path,
+        directory: &Path,
+        daemon: &Daemon,
+        host_name: Option<&str>,
+    ) -> Option<LocalDaemon> {
         let paths = Paths::of(directory, &daemon.name);
         let launch = Launch::bare(program, daemon, &paths.log)?;
         Some(LocalDaemon::new(daemon, launch, paths, host_name, None))
@@ -108,7 +113,7 @@ impl LocalDaemon {
 /// # Errors
 /// Fails if a pid file cannot be written, or if another maestro instance supervises one of the daemons. Nothing is
 /// started in that case.
-pub async fn supervise(
+pub(crate) async fn supervise(
     daemons: Vec<LocalDaemon>,
     stops: watch::Receiver<u32>,
     recorder: &EventRecorder,

@@ -50,7 +50,7 @@ struct StoreDirectory {
 /// the sender of `clusters` is dropped.
 ///
 /// Each poll runs on its own thread, so a hung disk does not delay the polls of other disks.
-pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, recorder: EventRecorder) {
+pub(crate) async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, recorder: EventRecorder) {
     let Ok(machine) = ThisHost::query() else { return };
     let mut watched = None;
     let mut watching = JoinSet::new();
@@ -74,7 +74,7 @@ pub async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, recorder: 
 }
 
 /// Returns the aggregators whose disks are known to be full or read-only.
-pub fn aggregators_with_unwritable_disks(recorder: &EventRecorder) -> NameSet {
+pub(crate) fn aggregators_with_unwritable_disks(recorder: &EventRecorder) -> NameSet {
     let loses_rows = |condition: &&Condition| [DiskFull::CODE, DiskReadOnly::CODE].contains(&condition.code);
     recorder.conditions().iter().filter(loses_rows).flat_map(|fact| &fact.names).cloned().collect()
 }

@@ -99,13 +99,13 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Names are compared first. Then the hosts that are probably this machine (`node-17-ib` on `node-17`) are resolved.
 /// All other hosts are resolved only if nothing has matched: if 30,000 nodes started at the same time and each resolved
 /// all others, the name servers would receive 900 million queries.
-pub async fn local_daemons<'c>(daemons: Vec<&'c Daemon>, machine: &ThisHost) -> Vec<&'c Daemon> {
+pub(crate) async fn local_daemons<'c>(daemons: Vec<&'c Daemon>, machine: &ThisHost) -> Vec<&'c Daemon> {
     let local = local_hosts(daemons.iter().map(|daemon| daemon.host.as_str()).collect(), machine).await;
     daemons.into_iter().filter(|daemon| local.contains(&daemon.host)).collect()
 }
 
 /// Returns the `hosts` that are this machine, using the same method as [`local_daemons`].
-pub async fn local_hosts(hosts: BTreeSet<&str>, machine: &ThisHost) -> BTreeSet<String> {
+pub(crate) async fn local_hosts(hosts: BTreeSet<&str>, machine: &ThisHost) -> BTreeSet<String> {
     local_hosts_with(hosts, machine, LOOKUP_TIMEOUT, resolve_host).await
 }
 
@@ -174,7 +174,7 @@ where
 
 /// The name of this machine and the addresses of its interfaces.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ThisHost {
+pub(crate) struct ThisHost {
     /// The host name as the system reports it, with or without a domain.
     pub name: String,
     /// The interface addresses, excluding loopback.
@@ -186,7 +186,7 @@ impl ThisHost {
     ///
     /// # Errors
     /// Fails if a system call fails, or if the host name is not valid UTF-8.
-    pub fn query() -> anyhow::Result<ThisHost> {
+    pub(crate) fn query() -> anyhow::Result<ThisHost> {
         let name = gethostname().context("cannot get the name of this host")?;
         let name = name.into_string().ok().context("the name of this host is not valid UTF-8")?;
         let addresses = getifaddrs()
@@ -202,7 +202,7 @@ impl ThisHost {
 
     /// Returns whether the address belongs to this machine. Every loopback address does, 127.9.0.2 as well as
     /// 127.0.0.1.
-    pub fn has(&self, address: IpAddr) -> bool {
+    pub(crate) fn has(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         address.is_loopback() || self.addresses.contains(&address)
     }

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 /// Splits an address into its host, as written, and its port. Returns `None` for an invalid address.
-pub fn host_and_port(address: &str) -> Option<(&str, u16)> {
+pub(crate) fn host_and_port(address: &str) -> Option<(&str, u16)> {
     let (host, port) = address.rsplit_once(':')?;
     let is_host = !host.is_empty() && (!host.contains(':') || ip(host).is_some_and(|ip| ip.is_ipv6()));
     let port = port.parse().ok().filter(|port| *port > 0)?;
@@ -24,14 +24,14 @@ const LOCALHOST_NAMES: [&str; 5] = ["localhost", "localhost4", "localhost6", "ip
 /// Returns whether a host is a name or address by which every machine refers to itself. Debian maps the machine's name
 /// to 127.0.1.1. Other loopback addresses are excluded, because they may represent the hosts of a test cluster on one
 /// machine.
-pub fn is_localhost(host: &str) -> bool {
+pub(crate) fn is_localhost(host: &str) -> bool {
     let label = host.split('.').next().unwrap_or(host);
     ["127.0.0.1", "127.0.1.1", "::1", "[::1]"].contains(&host)
         || LOCALHOST_NAMES.iter().any(|name| name.eq_ignore_ascii_case(label))
 }
 
 /// Returns whether an address is a loopback address, which reaches a different server on each machine.
-pub fn is_loopback(address: &str) -> bool {
+pub(crate) fn is_loopback(address: &str) -> bool {
     let is_loopback = |host| is_localhost(host) || ip(host).is_some_and(|ip| ip.is_loopback());
     host_and_port(address).is_some_and(|(host, _)| is_loopback(host))
 }

@@ -7,17 +7,17 @@ use super::regex::{MEANINGFUL, Pattern, escape};
 
 /// The maximum number of names in one alternation. A few hundred keep both compiling and matching cheap in the daemon
 /// ([`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::scale`]).
-pub const MAX_NAMES_PER_ALTERNATION: usize = 250;
+pub(crate) const MAX_NAMES_PER_ALTERNATION: usize = 250;
 
 /// Returns anchored expressions such as `^(a|b|c)$` that together match exactly `names`. Each has at most
 /// [`MAX_NAMES_PER_ALTERNATION`] names.
-pub fn alternations<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+pub(crate) fn alternations<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let names: Vec<&str> = names.into_iter().collect();
     names.chunks(MAX_NAMES_PER_ALTERNATION).map(|chunk| alternation(chunk.iter().copied())).collect()
 }
 
 /// Returns one anchored expression that matches exactly `names`.
-pub fn alternation<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn alternation<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     anchored(&names.into_iter().map(escape).collect::<Vec<_>>())
 }
 
@@ -30,7 +30,7 @@ fn anchored(expressions: &[String]) -> String {
 
 /// Returns anchored expressions that match all `names` and none of the `others`. If the names differ only in their
 /// numbers and no other name has the same form, `^node-[0-9]+$` replaces thousands of names.
-pub fn distinguishing_patterns(names: &[String], others: &[String]) -> Vec<String> {
+pub(crate) fn distinguishing_patterns(names: &[String], others: &[String]) -> Vec<String> {
     let exact = alternations(names.iter().map(String::as_str));
     let patterns: Vec<String> = patterns(names).chunks(MAX_NAMES_PER_ALTERNATION).map(anchored).collect();
     let length = |expressions: &[String]| expressions.iter().map(String::len).sum::<usize>();
@@ -62,7 +62,7 @@ fn runs(name: &str) -> Vec<&str> {
 }
 
 /// Returns the names that an expression from [`alternations`] matches, or no names for any other expression.
-pub fn names_in(expression: &str) -> Vec<String> {
+pub(crate) fn names_in(expression: &str) -> Vec<String> {
     let Some(inner) = expression.strip_prefix('^').and_then(|rest| rest.strip_suffix('$')) else { return Vec::new() };
     let inner = inner.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(inner);
     let mut names = vec![String::new()];

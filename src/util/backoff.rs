@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Exponential backoff. The caller counts consecutive failures, and decides when to reset the count.
 #[derive(Debug, Clone, Copy)]
-pub struct ExponentialBackoff {
+pub(crate) struct ExponentialBackoff {
     /// The number of consecutive failures that are retried without delay.
     pub free_retries: u32,
     pub initial: Duration,
@@ -13,7 +13,7 @@ pub struct ExponentialBackoff {
 
 impl ExponentialBackoff {
     /// Returns the delay after a number of consecutive failures. The delay doubles with each failure, up to `max`.
-    pub fn delay(self, failures: u32) -> Duration {
+    pub(crate) fn delay(self, failures: u32) -> Duration {
         match failures.saturating_sub(self.free_retries) {
             0 => Duration::ZERO,
             nth => self.initial.saturating_mul(2_u32.saturating_pow(nth - 1)).min(self.max),

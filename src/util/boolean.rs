@@ -4,7 +4,7 @@
 ///
 /// # Errors
 /// Returns a message if the text is not a boolean.
-pub fn parse(text: &str) -> Result<bool, String> {
+pub(crate) fn parse(text: &str) -> Result<bool, String> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" | "1" => Ok(true),
         "false" | "no" | "off" | "0" => Ok(false),
@@ -13,6 +13,6 @@ pub fn parse(text: &str) -> Result<bool, String> {
 }
 
 /// Formats a boolean as Python does.
-pub fn text(value: bool) -> &'static str {
+pub(crate) fn text(value: bool) -> &'static str {
     if value { "True" } else { "False" }
 }

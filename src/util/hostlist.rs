@@ -11,7 +11,7 @@ pub const MAX_NAMES: u64 = 1_000_000;
 
 /// The maximum memory for the names of all hostlists in one document, including the objects built from them. A cluster
 /// of 30,000 nodes with four daemons each and four endpoints per daemon stays below this limit.
-pub const MAX_BYTES: usize = 768 << 20;
+pub(crate) const MAX_BYTES: usize = 768 << 20;
 
 /// The memory that a name takes in addition to its text.
 const NAME_BYTES: usize = 64;
@@ -34,27 +34,27 @@ pub fn count(text: &str) -> Option<u64> {
 }
 
 /// A parsed hostlist that has not been expanded yet.
-pub struct Hostlist<'t> {
+pub(crate) struct Hostlist<'t> {
     words: Vec<Word<'t>>,
 }
 
 impl<'t> Hostlist<'t> {
-    pub fn parse(text: &'t str) -> Result<Hostlist<'t>, ParseError> {
+    pub(crate) fn parse(text: &'t str) -> Result<Hostlist<'t>, ParseError> {
         let words = parse_words(text)?;
         check_size(&words)?;
         Ok(Hostlist { words })
     }
 
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.words.iter().map(|word| usize::try_from(word.count()).unwrap_or(usize::MAX)).sum()
     }
 
     /// Returns the approximate memory that the expanded names will take.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.words.iter().map(Word::bytes).sum()
     }
 
-    pub fn expand(&self) -> Vec<String> {
+    pub(crate) fn expand(&self) -> Vec<String> {
         let mut names = Vec::new();
         for word in &self.words {
             word.expand_into(&mut names);

@@ -14,9 +14,9 @@ pub struct SizeLimit(usize);
 
 impl SizeLimit {
     /// A cluster configuration or an input of `import`. This allows more than 1,600 bytes for each of 158,976 samplers.
-    pub const CONFIGURATION: SizeLimit = SizeLimit(256);
+    pub(crate) const CONFIGURATION: SizeLimit = SizeLimit(256);
     /// etcd.yaml, a certificate, a key or a secret.
-    pub const SETTINGS: SizeLimit = SizeLimit(16);
+    pub(crate) const SETTINGS: SizeLimit = SizeLimit(16);
 
     pub const fn bytes(self) -> usize {
         self.0 << 20
@@ -57,7 +57,7 @@ pub fn read_file(path: &Path, limit: SizeLimit) -> io::Result<Vec<u8>> {
 ///
 /// # Errors
 /// Those of [`read_file`], or the content is not UTF-8.
-pub fn read_text(path: &Path, limit: SizeLimit) -> io::Result<String> {
+pub(crate) fn read_text(path: &Path, limit: SizeLimit) -> io::Result<String> {
     String::from_utf8(read_file(path, limit)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
@@ -82,7 +82,7 @@ pub fn read(mut reader: impl Read, limit: SizeLimit) -> io::Result<Vec<u8>> {
 }
 
 /// Converts CRLF and lone CR line endings to LF.
-pub fn with_line_feeds(text: &str) -> Cow<'_, str> {
+pub(crate) fn with_line_feeds(text: &str) -> Cow<'_, str> {
     if text.contains('\r') { Cow::Owned(text.replace("\r\n", "\n").replace('\r', "\n")) } else { Cow::Borrowed(text) }
 }
 

@@ -52,7 +52,7 @@ impl Interval {
 
     /// Returns the text as written, except that a bare number is converted to the largest of `s`, `ms` and `us` that
     /// needs no fraction.
-    pub fn in_units(&self) -> String {
+    pub(crate) fn in_units(&self) -> String {
         let Some(us) = self.us.filter(|us| us.to_string() == *self.text) else { return self.text.to_string() };
         match us {
             0 => "0s".to_owned(),

@@ -28,7 +28,7 @@ impl NameSet {
     }
 
     /// Returns the hostlist, truncated for use in a message.
-    pub fn excerpt(&self) -> String {
+    pub(crate) fn excerpt(&self) -> String {
         excerpt(&self.folded())
     }
 }

@@ -7,7 +7,7 @@ use std::fmt::Display;
 const MAX_EXCERPT_CHARS: usize = 300;
 
 /// Escapes control characters, so that the text stays on one line and cannot control a terminal.
-pub fn printable(text: &str) -> Cow<'_, str> {
+pub(crate) fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(char::is_control) {
         return Cow::Borrowed(text);
     }
@@ -23,7 +23,7 @@ pub fn printable(text: &str) -> Cow<'_, str> {
 }
 
 /// Escapes the control characters of a multi-line message, except line breaks and tabs.
-pub fn printable_lines(text: &str) -> String {
+pub(crate) fn printable_lines(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
         if character.is_control() && !matches!(character, '\n' | '\t') {
@@ -36,14 +36,14 @@ pub fn printable_lines(text: &str) -> String {
 }
 
 /// Quotes a text as one word of a POSIX shell, for a command that a message offers for pasting.
-pub fn shell_quoted(text: impl Display) -> String {
+pub(crate) fn shell_quoted(text: impl Display) -> String {
     let text = printable(&text.to_string()).into_owned();
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "+,-./:@_".contains(character);
     if !text.is_empty() && text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
 /// Returns the beginning of a text, made [`printable`]. An ellipsis marks a truncation.
-pub fn excerpt(text: &str) -> String {
+pub(crate) fn excerpt(text: &str) -> String {
     match text.char_indices().nth(MAX_EXCERPT_CHARS) {
         Some((end, _)) => printable(&text[..end]).into_owned() + "…",
         None => printable(text).into_owned(),

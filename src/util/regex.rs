@@ -8,7 +8,7 @@ use ::regex::RegexSet;
 use super::ParseError;
 
 /// The characters that have a special meaning in an expression.
-pub const MEANINGFUL: &str = "\\.[]()*+?{}^$|";
+pub(crate) const MEANINGFUL: &str = "\\.[]()*+?{}^$|";
 
 /// Returns an expression that matches `text` literally.
 pub fn escape(text: &str) -> String {
@@ -26,25 +26,25 @@ pub fn escape(text: &str) -> String {
 ///
 /// ldmsd may accept an expression that does not compile here, so each caller decides what that case means.
 #[derive(Debug, Clone)]
-pub struct Pattern(RegexSet);
+pub(crate) struct Pattern(RegexSet);
 
 impl Pattern {
     /// Returns `None` if the expression does not compile.
-    pub fn new(expression: &str) -> Option<Pattern> {
+    pub(crate) fn new(expression: &str) -> Option<Pattern> {
         Pattern::any_of([expression])
     }
 
     /// Returns `None` if one of the expressions does not compile. Without expressions, nothing matches.
-    pub fn any_of<S: AsRef<str>>(expressions: impl IntoIterator<Item = S>) -> Option<Pattern> {
+    pub(crate) fn any_of<S: AsRef<str>>(expressions: impl IntoIterator<Item = S>) -> Option<Pattern> {
         RegexSet::new(expressions).ok().map(Pattern)
     }
 
     /// Returns whether there are no expressions.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn is_match(&self, name: &str) -> bool {
+    pub(crate) fn is_match(&self, name: &str) -> bool {
         self.0.is_match(name)
     }
 }

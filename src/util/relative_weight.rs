@@ -48,7 +48,7 @@ impl RelativeWeight {
     }
 
     /// Returns the weight in percent of an even share.
-    pub fn percent(self) -> u32 {
+    pub(crate) fn percent(self) -> u32 {
         self.percent
     }
 }

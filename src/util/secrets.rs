@@ -1,7 +1,7 @@
 //! Identifies secret options and redacts their values. All code that shows a configuration uses this module, such as
 //! `maestro_ctrl --diff` and the log.
 
-pub const HIDDEN: &str = "(hidden)";
+pub(crate) const HIDDEN: &str = "(hidden)";
 
 /// The options of an authentication domain that are not secret; `conf` is the path of a file.
 const PUBLIC_AUTH_OPTIONS: [&str; 3] = ["name", "plugin", "conf"];
@@ -10,13 +10,13 @@ const PUBLIC_AUTH_OPTIONS: [&str; 3] = ["name", "plugin", "conf"];
 const SECRET_WORDS: [&str; 6] = ["password", "passwd", "secret", "token", "credential", "private_key"];
 
 /// Returns whether an option, an attribute or a variable of this name holds a secret.
-pub fn is_secret(name: &str) -> bool {
+pub(crate) fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
 /// Returns whether an option of an authentication domain holds a secret.
-pub fn is_secret_auth_option(option: &str) -> bool {
+pub(crate) fn is_secret_auth_option(option: &str) -> bool {
     !PUBLIC_AUTH_OPTIONS.contains(&option)
 }
 
@@ -44,7 +44,7 @@ pub fn hide(line: &str, is_secret: fn(&str) -> bool) -> String {
 }
 
 /// Returns whether a YAML text assigns a value to a secret, as `password: …` or `password=…`.
-pub fn appear_in(yaml: &str) -> bool {
+pub(crate) fn appear_in(yaml: &str) -> bool {
     let has_secret = |line: &str| {
         line.match_indices([':', '=']).any(|(at, _)| {
             let before = line[..at].trim_end_matches(['"', '\'', ' ']);

@@ -11,15 +11,15 @@ struct CountedHostlist {
     names: String,
 }
 
-pub fn serialize<S: Serializer>(names: &NameSet, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(names: &NameSet, serializer: S) -> Result<S::Ok, S::Error> {
     CountedHostlist { count: names.len(), names: names.folded() }.serialize(serializer)
 }
 
-pub fn is_empty(names: &NameSet) -> bool {
+pub(crate) fn is_empty(names: &NameSet) -> bool {
     names.iter().next().is_none()
 }
 
-pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<NameSet, D::Error> {
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<NameSet, D::Error> {
     let CountedHostlist { names, .. } = CountedHostlist::deserialize(deserializer)?;
     if names.is_empty() {
         return Ok(NameSet::default());

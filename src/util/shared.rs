@@ -72,7 +72,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Shared<T> {
 
 /// A collection that can release its spare capacity. A growing `Vec` allocates at least four elements, and a `BTreeMap`
 /// that is filled in key order stays nearly half empty.
-pub trait ShrinkToFit {
+pub(crate) trait ShrinkToFit {
     /// Returns the collection without spare capacity.
     fn dense(self) -> Self;
 }

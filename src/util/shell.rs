@@ -49,7 +49,7 @@ static WORD: LazyLock<Regex> = LazyLock::new(|| expression(r#"(?:"[^"]*"|`[^`]*`
 /// Matches the start of a comment: a `#` at the beginning of a word.
 static COMMENT: LazyLock<Regex> = LazyLock::new(|| expression(r"(?:^|\s)#"));
 
-pub fn without_comment(line: &str) -> &str {
+pub(crate) fn without_comment(line: &str) -> &str {
     COMMENT.find(line).map_or(line, |comment| &line[..comment.start()])
 }
 
@@ -60,7 +60,7 @@ pub fn words(command: &str) -> Vec<String> {
 }
 
 /// Returns the command substitution in a word, including its delimiters.
-pub fn command_in(word: &str) -> Option<&str> {
+pub(crate) fn command_in(word: &str) -> Option<&str> {
     let from = word.find("$(").or_else(|| word.find('`'))?;
     let end = word.rfind([')', '`']).filter(|end| *end > from)?;
     word.get(from..=end)
@@ -160,10 +160,10 @@ fn escape(text: &str) -> String {
 }
 
 /// The maximum amount of text that variables add to one word or here-document. A list of 158,976 host names fits.
-pub const MAX_SUBSTITUTION_BYTES: usize = 4 << 20;
+pub(crate) const MAX_SUBSTITUTION_BYTES: usize = 4 << 20;
 
 /// The maximum amount of text that variables add to one script.
-pub const MAX_TOTAL_SUBSTITUTION_BYTES: usize = 32 << 20;
+pub(crate) const MAX_TOTAL_SUBSTITUTION_BYTES: usize = 32 << 20;
 
 /// The variables of a script.
 #[derive(Debug, Default)]
@@ -179,7 +179,7 @@ pub struct Variables {
 
 impl Variables {
     /// Returns whether a limit on substitution is exceeded. All later results are incomplete.
-    pub fn is_exhausted(&self) -> bool {
+    pub(crate) fn is_exhausted(&self) -> bool {
         self.substituted.get() > MAX_TOTAL_SUBSTITUTION_BYTES
     }
 
@@ -193,7 +193,7 @@ impl Variables {
 
     /// Applies a `NAME=value` word that still has its quotes. A conditional assignment to a variable that already has a
     /// value is recorded as an alternative, unless it extends that value.
-    pub fn assign(&mut self, word: &str, is_unconditional: bool) {
+    pub(crate) fn assign(&mut self, word: &str, is_unconditional: bool) {
         let Some((name, value)) = assignment(word) else { return };
         let list = value.strip_prefix('(').and_then(|list| list.strip_suffix(')'));
         let mut text = self.text(list.unwrap_or(value));
@@ -225,7 +225,7 @@ impl Variables {
     }
 
     /// Returns the variables in a word that may have other values, each with those values.
-    pub fn alternatives(&self, word: &str) -> impl Iterator<Item = (&String, &String)> {
+    pub(crate) fn alternatives(&self, word: &str) -> impl Iterator<Item = (&String, &String)> {
         self.others.iter().filter(move |(name, _)| names(word).any(|part| part == *name))
     }
 
@@ -236,7 +236,7 @@ impl Variables {
     }
 
     /// Sets the positional parameters for a function call.
-    pub fn set_arguments(&mut self, arguments: &[String]) {
+    pub(crate) fn set_arguments(&mut self, arguments: &[String]) {
         let numbered =
             arguments.iter().enumerate().map(|(index, argument)| ((index + 1).to_string(), argument.clone()));
         self.values.extend(numbered.chain([("@".to_owned(), arguments.join(" "))]));
@@ -265,7 +265,7 @@ impl Variables {
     }
 
     /// Expands the variables in a text. Unknown variables are kept.
-    pub fn fill(&self, text: &str) -> String {
+    pub(crate) fn fill(&self, text: &str) -> String {
         self.substitute(text, self.substituted.get())
     }
 
@@ -291,7 +291,7 @@ fn names(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the index of the command that ends the block which begins at the first command.
-pub fn end_of_block(commands: &[Command], begin: &str, end: &str) -> Option<usize> {
+pub(crate) fn end_of_block(commands: &[Command], begin: &str, end: &str) -> Option<usize> {
     let mut depth = 0;
     commands.iter().position(|command| {
         let first = command.words.first().map_or("", String::as_str);

@@ -24,7 +24,7 @@ pub fn parse(text: &str) -> Option<i64> {
 
 /// Converts a size to a plain number, because some ldmsd commands read `1M` as one byte. Any other text, such as a
 /// variable, is returned unchanged.
-pub fn in_bytes(text: &str) -> String {
+pub(crate) fn in_bytes(text: &str) -> String {
     parse(text).map_or_else(|| text.to_owned(), |bytes| bytes.to_string())
 }
 

@@ -4,7 +4,7 @@ use super::hostlist::Hostlist;
 
 /// The result of distributing a text over several daemons.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Spread {
+pub(crate) enum Spread {
     /// Every daemon gets the text itself.
     Same,
     /// One value for each daemon, in the order of the daemons.
@@ -15,7 +15,7 @@ pub enum Spread {
 
 /// Distributes a text over a number of daemons. Only a hostlist with brackets is distributed. If it has fewer values
 /// than there are daemons, each value applies to a block of daemons, as with hosts and ports.
-pub fn spread(text: &str, daemons: usize) -> Spread {
+pub(crate) fn spread(text: &str, daemons: usize) -> Spread {
     let list = if text.contains('[') { Hostlist::parse(text).ok() } else { None };
     match list.map(|list| (list.count(), list)) {
         None => Spread::Same,
@@ -25,13 +25,13 @@ pub fn spread(text: &str, daemons: usize) -> Spread {
 }
 
 /// Repeats each item `block` times.
-pub fn stretch<T: Clone>(items: &[T], block: usize) -> Vec<T> {
+pub(crate) fn stretch<T: Clone>(items: &[T], block: usize) -> Vec<T> {
     items.iter().flat_map(|item| std::iter::repeat_n(item.clone(), block)).collect()
 }
 
 /// Returns a value without its digits, which is equal for all values of a numbered series. A value that a hostlist
 /// cannot hold is returned unchanged.
-pub fn series(value: &str) -> String {
+pub(crate) fn series(value: &str) -> String {
     let is_word = !value.contains(|c: char| c.is_whitespace() || "[],".contains(c));
     if is_word { value.replace(|c: char| c.is_ascii_digit(), "") } else { value.to_owned() }
 }

@@ -86,14 +86,14 @@ impl Default for MonoTime {
 
 impl MonoTime {
     /// Returns the time halfway between `self` and `other`, rounded down.
-    pub fn midpoint(self, other: MonoTime) -> MonoTime {
+    pub(crate) fn midpoint(self, other: MonoTime) -> MonoTime {
         MonoTime(self.0.midpoint(other.0))
     }
 }
 
 impl WallTime {
     /// Reads a timestamp in microseconds for which 0 means "none", as in ldmsd's replies and in etcd.
-    pub fn from_timestamp(micros: u64) -> Option<WallTime> {
+    pub(crate) fn from_timestamp(micros: u64) -> Option<WallTime> {
         (micros > 0).then(|| WallTime::from_micros(micros))
     }
 
@@ -101,12 +101,12 @@ impl WallTime {
         WallTime::from_micros(millis.saturating_mul(1_000))
     }
 
-    pub fn as_millis(self) -> u64 {
+    pub(crate) fn as_millis(self) -> u64 {
         self.as_micros() / 1_000
     }
 
     /// Returns the time since the last multiple of `period`, which must be at least a microsecond.
-    pub fn phase(self, period: Duration) -> Duration {
+    pub(crate) fn phase(self, period: Duration) -> Duration {
         Duration::from_micros(self.as_micros() % micros(period))
     }
 }
@@ -125,7 +125,7 @@ impl Now {
     }
 
     /// Converts a monotonic time to wall-clock time, using the current offset between the two clocks.
-    pub fn wall_at(self, time: MonoTime) -> WallTime {
+    pub(crate) fn wall_at(self, time: MonoTime) -> WallTime {
         if time >= self.mono { self.wall + (time - self.mono) } else { self.wall - (self.mono - time) }
     }
 }
@@ -136,7 +136,7 @@ pub fn micros(duration: Duration) -> u64 {
 }
 
 /// Converts a duration to whole milliseconds, saturating at `u64::MAX`.
-pub fn millis(duration: Duration) -> u64 {
+pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -146,7 +146,7 @@ pub fn times(duration: Duration, count: usize) -> Duration {
 }
 
 /// Divides a duration and rounds down to whole microseconds, the resolution of both clocks.
-pub fn fraction(duration: Duration, divisor: u64) -> Duration {
+pub(crate) fn fraction(duration: Duration, divisor: u64) -> Duration {
     Duration::from_micros(micros(duration) / divisor)
 }
 
@@ -156,11 +156,11 @@ pub mod timestamp {
 
     use super::WallTime;
 
-    pub fn serialize<S: Serializer>(time: &Option<WallTime>, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(time: &Option<WallTime>, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_u64(time.map_or(0, WallTime::as_micros))
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<WallTime>, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<WallTime>, D::Error> {
         u64::deserialize(deserializer).map(WallTime::from_timestamp)
     }
 }

@@ -1,7 +1,7 @@
 //! Detects characters that word processors, wikis and web pages substitute for the typed ones.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Artifact {
+pub(crate) enum Artifact {
     DoubleQuote,
     SingleQuote,
     Dash,
@@ -10,7 +10,7 @@ pub enum Artifact {
 }
 
 impl Artifact {
-    pub fn of(character: char) -> Option<Artifact> {
+    pub(crate) fn of(character: char) -> Option<Artifact> {
         match character {
             '“' | '”' | '„' | '‟' | '«' | '»' | '″' | '＂' => Some(Artifact::DoubleQuote),
             '‘' | '’' | '‚' | '‛' | '‹' | '›' | '′' | '´' => Some(Artifact::SingleQuote),
@@ -24,7 +24,7 @@ impl Artifact {
     }
 
     /// Returns the problem and the fix. Neither repeats the value, which may be a secret.
-    pub fn describe(self, character: char) -> (String, &'static str) {
+    pub(crate) fn describe(self, character: char) -> (String, &'static str) {
         let code = u32::from(character);
         let quote = format!("the typographic quote `{character}` does not quote text and becomes part of it");
         match self {

@@ -5,13 +5,13 @@ use std::fmt::Display;
 use super::{Name, NameSet, hostlist};
 
 /// The maximum width of a list of names in a log line.
-pub const NAMES_WIDTH: usize = 60;
+pub(crate) const NAMES_WIDTH: usize = 60;
 
 /// The end of the year 9999 in milliseconds since the epoch: the latest time that RFC 3339 can express.
-pub const LATEST_MS: u64 = 253_402_300_799_999;
+pub(crate) const LATEST_MS: u64 = 253_402_300_799_999;
 
 /// Formats an elapsed time: `8 s`, `12 min`, `3 h`, `5 days`.
-pub fn format_elapsed(ms: u64) -> String {
+pub(crate) fn format_elapsed(ms: u64) -> String {
     let s = ms / 1_000;
     match s {
         0..120 => format!("{s} s"),
@@ -36,18 +36,18 @@ pub fn rate(bytes_per_s: f64) -> String {
 }
 
 /// Formats a count with its noun: `1 producer`, `2 producers`.
-pub fn pluralize<N: Display + PartialEq + From<u8>>(count: N, thing: &str) -> String {
+pub(crate) fn pluralize<N: Display + PartialEq + From<u8>>(count: N, thing: &str) -> String {
     let is_one = count == N::from(1);
     format!("{count} {thing}{}", if is_one { "" } else { "s" })
 }
 
 /// Returns "is" or "are" to agree with a count.
-pub fn are(count: usize) -> &'static str {
+pub(crate) fn are(count: usize) -> &'static str {
     if count == 1 { "is" } else { "are" }
 }
 
 /// Capitalizes the first word of a sentence. Names of programs, daemons and files keep their case.
-pub fn capitalize(text: &str) -> String {
+pub(crate) fn capitalize(text: &str) -> String {
     let first = text.split_whitespace().next().unwrap_or_default().trim_end_matches([',', ';', ':']);
     if ["maestro", "etcd", "ldmsd"].contains(&first) || !first.chars().all(char::is_alphabetic) {
         return text.to_owned();
@@ -58,7 +58,7 @@ pub fn capitalize(text: &str) -> String {
 
 /// Formats names as a hostlist, truncated after a whole name if it exceeds `width` characters. The result has at least
 /// one name, and ends with the number of omitted names.
-pub fn truncated_hostlist(names: &NameSet, width: Option<usize>) -> String {
+pub(crate) fn truncated_hostlist(names: &NameSet, width: Option<usize>) -> String {
     let whole = names.folded();
     let names: Vec<&str> = names.iter().map(Name::as_str).collect();
     let Some(width) = width.filter(|width| whole.chars().count() > *width) else { return whole };

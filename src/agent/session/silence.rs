@@ -18,7 +18,7 @@ const GRACE_PERIOD: Duration = Duration::from_millis(250);
 
 /// How long an aggregator may take to respond before [`Silence::Late`]. The controller then queries other daemons to
 /// find out whether the aggregator still works.
-pub const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
+pub(crate) const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
 
 /// What has been reported about the outstanding response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,13 +84,13 @@ impl Session {
     }
 
     /// Returns how long ago the batch in flight was sent, or zero if there is none.
-    pub fn time_in_flight(&self, now: MonoTime) -> Duration {
+    pub(crate) fn time_in_flight(&self, now: MonoTime) -> Duration {
         self.exchange.as_ref().map_or(Duration::ZERO, |exchange| now - exchange.sent_at)
     }
 
     /// Restarts the timeout of the outstanding response. Call this if the response may have arrived, but this process
     /// has not read it for lack of memory or CPU time.
-    pub fn restart_response_timeout(&mut self, now: MonoTime) {
+    pub(crate) fn restart_response_timeout(&mut self, now: MonoTime) {
         if let Some(exchange) = &mut self.exchange {
             exchange.waiting_since = now;
             exchange.grace_since = None;

@@ -104,7 +104,7 @@ pub(super) fn describe_origin(Origin { at_ms, by, file, back_to }: &Origin) -> S
 
 /// The arguments of `maestro_ctrl rollback`.
 #[derive(Debug, Clone, Args)]
-pub struct RollbackArguments {
+pub(crate) struct RollbackArguments {
     /// The number of the configuration in `maestro_ctrl history` [default: the previous configuration]
     #[arg(value_name = "N")]
     number: Option<u32>,
@@ -126,7 +126,7 @@ pub struct RollbackArguments {
 ///
 /// # Errors
 /// The configuration is not in the history, its YAML is missing or no longer valid, or it cannot be saved.
-pub async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
+pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
     let target = target::for_rollback_or_delete(selection).await?;
     let EtcdTarget { store, prefix, .. } = &target;
     let all = editions(&target).await?;

@@ -40,8 +40,10 @@ pub use local::local;
 pub use nodes::{NodesArguments, names, nodes};
 pub use pause::{PauseArguments, ResumeArguments, pause, resume};
 pub use plan::{PlanArguments, plan};
-pub use status::{EXIT_UNKNOWN, StatusArguments, escape_for_nagios, format_daemon_details, status};
+pub(crate) use status::{EXIT_UNKNOWN, escape_for_nagios};
+pub use status::{StatusArguments, format_daemon_details, status};
 
-pub use history::{HistoryArguments, RollbackArguments, history, rollback};
+pub use history::{HistoryArguments, history};
+pub(crate) use history::{RollbackArguments, rollback};
 pub use selection::{LocalCluster, LocalSource, Selection};
-pub use target::explain_missing_etcd;
+pub(crate) use target::explain_missing_etcd;

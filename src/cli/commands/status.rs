@@ -25,7 +25,7 @@ use crate::util::words::format_elapsed;
 use crate::util::{hostlist, printable};
 
 /// The Nagios exit status UNKNOWN.
-pub const EXIT_UNKNOWN: u8 = 3;
+pub(crate) const EXIT_UNKNOWN: u8 = 3;
 /// The timeout of the whole command, counted from its start. `check_nrpe` waits 10 s by default.
 const TIMEOUT: Duration = Duration::from_secs(7);
 /// The refresh interval of `--watch`.
@@ -102,7 +102,7 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
 }
 
 /// Replaces `|` with `¦`, except on a terminal. Nagios and Icinga read everything after a `|` as performance data.
-pub fn escape_for_nagios(text: String) -> String {
+pub(crate) fn escape_for_nagios(text: String) -> String {
     if io::stdout().is_terminal() { text } else { text.replace('|', "¦") }
 }
 

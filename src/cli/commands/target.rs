@@ -261,7 +261,7 @@ async fn local_cluster_for_loading(selection: &Selection, prefix: &str) -> anyho
 }
 
 /// Adds advice to the error of a command that needs etcd, if etcd is unreachable and the local maestro explains why.
-pub async fn explain_missing_etcd(selection: &Selection, error: anyhow::Error) -> anyhow::Error {
+pub(crate) async fn explain_missing_etcd(selection: &Selection, error: anyhow::Error) -> anyhow::Error {
     if !is_unreachable(&error) || selection.etcd_file.is_some() {
         return error;
     }

@@ -8,14 +8,14 @@ use crate::util::{Name, NameSet};
 
 impl Cluster {
     /// Returns whether more than half of the daemons of the smaller cluster are also in the other cluster.
-    pub fn is_mostly_the_same_as(&self, other: &Cluster) -> bool {
+    pub(crate) fn is_mostly_the_same_as(&self, other: &Cluster) -> bool {
         let known: HashSet<(&str, u16)> = other.daemons.values().flat_map(addresses).collect();
         let is_shared = |daemon: &&Daemon| addresses(daemon).any(|address| known.contains(&address));
         2 * self.daemons.values().filter(is_shared).count() > self.daemons.len().min(other.daemons.len())
     }
 
     /// Returns the daemons that were renamed since `previous`, as a map from the previous name to the new name.
-    pub fn renames_since(&self, previous: &Cluster) -> BTreeMap<Name, Name> {
+    pub(crate) fn renames_since(&self, previous: &Cluster) -> BTreeMap<Name, Name> {
         let added = self.daemons.values().filter(|daemon| !previous.daemons.contains_key(&daemon.name));
         let added: HashMap<(&str, u16), &Name> =
             added.flat_map(|daemon| addresses(daemon).map(|address| (address, &daemon.name))).collect();
@@ -29,7 +29,7 @@ impl Cluster {
 
     /// Returns the `names` that are in both clusters, but whose previous address belongs to another daemon in this
     /// cluster.
-    pub fn renumbered_since<'n>(&self, previous: &Cluster, names: impl Iterator<Item = &'n Name>) -> NameSet {
+    pub(crate) fn renumbered_since<'n>(&self, previous: &Cluster, names: impl Iterator<Item = &'n Name>) -> NameSet {
         let owners = LazyCell::new(|| {
             let all = self.daemons.values().flat_map(|daemon| addresses(daemon).map(|address| (address, &daemon.name)));
             all.collect::<HashMap<_, _>>()

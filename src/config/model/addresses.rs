@@ -7,7 +7,7 @@ use super::{AuthDomain, Cluster, Daemon, Endpoint};
 use crate::util::Name;
 
 /// The host, the port and the authentication.
-pub type Address<'a> = (&'a str, u16, &'a AuthDomain);
+pub(crate) type Address<'a> = (&'a str, u16, &'a AuthDomain);
 
 impl Daemon {
     /// Returns the address to which maestro connects, or `None` if maestro does not configure the daemon.
@@ -52,7 +52,7 @@ fn name_by_address(host: &str, Endpoint { port, xprt, .. }: &Endpoint) -> String
 impl Cluster {
     /// Returns a copy of the cluster in which the daemons in `previous` have their previous control endpoints. Each of
     /// these endpoints must specify its host.
-    pub fn with_previous_endpoints(&self, previous: &BTreeMap<Name, Endpoint>) -> Cluster {
+    pub(crate) fn with_previous_endpoints(&self, previous: &BTreeMap<Name, Endpoint>) -> Cluster {
         let mut cluster = self.clone();
         let mut renamed: BTreeMap<Name, Name> = BTreeMap::new();
         for (name, endpoint) in previous {

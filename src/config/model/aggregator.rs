@@ -29,7 +29,7 @@ pub struct AggregatorGroup {
 
 impl AggregatorGroup {
     /// Returns whether the group's members only open bridges. They are samplers in every other respect.
-    pub fn only_bridges(&self) -> bool {
+    pub(crate) fn only_bridges(&self) -> bool {
         !self.producers.is_empty() && self.collected_producers().next().is_none() && self.listeners.is_empty()
     }
 
@@ -39,7 +39,7 @@ impl AggregatorGroup {
     }
 
     /// Returns the connections that every member of the group opens, so that other daemons can collect from it.
-    pub fn bridges(&self) -> impl Iterator<Item = &Producer> {
+    pub(crate) fn bridges(&self) -> impl Iterator<Item = &Producer> {
         self.producers.values().filter(|producer| producer.kind == ProducerKind::Bridge)
     }
 }
@@ -93,7 +93,7 @@ const DEFAULT_RECONNECT_US: i64 = 2_000_000;
 
 impl Producer {
     /// Returns the producer for a share of this producer. `number` counts from 1.
-    pub fn to_share(&self, number: usize, share: Share) -> Producer {
+    pub(crate) fn to_share(&self, number: usize, share: Share) -> Producer {
         Producer { name: share_name(&self.name, number), share: Some(share), ..self.clone() }
     }
 }
@@ -331,7 +331,7 @@ pub struct Share {
 const SHARE_MARK: char = '~';
 
 /// Returns the name of a share of a producer. `number` counts from 1.
-pub fn share_name(of: &Name, number: usize) -> Name {
+pub(crate) fn share_name(of: &Name, number: usize) -> Name {
     Name::from(format!("{of}{SHARE_MARK}{number}"))
 }
 

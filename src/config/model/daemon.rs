@@ -51,7 +51,7 @@ record! {
 
 impl Daemon {
     /// Returns whether any endpoint authenticates with munge.
-    pub fn uses_munge(&self) -> bool {
+    pub(crate) fn uses_munge(&self) -> bool {
         self.endpoints.iter().any(|endpoint| endpoint.auth.plugin == "munge")
     }
 
@@ -62,7 +62,7 @@ impl Daemon {
     }
 
     /// Returns whether the configuration enables a service, or `None` if it does not specify that.
-    pub fn service_setting(&self, service: Service) -> Option<bool> {
+    pub(crate) fn service_setting(&self, service: Service) -> Option<bool> {
         match service {
             Service::Streams => self.stream_enable,
             Service::Messages => self.msg_enable,
@@ -70,12 +70,12 @@ impl Daemon {
     }
 
     /// Returns the services that the configuration forbids.
-    pub fn disabled_services(&self) -> impl Iterator<Item = Service> {
+    pub(crate) fn disabled_services(&self) -> impl Iterator<Item = Service> {
         Service::ALL.into_iter().filter(|service| self.service_setting(*service) == Some(false))
     }
 
     /// Returns whether ldmsd runs a sampler policy, which changes the intervals of plugins while a job runs.
-    pub fn has_sampler_policy(&self) -> bool {
+    pub(crate) fn has_sampler_policy(&self) -> bool {
         self.options.contains_key("smplrp_add") || self.options.contains_key("smplrp_start")
     }
 

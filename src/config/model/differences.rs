@@ -138,7 +138,7 @@ fn plugins_of_daemons(cluster: &Cluster) -> BTreeMap<&Name, Vec<&Name>> {
 }
 
 /// The default limit on how much of each kind of object a change may remove, in percent.
-pub const DEFAULT_MAX_REMOVED: u8 = 25;
+pub(crate) const DEFAULT_MAX_REMOVED: u8 = 25;
 
 /// The kinds of objects that are counted, in the order of [`ObjectCounts`].
 const KINDS: [&str; 4] = ["producers", "daemons", "plugins", "storage policies"];
@@ -196,7 +196,7 @@ impl Removal {
     }
 
     /// Returns whether more than `percent` percent of any kind of object are removed.
-    pub fn exceeds(&self, percent: u8) -> bool {
+    pub(crate) fn exceeds(&self, percent: u8) -> bool {
         self.removed.iter().zip(self.of).any(|(removed, of)| removed * 100 > usize::from(percent) * of)
     }
 }
@@ -271,7 +271,7 @@ fn collected(cluster: &Cluster) -> HashSet<(&Name, &Name)> {
 impl Cluster {
     /// Returns the daemons with a plugin instance whose interval, offset or options have changed since `before`.
     /// Returns `None` if anything else has changed.
-    pub fn rescheduled_since(&self, before: &Cluster) -> Option<BTreeSet<&Name>> {
+    pub(crate) fn rescheduled_since(&self, before: &Cluster) -> Option<BTreeSet<&Name>> {
         let has_same_identity = |key: &Name, plugin: &Plugin| {
             let was = before.plugins.get(key);
             was.is_some_and(|was| was.instance == plugin.instance && was.plugin == plugin.plugin)

@@ -9,7 +9,7 @@ use crate::util::Name;
 use crate::util::time::millis;
 
 /// How long a drain with `--until-up` lasts if it has no other end, so that a node that never returns raises an alert.
-pub const UNTIL_UP_LIMIT: Duration = Duration::from_secs(24 * 3_600);
+pub(crate) const UNTIL_UP_LIMIT: Duration = Duration::from_secs(24 * 3_600);
 
 /// A drain or a pause that an operator has set for a daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -57,7 +57,7 @@ impl Exemption {
 }
 
 /// The drains of a cluster, or its pauses, by daemon name.
-pub type ExemptionMap = BTreeMap<Name, Exemption>;
+pub(crate) type ExemptionMap = BTreeMap<Name, Exemption>;
 
 /// The wildcard name that stands for all daemons of the cluster.
 pub const EVERY_DAEMON: &str = "*";
@@ -73,17 +73,17 @@ pub struct Exemptions {
 
 impl Exemptions {
     /// Returns the earliest expiry of any drain or pause, in milliseconds since the epoch.
-    pub fn next_end_ms(&self) -> Option<u64> {
+    pub(crate) fn next_end_ms(&self) -> Option<u64> {
         self.drained.values().chain(self.paused.values()).filter_map(|exemption| exemption.until_ms).min()
     }
 
     /// Returns the pause that applies to a daemon, which may be that of the whole cluster.
-    pub fn pause_of(&self, daemon: &Name) -> Option<&Exemption> {
+    pub(crate) fn pause_of(&self, daemon: &Name) -> Option<&Exemption> {
         self.paused.get(daemon).or_else(|| self.pause_of_all())
     }
 
     /// Returns the pause of the whole cluster, if any.
-    pub fn pause_of_all(&self) -> Option<&Exemption> {
+    pub(crate) fn pause_of_all(&self) -> Option<&Exemption> {
         self.paused.get(&Name::from(EVERY_DAEMON))
     }
 }

@@ -26,23 +26,25 @@ mod variables;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use addresses::Address;
 pub use daemon::{AuthDomain, Daemon, Endpoint, Service, Workload};
-pub use exemptions::{EVERY_DAEMON, Exemption, ExemptionMap, Exemptions, UNTIL_UP_LIMIT};
+pub use exemptions::{EVERY_DAEMON, Exemption, Exemptions};
+pub(crate) use exemptions::{ExemptionMap, UNTIL_UP_LIMIT};
 pub use lookup::{UnknownNames, find_daemons};
 pub use offsets::Collision;
-pub use plugin::{Advertiser, AdvertiserTarget, Plugin, PluginConfig, SamplerGroup};
-pub use row_identity::DEFAULT_COMPONENT_ID;
-pub use store_library::{StoreLibrary, StoreProperty};
+pub(crate) use plugin::AdvertiserTarget;
+pub use plugin::{Advertiser, Plugin, PluginConfig, SamplerGroup};
+pub(crate) use row_identity::DEFAULT_COMPONENT_ID;
+pub(crate) use store_library::{StoreLibrary, StoreProperty};
 pub use ticks::Ticks;
 
 pub use crate::util::UpdaterMode;
 use crate::util::{Name, Shared};
 pub use aggregator::{
-    AggregatorGroup, MatchField, Producer, ProducerKind, ProducerListener, SetMatch, Share, StoragePolicy,
-    Subscription, Updater, parse_share_name, share_name,
+    AggregatorGroup, MatchField, Producer, ProducerKind, SetMatch, Share, StoragePolicy, Updater, parse_share_name,
 };
-pub use differences::{DEFAULT_MAX_REMOVED, Removal, changes};
+pub(crate) use aggregator::{ProducerListener, Subscription, share_name};
+pub(crate) use differences::DEFAULT_MAX_REMOVED;
+pub use differences::{Removal, changes};
 pub use relations::{Relations, levels};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -79,17 +81,17 @@ impl Cluster {
     }
 
     /// Returns whether maestro configures a daemon.
-    pub fn is_managed(&self, daemon: &Name) -> bool {
+    pub(crate) fn is_managed(&self, daemon: &Name) -> bool {
         self.daemons.get(daemon).is_some_and(|daemon| daemon.control_endpoint().is_some())
     }
 
-    pub fn workload_of(&self, aggregator: &Name) -> Workload {
+    pub(crate) fn workload_of(&self, aggregator: &Name) -> Workload {
         let daemon = self.daemons.get(aggregator);
         daemon.map(|Daemon { weight, drained, .. }| Workload { weight: *weight, drained: *drained }).unwrap_or_default()
     }
 
     /// Returns whether the configuration drains an aggregator.
-    pub fn is_drained(&self, aggregator: &Name) -> bool {
+    pub(crate) fn is_drained(&self, aggregator: &Name) -> bool {
         self.workload_of(aggregator).drained
     }
 }

@@ -30,7 +30,7 @@ pub struct Collision {
 
 impl Collision {
     /// The suggested fix for a collision.
-    pub const HELP: &str =
+    pub(crate) const HELP: &str =
         "remove the updater's `offset`, so that maestro schedules the updater about 150 ms after its producers";
 
     /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
@@ -38,7 +38,7 @@ impl Collision {
         "pulls at the same instant as its producers update, and misses up to 29% of the samples";
 
     /// Describes the collision and its effect, as a sentence without its subject, the updater.
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let distance_ms = self.after_us.unsigned_abs() as f64 / 1000.0;
         match self.after_us {
             0 => Collision::SIMULTANEOUS.to_owned(),
@@ -62,7 +62,7 @@ impl Cluster {
         }
     }
 
-    pub fn collisions(&self) -> Vec<Collision> {
+    pub(crate) fn collisions(&self) -> Vec<Collision> {
         OffsetPass::through(self).collisions
     }
 }
@@ -70,7 +70,7 @@ impl Cluster {
 impl Updater {
     /// Returns how long after the start of a sample the updater has its last chance to fetch that sample. Returns
     /// `None` if the updater has no known schedule.
-    pub fn fetch_delay(&self, samples: Ticks) -> Option<Duration> {
+    pub(crate) fn fetch_delay(&self, samples: Ticks) -> Option<Duration> {
         let delay_us = match self.mode {
             UpdaterMode::Push | UpdaterMode::OnChange => return None,
             UpdaterMode::Auto => AFTER_HINT_US,

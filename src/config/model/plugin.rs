@@ -62,19 +62,19 @@ impl Plugin {
         self.config.iter().flat_map(PluginConfig::words).find(|(other, _)| *other == key).map(|(_, value)| value)
     }
 
-    pub fn makes_sets(&self) -> bool {
+    pub(crate) fn makes_sets(&self) -> bool {
         self.interval.is_some() || self.samples_messages()
     }
 
     /// Returns whether maestro adds `producer`, `instance` and `component_id` where the `config` lacks them. A `config`
     /// that consists only of lines, and names the producer or the set itself, is sent unchanged.
-    pub fn gets_default_identity(&self) -> bool {
+    pub(crate) fn gets_default_identity(&self) -> bool {
         let has_mapping = self.config.iter().any(|config| matches!(config, PluginConfig::Attributes(_)));
         has_mapping || (self.option("producer").is_none() && self.option("instance").is_none())
     }
 
     /// Returns whether the plugin has a single schema, whose default name is that of the plugin.
-    pub fn has_known_schema(&self) -> bool {
+    pub(crate) fn has_known_schema(&self) -> bool {
         NAMED_LIKE_THEIR_SCHEMA.contains(&self.plugin.as_str())
     }
 
@@ -85,7 +85,7 @@ impl Plugin {
     }
 
     /// Returns whether the plugin samples when a message arrives.
-    pub fn samples_messages(&self) -> bool {
+    pub(crate) fn samples_messages(&self) -> bool {
         SAMPLERS_OF_MESSAGES.contains(&self.plugin.as_str())
     }
 
@@ -117,7 +117,7 @@ impl PluginConfig {
         self.words().filter(|(key, _)| !IDENTITY.contains(key))
     }
 
-    pub fn values_of(&self, key: &str) -> Vec<&str> {
+    pub(crate) fn values_of(&self, key: &str) -> Vec<&str> {
         self.words().filter(|(other, _)| *other == key).map(|(_, value)| value).collect()
     }
 

@@ -72,12 +72,12 @@ impl Relations {
     }
 
     /// Returns the upstream groups from which an aggregator group directly receives metric sets.
-    pub fn groups_below(&self, group: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn groups_below(&self, group: &Name) -> impl Iterator<Item = &Name> {
         self.groups_below.get(group).into_iter().flatten()
     }
 
     /// Returns all upstream groups whose data reaches an aggregator group, directly or indirectly.
-    pub fn all_below<'a>(&'a self, group: &'a Name) -> BTreeSet<&'a Name> {
+    pub(crate) fn all_below<'a>(&'a self, group: &'a Name) -> BTreeSet<&'a Name> {
         let mut below = BTreeSet::new();
         let mut next = vec![group];
         while let Some(group) = next.pop() {
@@ -91,7 +91,7 @@ impl Relations {
         self.levels.get(group).copied().unwrap_or(1)
     }
 
-    pub fn aggregator_at(&self, host: &str, port: u16) -> Option<&Name> {
+    pub(crate) fn aggregator_at(&self, host: &str, port: u16) -> Option<&Name> {
         self.aggregators.get(host)?.get(&port)
     }
 
@@ -105,28 +105,28 @@ impl Relations {
         self.collected_by.get(daemon).map_or(&[], Vec::as_slice)
     }
 
-    pub fn advertises_to(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn advertises_to(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
         self.advertises_to.get(daemon).into_iter().flatten()
     }
 
     /// Returns the downstream groups that receive the metric sets of a daemon, because they collect from it or because
     /// it advertises itself to them.
-    pub fn groups_above(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn groups_above(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
         let collecting = self.collected_by(daemon).iter().map(|(group, _)| group);
         collecting.chain(self.advertises_to(daemon))
     }
 
-    pub fn advertising_to(&self, group: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn advertising_to(&self, group: &Name) -> impl Iterator<Item = &Name> {
         self.advertises_to.iter().filter(move |(_, groups)| groups.contains(group)).map(|(daemon, _)| daemon)
     }
 
-    pub fn sampler_groups_of(&self, daemon: &Name) -> &[Name] {
+    pub(crate) fn sampler_groups_of(&self, daemon: &Name) -> &[Name] {
         self.sampler_groups.get(daemon).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the services to enable on a daemon. Unless the configuration enables or disables a service explicitly,
     /// the service is enabled if a subscription, a plugin or a sampler policy needs it.
-    pub fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<Service> {
+    pub(crate) fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<Service> {
         let Some(daemon) = cluster.daemons.get(name) else { return BTreeSet::new() };
         let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
         let is_needed = |service: Service| {
@@ -139,7 +139,11 @@ impl Relations {
     }
 
     /// Returns the plugins of a daemon, except those of its storage policies.
-    pub fn plugins_of<'a>(&'a self, cluster: &'a Cluster, daemon: &Name) -> impl Iterator<Item = &'a Plugin> + use<'a> {
+    pub(crate) fn plugins_of<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        daemon: &Name,
+    ) -> impl Iterator<Item = &'a Plugin> + use<'a> {
         let entries = self.sampler_groups_of(daemon).iter().filter_map(|entry| cluster.samplers.get(entry));
         let group = self.group_of(daemon).and_then(|group| cluster.groups.get(group));
         let keys = entries.flat_map(|entry| &entry.plugins).chain(group.into_iter().flat_map(|group| &group.plugins));

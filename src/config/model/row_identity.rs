@@ -10,11 +10,11 @@ use crate::util::spread::{Spread, spread};
 use crate::util::{Name, NameSet};
 
 /// The `component_id` that maestro sends unless the configuration has one. ldmsd makes it 0 if the variable is unset.
-pub const DEFAULT_COMPONENT_ID: &str = "${LDMS_COMPONENT_ID}";
+pub(crate) const DEFAULT_COMPONENT_ID: &str = "${LDMS_COMPONENT_ID}";
 
 impl Cluster {
     /// Returns the samplers whose rows in a policy of `group` have the same `component_id` as those of another host.
-    pub fn unidentified_samplers(&self, relations: &Relations, group: &Name, policy: &StoragePolicy) -> NameSet {
+    pub(crate) fn unidentified_samplers(&self, relations: &Relations, group: &Name, policy: &StoragePolicy) -> NameSet {
         let omits_name =
             policy.decomposition.is_some() || self.store_library_of(policy).has(StoreProperty::OmitsProducerName);
         if !omits_name || !policy.producers.is_empty() {

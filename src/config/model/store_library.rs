@@ -7,7 +7,7 @@ use super::{Cluster, Plugin, StoragePolicy};
 
 /// A property of a store library.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StoreProperty {
+pub(crate) enum StoreProperty {
     /// The plugin crashes or hangs if it cannot write, so each call that ldmsd counts is a stored row.
     CallProvesRow,
     /// The plugin sends its rows to a server. Its `path`, if any, is not a data directory.
@@ -43,10 +43,10 @@ pub enum StoreProperty {
 
 /// The properties of one store library.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct StoreLibrary(&'static [StoreProperty]);
+pub(crate) struct StoreLibrary(&'static [StoreProperty]);
 
 impl StoreLibrary {
-    pub fn named(library: &str) -> StoreLibrary {
+    pub(crate) fn named(library: &str) -> StoreLibrary {
         use StoreProperty::{
             CallProvesRow, ConfiguredOnce, CrashesOnEmptyList, CrashesOnFlush, KeepsColumns, LocksContainer,
             NeedsConfig, NeedsContainer, NeedsDecomposition, NeedsExistingPath, NeedsOwnFiles, OmitsProducerName,
@@ -67,36 +67,36 @@ impl StoreLibrary {
         })
     }
 
-    pub fn has(self, property: StoreProperty) -> bool {
+    pub(crate) fn has(self, property: StoreProperty) -> bool {
         self.0.contains(&property)
     }
 
     /// Returns the keys that a policy lacks, and without which the plugin stores nothing.
-    pub fn missing_keys(self, policy: &StoragePolicy) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn missing_keys(self, policy: &StoragePolicy) -> impl Iterator<Item = &'static str> {
         let lacks_container = self.has(StoreProperty::NeedsContainer) && policy.container.is_none();
         let lacks_decomposition = self.has(StoreProperty::NeedsDecomposition) && policy.decomposition.is_none();
         lacks_container.then_some("container").into_iter().chain(lacks_decomposition.then_some("decomposition"))
     }
 
     /// Returns whether the `flush` of a policy would crash ldmsd.
-    pub fn cannot_flush(self, policy: &StoragePolicy) -> bool {
+    pub(crate) fn cannot_flush(self, policy: &StoragePolicy) -> bool {
         self.has(StoreProperty::CrashesOnFlush) && policy.flush.is_some() && policy.decomposition.is_none()
     }
 }
 
 impl Plugin {
-    pub fn store_library(&self) -> StoreLibrary {
+    pub(crate) fn store_library(&self) -> StoreLibrary {
         StoreLibrary::named(&self.plugin)
     }
 
     /// Returns the directory below which a store plugin writes, as configured.
-    pub fn data_path(&self) -> Option<&str> {
+    pub(crate) fn data_path(&self) -> Option<&str> {
         if self.store_library().has(StoreProperty::SendsRows) { None } else { self.option("path") }
     }
 }
 
 impl Cluster {
-    pub fn store_library_of(&self, policy: &StoragePolicy) -> StoreLibrary {
+    pub(crate) fn store_library_of(&self, policy: &StoragePolicy) -> StoreLibrary {
         self.plugins.get(&policy.plugin).map(Plugin::store_library).unwrap_or_default()
     }
 }

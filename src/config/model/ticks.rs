@@ -27,7 +27,7 @@ impl Ticks {
     }
 
     /// Returns the schedule with this interval that has a tick at `time`. The interval must not be zero.
-    pub fn through(time: WallTime, interval: Duration) -> Ticks {
+    pub(crate) fn through(time: WallTime, interval: Duration) -> Ticks {
         Ticks { offset_us: micros(time.phase(interval)), interval_us: micros(interval) }
     }
 
@@ -36,12 +36,12 @@ impl Ticks {
     }
 
     /// Returns the time from the latest tick until `time`; zero if `time` is a tick.
-    pub fn since_last(self, time: WallTime) -> Duration {
+    pub(crate) fn since_last(self, time: WallTime) -> Duration {
         Duration::from_micros(self.since_us(time.as_micros()))
     }
 
     /// Returns the time from `time` until the next tick; a whole interval if `time` is a tick.
-    pub fn until_next(self, time: WallTime) -> Duration {
+    pub(crate) fn until_next(self, time: WallTime) -> Duration {
         self.interval() - self.since_last(time)
     }
 

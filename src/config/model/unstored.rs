@@ -6,7 +6,7 @@ use crate::util::regex::matches_any;
 impl SamplerGroup {
     /// Returns the schemas that no policy stores. The result is empty if the group's data reaches no policy, or if
     /// `is_valid` rejects any policy that the data reaches.
-    pub fn unstored<'c>(
+    pub(crate) fn unstored<'c>(
         &self,
         cluster: &'c Cluster,
         relations: &Relations,

@@ -27,7 +27,7 @@ impl Daemon {
     }
 
     /// Returns the value that an interval or offset has on this daemon. It keeps its variable if that is unknown.
-    pub fn resolve(&self, time: &Interval) -> Interval {
+    pub(crate) fn resolve(&self, time: &Interval) -> Interval {
         if time.us().is_some() {
             return time.clone();
         }
@@ -38,7 +38,7 @@ impl Daemon {
 
 impl Cluster {
     /// Resolves the intervals and offsets of plugins and updaters that are the same on all of their daemons.
-    pub fn resolve_times(&mut self) {
+    pub(crate) fn resolve_times(&mut self) {
         let Cluster { daemons, groups, samplers, plugins } = self;
         for (key, plugin) in plugins {
             let of_samplers = samplers.values().filter(|group| group.plugins.contains(key));

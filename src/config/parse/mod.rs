@@ -54,7 +54,7 @@ pub fn read_cluster(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagno
 }
 
 /// Like [`read_cluster`], for a file that an earlier release accepted. Anything that it allowed is at most a warning.
-pub fn read_active_cluster(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
+pub(crate) fn read_active_cluster(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
     let mut report = Report::new(file_name, text);
     report.is_already_active = true;
     read_with(report, text)

@@ -356,7 +356,7 @@ impl<'d> Field<'d> {
             let help = format!("did you mean `{intended}`? A number without a unit is in microseconds");
             match interval.us() {
                 Some(..SHORTEST_US) if self.key == "interval" => {
-                    self.report.error_unless_active(self.node.position, message, help)
+                    self.report.error_unless_active(self.node.position, message, help);
                 }
                 _ => self.report.warning(self.node.position, message, help),
             }

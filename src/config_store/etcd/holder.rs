@@ -28,12 +28,12 @@ pub(super) struct Holder {
 }
 
 /// An opaque value that is equal for all processes of this machine until it reboots, also across containers.
-pub fn machine_id() -> String {
+pub(crate) fn machine_id() -> String {
     short_digest(&Holder::this().boot)
 }
 
 /// An opaque value that identifies this process on any machine, and matches its [`Instance`](super::Instance).
-pub fn process_id() -> String {
+pub(crate) fn process_id() -> String {
     Holder::this().id()
 }
 

@@ -28,13 +28,13 @@ mod writer;
 use std::sync::Arc;
 
 use etcd_client::{Client, StatusResponse};
-pub use holder::{machine_id, process_id};
+pub(crate) use holder::{machine_id, process_id};
 pub use lease_clock::LeaseInstant;
 pub use lock::Progress;
 pub use membership::{Absence, Instance, LiveKey, LiveMember, Membership, Presence, Publication, Topic};
 pub use mirror::Lost;
 pub use options::{EtcdOptions, Login, TlsFiles};
-pub use save::{SaveCheck, SaveOptions, SaveReport};
+pub use save::{SaveOptions, SaveReport};
 pub use state::{FencingToken, State, StateChanges, StateStore};
 use tokio::sync::Notify;
 pub use watch::WatchEvent;
@@ -84,14 +84,14 @@ impl EtcdStore {
     /// # Errors
     ///
     /// The errors of [`EtcdStore::new`].
-    pub fn for_command(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
+    pub(crate) fn for_command(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
         let store = EtcdStore::new(options)?;
         Ok(EtcdStore { shared: Some(Session::new(&store.etcd, Timeouts::FOR_COMMANDS)), ..store })
     }
 
     /// Returns a copy of the store that publishes `address` (`HOST:PORT`) as this instance's status server in
     /// [`EtcdStore::join`] and [`EtcdStore::claim`].
-    pub fn listening_at(&self, address: Option<String>) -> EtcdStore {
+    pub(crate) fn listening_at(&self, address: Option<String>) -> EtcdStore {
         EtcdStore { address, ..self.clone() }
     }
 
@@ -133,7 +133,7 @@ impl EtcdStore {
     }
 
     /// Waits until etcd has refused a write for lack of space.
-    pub async fn until_out_of_space(&self) {
+    pub(crate) async fn until_out_of_space(&self) {
         while !self.is_out_of_space().await {
             self.etcd.out_of_space.notified().await;
         }

@@ -38,7 +38,7 @@ impl EtcdStore {
     /// # Errors
     ///
     /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and connection errors.
-    pub async fn load_at_revision(&self, prefix: &str, revision: i64) -> Result<Option<Tree>, StoreError> {
+    pub(crate) async fn load_at_revision(&self, prefix: &str, revision: i64) -> Result<Option<Tree>, StoreError> {
         let contents = read_at(&self.session(), &ClusterKeys::new(prefix)?, revision, None, |_| {}).await?;
         Ok(contents.map(|contents| contents.tree))
     }
@@ -49,7 +49,7 @@ impl EtcdStore {
     /// # Errors
     ///
     /// [`StoreError::InvalidPrefix`], and connection errors.
-    pub async fn max_removed(&self, prefix: &str, revision: i64) -> Result<Option<u8>, StoreError> {
+    pub(crate) async fn max_removed(&self, prefix: &str, revision: i64) -> Result<Option<u8>, StoreError> {
         let key = ClusterKeys::new(prefix)?.max_removed();
         let response = get(&self.session(), key.as_bytes(), &GetOptions::new()).await?;
         let entry = response.as_ref().and_then(|response| response.kvs().first());

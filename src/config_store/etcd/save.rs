@@ -30,7 +30,7 @@ pub struct SaveReport {
 
 /// A check that receives the current cluster, and returns a reason if the new configuration must not replace it. An
 /// unreadable configuration can always be replaced.
-pub type SaveCheck<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
+pub(crate) type SaveCheck<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
 
 /// The preconditions and metadata of a save. By default, the save is unconditional and records no edition.
 #[derive(Clone, Copy, Default)]

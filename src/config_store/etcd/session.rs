@@ -120,7 +120,7 @@ impl Session {
                         return Ok((value, Arc::clone(members), member));
                     }
                     Some((member, Err(Fault::Unresponsive(cause) | Fault::Busy(cause)))) => {
-                        failures.push((member, cause))
+                        failures.push((member, cause));
                     }
                     Some((_, Err(Fault::Refused(error)))) => {
                         if let StoreError::NoSpace { .. } = error {

@@ -141,7 +141,7 @@ impl StateStore {
     /// # Errors
     ///
     /// Connection errors.
-    pub async fn write_if_unchanged(
+    pub(crate) async fn write_if_unchanged(
         &mut self,
         changes: &StateChanges,
         mut revision: i64,

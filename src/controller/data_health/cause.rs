@@ -5,7 +5,7 @@ use crate::util::Name;
 
 /// Why a metric set is missing. Problems are reported in the order of the variants.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Cause {
+pub(crate) enum Cause {
     /// Several samplers use the same set name, so only one of their sets arrives.
     SameName,
     /// The aggregator may not read the set, so the sampler does not offer it.
@@ -27,7 +27,7 @@ pub enum Cause {
 
 /// What is wrong with a sampler plugin on one daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SamplingFault {
+pub(crate) enum SamplingFault {
     /// The plugin sampled periodically on this daemon, and no longer does.
     Stopped,
     /// The plugin samples on other daemons, but has nothing to sample on this one.
@@ -42,14 +42,14 @@ pub enum SamplingFault {
 
 impl SamplingFault {
     /// Returns whether the plugin should be sampling, as opposed to having nothing to sample.
-    pub fn is_interruption(self) -> bool {
+    pub(crate) fn is_interruption(self) -> bool {
         matches!(self, SamplingFault::Stopped | SamplingFault::Hung | SamplingFault::Blocked)
     }
 }
 
 /// Why a storage policy stores no rows for a metric set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StoreFault {
+pub(crate) enum StoreFault {
     /// The store plugin stored samples of the set, and no longer does.
     Hangs,
     /// The store plugin no longer stores samples, and an empty list in a set may be making it write endlessly.

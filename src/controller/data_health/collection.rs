@@ -21,7 +21,7 @@ const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
 const LOW_MEMORY_FRACTION: f64 = 1.0 / 8.0;
 
 /// Returns whether a set that should get a sample every `period` is overdue after `stalled_for` without one.
-pub fn is_late(stalled_for: Duration, period: Duration) -> bool {
+pub(crate) fn is_late(stalled_for: Duration, period: Duration) -> bool {
     stalled_for > 2 * period + LATE_MARGIN
 }
 

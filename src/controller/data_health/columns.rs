@@ -19,7 +19,7 @@ const MAX_UNCONFIGURED_TABLES: usize = 256;
 
 /// Returns the columns that an aggregator's tables have now: the recorded ones, and those of new tables. A table whose
 /// sets differ from each other is left out, because it is unknown which set came first.
-pub fn current_columns(
+pub(crate) fn current_columns(
     level: &Level<'_>,
     aggregator: &Name,
     copies: &SetCopies,

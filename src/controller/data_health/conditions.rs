@@ -18,14 +18,18 @@ use crate::util::Name;
 
 /// Metric sets that are missing for the same cause.
 #[derive(Debug)]
-pub struct MissingSets {
+pub(crate) struct MissingSets {
     pub condition: Condition,
     pub sets: Vec<Missing>,
 }
 
 /// Groups missing sets by cause, and describes each cause. `group` should have the sets, and `aggregators` lists its
 /// members with the sets that they hold.
-pub fn group_by_cause(group: &Name, missing: Vec<Missing>, aggregators: &[(&Name, &SetCopies)]) -> Vec<MissingSets> {
+pub(crate) fn group_by_cause(
+    group: &Name,
+    missing: Vec<Missing>,
+    aggregators: &[(&Name, &SetCopies)],
+) -> Vec<MissingSets> {
     let mut sets_by_cause: BTreeMap<Cause, Vec<Missing>> = BTreeMap::new();
     for set in missing {
         sets_by_cause.entry(set.cause.clone()).or_default().push(set);

@@ -26,7 +26,7 @@ const MIN_POLL_SPACING: Duration = Duration::from_millis(100);
 
 /// An aggregator's copy of a metric set of one producer.
 #[derive(Debug, Default)]
-pub struct SetCopy {
+pub(crate) struct SetCopy {
     pub producer: Name,
     /// Empty until the aggregator knows the schema.
     pub schema: Arc<str>,
@@ -87,14 +87,14 @@ impl SetCopy {
     }
 
     /// Returns the set's sampling schedule, given its sampling interval, which must not be zero.
-    pub fn ticks(&self, interval: Duration) -> Ticks {
+    pub(crate) fn ticks(&self, interval: Duration) -> Ticks {
         Ticks::through(self.sampled_at.unwrap_or(WallTime::ORIGIN), interval)
     }
 }
 
 /// What one poll shows about all ready metric sets of a producer.
 #[derive(Debug, Default)]
-pub struct ProducerProgress {
+pub(crate) struct ProducerProgress {
     /// Since when no set has received a newer sample.
     pub since: MonoTime,
     /// The aggregator has fetched a new sample after this time; `None` if no fetch has been observed.
@@ -136,7 +136,7 @@ impl ProducerProgress {
 
 /// The metric sets of one aggregator, as its polls have shown them.
 #[derive(Debug, Default)]
-pub struct SetCopies {
+pub(crate) struct SetCopies {
     /// The copies by set name. Several producers may offer the same name.
     pub(super) sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
     /// For each producer, one or two sets that receive new samples. They represent the producer in partial polls.
@@ -155,7 +155,7 @@ pub struct SetCopies {
 
 impl SetCopies {
     /// Records the result of a full or partial poll. Returns the progress of each producer that has a ready set in it.
-    pub fn record(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, ProducerProgress> {
+    pub(crate) fn record(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, ProducerProgress> {
         let is_full_poll = collected.queried_sets.is_none();
         let previous_sets = match &collected.queried_sets {
             None => std::mem::take(&mut self.sets),
@@ -225,7 +225,11 @@ impl SetCopies {
 
     /// Records the progress of the running `policies`. Call this after [`SetCopies::record`] for the same poll. A
     /// policy that has stored nothing may be absent from `stored`.
-    pub fn record_stored(&mut self, policies: &BTreeMap<Name, ObservedPolicy>, stored: &BTreeMap<Name, PolicyStats>) {
+    pub(crate) fn record_stored(
+        &mut self,
+        policies: &BTreeMap<Name, ObservedPolicy>,
+        stored: &BTreeMap<Name, PolicyStats>,
+    ) {
         let mut previous_by_policy = std::mem::take(&mut self.store_progress);
         self.reports_progress_per_set = stored.values().any(|stored| stored.sets.is_some());
         for policy in policies.values().filter(|policy| policy.running) {
@@ -243,7 +247,7 @@ impl SetCopies {
     }
 
     /// Resets the count of polls that found a fetch in progress, for the watched sets of a producer.
-    pub fn reset_pending_fetches(&mut self, producer: &Name) {
+    pub(crate) fn reset_pending_fetches(&mut self, producer: &Name) {
         for set in self.watched.get(producer).into_iter().flatten() {
             let Some(copies) = self.sets.get_mut(set) else { continue };
             for copy in copies.iter_mut().filter(|copy| copy.producer == *producer) {
@@ -253,7 +257,7 @@ impl SetCopies {
     }
 
     /// Returns all copies with their set names, sorted by set name.
-    pub fn all(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
         self.sets.iter().flat_map(|(name, copies)| copies.iter().map(move |copy| (name, copy)))
     }
 
@@ -263,7 +267,7 @@ impl SetCopies {
     }
 
     /// Returns the one or two metric sets that represent a producer in partial polls.
-    pub fn watched(&self, producer: &Name) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
+    pub(crate) fn watched(&self, producer: &Name) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
         self.watched.get(producer).into_iter().flatten().filter_map(move |set| {
             let copy = self.sets.get(set)?.iter().find(|copy| copy.producer == *producer)?;
             Some((set, copy))
@@ -271,23 +275,23 @@ impl SetCopies {
     }
 
     /// Returns the copy of a set that has the newest sample.
-    pub fn newest(&self, set: &str) -> Option<&SetCopy> {
+    pub(crate) fn newest(&self, set: &str) -> Option<&SetCopy> {
         self.sets.get(set)?.iter().max_by_key(|copy| copy.sampled_at)
     }
 
     /// Returns the producer from which the fetch of a set is stuck, if there is one.
-    pub fn stuck_on(&self, set: &str) -> Option<&Name> {
+    pub(crate) fn stuck_on(&self, set: &str) -> Option<&Name> {
         let stuck = self.sets.get(set)?.iter().find(|copy| copy.pending_polls >= SET_STUCK_AFTER_POLLS)?;
         Some(&stuck.producer)
     }
 
     /// Returns how long before the last full poll `time` was; zero if `time` is later, or without a full poll.
-    pub fn age_at_last_poll(&self, time: MonoTime) -> Duration {
+    pub(crate) fn age_at_last_poll(&self, time: MonoTime) -> Duration {
         self.polled_at.map_or(Duration::ZERO, |polled_at| polled_at - time)
     }
 
     /// Returns whether the next poll may show that a set is not stored.
-    pub fn has_suspect_stores(&self) -> bool {
+    pub(crate) fn has_suspect_stores(&self) -> bool {
         self.store_progress.values().flat_map(HashMap::values).any(StoreProgress::is_suspect)
     }
 }

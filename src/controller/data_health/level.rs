@@ -10,10 +10,10 @@ use crate::util::Name;
 use crate::util::time::{MonoTime, WallTime};
 
 /// A digest of the columns of each table that an aggregator writes to, by `PATH/CONTAINER/SCHEMA`.
-pub type Columns = BTreeMap<String, u64>;
+pub(crate) type Columns = BTreeMap<String, u64>;
 
 /// A group of aggregators, with the context that is needed to check its metric sets.
-pub struct Level<'a> {
+pub(crate) struct Level<'a> {
     pub cluster: &'a Cluster,
     pub group: &'a AggregatorGroup,
     /// The daemon behind each advertised producer that has been identified.
@@ -69,7 +69,7 @@ impl Level<'_> {
 
 /// A metric set that has reached a group.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Arrived {
+pub(crate) struct Arrived {
     /// The daemon that samples the set.
     pub sampler: Name,
     /// The timestamp of the sample that the group had one poll ago. Downstream groups must have at least this sample.
@@ -78,7 +78,7 @@ pub struct Arrived {
 
 /// A metric set that is absent where it is expected, receives no new samples there, or is not stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Missing {
+pub(crate) struct Missing {
     pub cause: Cause,
     pub set: Arc<str>,
     pub schema: Arc<str>,

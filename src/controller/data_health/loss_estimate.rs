@@ -10,7 +10,7 @@ use crate::util::{Name, NameSet};
 
 /// Returns the time up to which samples had passed through all `levels` at the time `at`. `levels` has the fetch
 /// schedule of each level, from upstream to downstream.
-pub fn newest_arrived(levels: &[Ticks], at: WallTime) -> WallTime {
+pub(crate) fn newest_arrived(levels: &[Ticks], at: WallTime) -> WallTime {
     let mut fetched_at = at;
     for level in levels.iter().rev() {
         // If two levels fetch at the same instant, the downstream level gets the sample only at its next tick.
@@ -22,7 +22,7 @@ pub fn newest_arrived(levels: &[Ticks], at: WallTime) -> WallTime {
 
 /// Adds up the lost samples of several metric sets.
 #[derive(Debug, Default)]
-pub struct GapEstimate {
+pub(crate) struct GapEstimate {
     lost_samples: u64,
     /// From the last sample before the earliest loss to the first sample after the latest loss.
     period: Option<Range<WallTime>>,
@@ -32,7 +32,7 @@ pub struct GapEstimate {
 impl GapEstimate {
     /// Adds the loss of one metric set, given its sampling and fetch schedules. `interruption` lasts from the newest
     /// sample that had arrived to the first fetch afterwards. Only samples that would have been fetched count as lost.
-    pub fn add(&mut self, sampler: &Name, sampled: Ticks, fetched: Ticks, interruption: Range<WallTime>) {
+    pub(crate) fn add(&mut self, sampler: &Name, sampled: Ticks, fetched: Ticks, interruption: Range<WallTime>) {
         let slower = if fetched.interval_us > sampled.interval_us { fetched } else { sampled };
         let last_before = interruption.start - slower.since_last(interruption.start);
         let first_after = interruption.end - slower.since_last(interruption.end);
@@ -49,7 +49,7 @@ impl GapEstimate {
     }
 
     /// Returns the total, or `None` if no sample was lost.
-    pub fn gap(self) -> Option<Gap> {
+    pub(crate) fn gap(self) -> Option<Gap> {
         let period = self.period?;
         Some(Gap {
             samples: self.lost_samples,

@@ -45,7 +45,7 @@ fn memory_usages<'a>(aggregators: &[(&'a Name, &'a SetCopies)]) -> Vec<MemoryUsa
 
 /// Returns how many producers fit into the memory of each aggregator of a group. Aggregators with room for all
 /// `producer_count` producers are omitted.
-pub fn producer_limits(aggregators: &[(&Name, &SetCopies)], producer_count: usize) -> BTreeMap<Name, u32> {
+pub(crate) fn producer_limits(aggregators: &[(&Name, &SetCopies)], producer_count: usize) -> BTreeMap<Name, u32> {
     let usages = memory_usages(aggregators);
     let kb_per_producer = average_kb_per_producer(&usages);
     let mut limits = BTreeMap::new();
@@ -78,7 +78,7 @@ fn average_kb_per_producer(usages: &[MemoryUsage<'_>]) -> f64 {
 }
 
 /// Returns a warning if the sets of the aggregator that uses the most memory would not fit on the rest of its group.
-pub fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Option<Condition> {
+pub(crate) fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Option<Condition> {
     let usages = memory_usages(aggregators);
     if usages.len() < 2 {
         return None;

@@ -27,20 +27,23 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use cause::{Cause, SamplingFault, StoreFault};
-pub use collection::is_late;
-pub use columns::current_columns;
-pub use conditions::{MissingSets, group_by_cause};
-pub use copies::{ProducerProgress, SetCopies, SetCopy};
-pub use level::{Arrived, Columns, Level, Missing};
-pub use loss_estimate::{GapEstimate, newest_arrived};
-pub use memory::{memory_warning, producer_limits};
-pub use plugin_stats::{NewSample, PluginStats};
-pub use policy_filter::schemas_of;
-pub use sampling::{OverduePlugin, Restart, SamplingTracker};
+pub(crate) use cause::Cause;
+pub(crate) use cause::{SamplingFault, StoreFault};
+pub(crate) use collection::is_late;
+pub(crate) use columns::current_columns;
+pub(crate) use conditions::{MissingSets, group_by_cause};
+pub(crate) use copies::{ProducerProgress, SetCopies, SetCopy};
+pub(crate) use level::Level;
+pub(crate) use level::{Arrived, Columns, Missing};
+pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
+pub(crate) use memory::{memory_warning, producer_limits};
+pub(crate) use plugin_stats::{NewSample, PluginStats};
+pub(crate) use policy_filter::schemas_of;
+pub(crate) use sampling::Restart;
+pub(crate) use sampling::{OverduePlugin, SamplingTracker};
 
 /// Returns the metric sets that a group does not collect or does not store, and the sets that have reached it, by name.
-pub fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
+pub(crate) fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
     let (mut missing, arrived) = collection::check_collection(level);
     missing.extend(storage::find_unstored_sets(level, &arrived));
     (missing, arrived)

@@ -15,7 +15,7 @@ const MAX_COUNTED_SAMPLES: u32 = 200;
 
 /// Statistics on plugins and schemas, over all samplers of this instance.
 #[derive(Debug, Default)]
-pub struct PluginStats {
+pub(crate) struct PluginStats {
     counts_by_plugin: BTreeMap<Name, SampleCounts>,
     has_lists_by_schema: BTreeMap<String, bool>,
 }
@@ -34,7 +34,7 @@ impl SampleCounts {
 
 /// A sample that a poll has shown for the first time.
 #[derive(Debug)]
-pub struct NewSample {
+pub(crate) struct NewSample {
     pub plugin: Name,
     /// Whether the sample fits the schedule of the previous one.
     pub is_on_schedule: bool,
@@ -42,7 +42,7 @@ pub struct NewSample {
 
 impl PluginStats {
     /// Records the new samples of one daemon, and the schemas of the sets that it publishes.
-    pub fn record_poll(&mut self, samples: &[NewSample], observed: &Observation) {
+    pub(crate) fn record_poll(&mut self, samples: &[NewSample], observed: &Observation) {
         for sample in samples {
             self.record_sample(sample.plugin.clone(), sample.is_on_schedule);
         }
@@ -52,23 +52,23 @@ impl PluginStats {
     }
 
     /// Returns whether the metric sets of a schema are known to contain lists.
-    pub fn has_lists(&self, schema: &str) -> bool {
+    pub(crate) fn has_lists(&self, schema: &str) -> bool {
         self.has_lists_by_schema.get(schema).is_some_and(|has_lists| *has_lists)
     }
 
     /// Returns all schemas that have ever been recorded.
-    pub fn schemas(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn schemas(&self) -> impl Iterator<Item = &str> {
         self.has_lists_by_schema.keys().map(String::as_str)
     }
 
-    pub fn record_schema(&mut self, schema: &str, has_lists: bool) {
+    pub(crate) fn record_schema(&mut self, schema: &str, has_lists: bool) {
         // Checking first avoids an allocation for a schema that is already known.
         if self.has_lists_by_schema.get(schema) != Some(&has_lists) {
             self.has_lists_by_schema.insert(schema.to_owned(), has_lists);
         }
     }
 
-    pub fn record_sample(&mut self, plugin: Name, is_on_schedule: bool) {
+    pub(crate) fn record_sample(&mut self, plugin: Name, is_on_schedule: bool) {
         let counts = self.counts_by_plugin.entry(plugin).or_default();
         if is_on_schedule {
             counts.on_schedule += 1;
@@ -82,12 +82,12 @@ impl PluginStats {
     }
 
     /// Returns whether a plugin has sampled on any daemon.
-    pub fn has_sampled(&self, plugin: &Name) -> bool {
+    pub(crate) fn has_sampled(&self, plugin: &Name) -> bool {
         self.counts_by_plugin.contains_key(plugin)
     }
 
     /// Returns whether a plugin is known to sample only when an event occurs.
-    pub fn is_event_driven(&self, plugin: &Name) -> bool {
+    pub(crate) fn is_event_driven(&self, plugin: &Name) -> bool {
         self.counts(plugin).total() >= MIN_SAMPLES_TO_CLASSIFY && !self.is_periodic(plugin)
     }
 

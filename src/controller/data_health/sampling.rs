@@ -41,7 +41,7 @@ fn is_late(stalled_for: Duration, interval: Duration) -> bool {
 
 /// How an interrupted plugin is restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Restart {
+pub(crate) enum Restart {
     /// Send `start`.
     Start,
     /// Unload the plugin, load it again, and start it.
@@ -50,7 +50,7 @@ pub enum Restart {
 
 /// A plugin that should have sampled.
 #[derive(Debug)]
-pub struct OverduePlugin<'a> {
+pub(crate) struct OverduePlugin<'a> {
     pub name: &'a Name,
     pub fault: SamplingFault,
     /// When the plugin should sample; `None` if it has never sampled.
@@ -61,7 +61,7 @@ pub struct OverduePlugin<'a> {
 
 /// The sampling history of the plugins of one daemon.
 #[derive(Debug, Default)]
-pub struct SamplingTracker {
+pub(crate) struct SamplingTracker {
     /// The plugins that are configured to sample.
     plugins: LiteMap<Name, PluginState>,
     /// Includes plugins that are not configured, because maestro may be about to unload them.
@@ -90,7 +90,7 @@ impl UnfinishedSample {
 
 impl SamplingTracker {
     /// Sets the plugins that should sample. Plugins that were already configured keep their history.
-    pub fn set_plugins(&mut self, plugins: impl Iterator<Item = SamplerPlugin>, now: MonoTime) {
+    pub(crate) fn set_plugins(&mut self, plugins: impl Iterator<Item = SamplerPlugin>, now: MonoTime) {
         let mut previous = std::mem::take(&mut self.plugins);
         let configured = plugins.map(|SamplerPlugin { name, ticks, has_exclusive_thread, is_event_driven }| {
             let interval = ticks.interval();
@@ -107,7 +107,7 @@ impl SamplingTracker {
     }
 
     /// Handles a new connection to the daemon. Only polls from now on count as evidence of a fault.
-    pub fn on_connected(&mut self, now: MonoTime) {
+    pub(crate) fn on_connected(&mut self, now: MonoTime) {
         for (_, plugin) in self.plugins.iter_mut() {
             plugin.waiting_since = now;
             plugin.estimated_sampled_at = now;
@@ -120,7 +120,7 @@ impl SamplingTracker {
 
     /// Records the newest sample of each plugin. Returns the plugins that have a new sample to compare with an earlier
     /// one.
-    pub fn record_poll(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<NewSample> {
+    pub(crate) fn record_poll(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<NewSample> {
         let previous_poll = self.last_poll();
         self.polled_at = Some(now);
         self.record_unfinished(newest, now);
@@ -171,7 +171,7 @@ impl SamplingTracker {
     }
 
     /// Records that a plugin was sent `start`. `was_running` means that the daemon refused the command as busy.
-    pub fn record_start(&mut self, name: &Name, restart: Restart, was_running: bool, now: MonoTime) {
+    pub(crate) fn record_start(&mut self, name: &Name, restart: Restart, was_running: bool, now: MonoTime) {
         let Some(plugin) = self.plugins.get_mut(name) else { return };
         plugin.waiting_since = now;
         plugin.start_attempts += 1;
@@ -197,7 +197,7 @@ impl SamplingTracker {
     ///
     /// Unless `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped is
     /// restarted.
-    pub fn decide_restart(
+    pub(crate) fn decide_restart(
         &mut self,
         name: &Name,
         fault: SamplingFault,
@@ -227,7 +227,7 @@ impl SamplingTracker {
     /// Returns the plugins that are overdue since their last sample or start.
     ///
     /// `refused` lists the plugins that have no metric sets because the daemon rejects their configuration.
-    pub fn faults(
+    pub(crate) fn faults(
         &self,
         plugin_stats: &PluginStats,
         refused: &BTreeSet<Name>,
@@ -312,12 +312,12 @@ impl SamplingTracker {
     }
 
     /// Returns the time of the last poll, or [`MonoTime::ORIGIN`] before the first poll.
-    pub fn last_poll(&self) -> MonoTime {
+    pub(crate) fn last_poll(&self) -> MonoTime {
         self.polled_at.unwrap_or(MonoTime::ORIGIN)
     }
 
     /// Returns how long polls have shown a plugin in the same sample; `None` if nothing suggests that it hangs there.
-    pub fn unfinished_for(&self, plugin: &Name) -> Option<Duration> {
+    pub(crate) fn unfinished_for(&self, plugin: &Name) -> Option<Duration> {
         let sample = self.unfinished.get(plugin)?;
         let polled_at = self.polled_at?;
         if sample.has_failed || sample.shows_progress(polled_at) {
@@ -327,22 +327,22 @@ impl SamplingTracker {
     }
 
     /// Returns whether the daemon has reported a plugin as running, although the plugin has no new samples.
-    pub fn runs_without_samples(&self, plugin: &Name) -> bool {
+    pub(crate) fn runs_without_samples(&self, plugin: &Name) -> bool {
         self.plugins.get(plugin).is_some_and(|plugin| plugin.run_state == RunState::Running)
     }
 
     /// Returns whether a poll at or after `since` has proved that a plugin finished a new sample.
-    pub fn has_sampled_since(&self, plugin: &Name, since: MonoTime) -> bool {
+    pub(crate) fn has_sampled_since(&self, plugin: &Name, since: MonoTime) -> bool {
         self.plugins.get(plugin).and_then(|plugin| plugin.finished_at).is_some_and(|finished_at| finished_at >= since)
     }
 
     /// Returns when a plugin resumed sampling, if it did so after `stopped_at`.
-    pub fn resumed_at(&self, plugin: &Name, stopped_at: MonoTime) -> Option<MonoTime> {
+    pub(crate) fn resumed_at(&self, plugin: &Name, stopped_at: MonoTime) -> Option<MonoTime> {
         self.plugins.get(plugin)?.resumed_at.filter(|resumed_at| *resumed_at > stopped_at)
     }
 
     /// Returns when to poll for the second sample of an interrupted plugin, unless none is expected any more.
-    pub fn next_confirmation(&self) -> Option<MonoTime> {
+    pub(crate) fn next_confirmation(&self) -> Option<MonoTime> {
         let last_poll = self.last_poll();
         let plugins = self.plugins.values().filter(|plugin| plugin.first_sample.is_some());
         let expected = plugins.filter(|plugin| !is_late(last_poll - plugin.waiting_since, plugin.interval));
@@ -350,35 +350,35 @@ impl SamplingTracker {
     }
 
     /// Returns whether a plugin's library is known to sample only on events.
-    pub fn is_event_driven(&self, plugin: &Name) -> bool {
+    pub(crate) fn is_event_driven(&self, plugin: &Name) -> bool {
         self.plugins.get(plugin).is_some_and(|plugin| plugin.is_event_driven)
     }
 
     /// Returns how long a plugin takes for a sample; `None` if that is negligible, or the plugin is interrupted.
-    pub fn sample_duration(&self, plugin: &Name) -> Option<Duration> {
+    pub(crate) fn sample_duration(&self, plugin: &Name) -> Option<Duration> {
         let plugin = self.plugins.get(plugin).filter(|plugin| plugin.duration_us > 0 && !plugin.is_interrupted)?;
         Some(Duration::from_micros(plugin.duration_us))
     }
 
     /// Returns the results of [`Self::sample_duration`] for all plugins that have one.
-    pub fn sample_durations(&self) -> Vec<Duration> {
+    pub(crate) fn sample_durations(&self) -> Vec<Duration> {
         self.plugins.keys().filter_map(|plugin| self.sample_duration(plugin)).collect()
     }
 
     /// Returns the other plugins that may have to wait while a plugin samples.
-    pub fn sharing_thread_with(&self, plugin: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn sharing_thread_with(&self, plugin: &Name) -> impl Iterator<Item = &Name> {
         let shares = |plugin: &PluginState| !plugin.has_exclusive_thread;
         let is_shared = self.plugins.get(plugin).is_some_and(shares);
         let others = self.plugins.iter().filter(move |(name, other)| is_shared && *name != plugin && shares(other));
         others.map(|(name, _)| name)
     }
 
-    pub fn configured_ticks(&self, plugin: &Name) -> Option<Ticks> {
+    pub(crate) fn configured_ticks(&self, plugin: &Name) -> Option<Ticks> {
         self.plugins.get(plugin)?.configured_ticks()
     }
 
     /// Returns the configured sampling interval of a plugin.
-    pub fn interval(&self, plugin: &Name) -> Option<Duration> {
+    pub(crate) fn interval(&self, plugin: &Name) -> Option<Duration> {
         self.plugins.get(plugin).map(|plugin| plugin.interval)
     }
 }

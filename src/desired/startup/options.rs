@@ -45,7 +45,7 @@ const MEMORY: &str = "LDMSD_MEM_SZ";
 /// Returns the environment variable and value that give a daemon room for many metric sets. The ldmsd default of 512 kB
 /// holds only about 130. Returns `None` if the YAML file specifies the memory, or if the daemon listens on ugni, which
 /// allocates all of that memory immediately.
-pub fn default_memory_variable(daemon: &Daemon) -> Option<(&'static str, &'static str)> {
+pub(crate) fn default_memory_variable(daemon: &Daemon) -> Option<(&'static str, &'static str)> {
     let is_configured = ["memory", "set_memory"].iter().any(|option| daemon.options.contains_key(*option))
         || daemon.environment.contains_key(MEMORY);
     let uses_ugni = daemon.endpoints.iter().any(|endpoint| endpoint.xprt == "ugni");
@@ -80,7 +80,7 @@ const LOGS_FROM_THE_START: [&str; 10] =
 const LOG_ROTATION: &str = "log_rotation";
 
 /// Returns the log rotation interval, if the options specify a valid one.
-pub fn log_rotation_interval(options: &BTreeMap<String, String>) -> Option<Duration> {
+pub(crate) fn log_rotation_interval(options: &BTreeMap<String, String>) -> Option<Duration> {
     let interval = Interval::parse(options.get(LOG_ROTATION)?).ok()?;
     if interval.us()? >= SHORTEST_ROTATION_US { interval.duration() } else { None }
 }

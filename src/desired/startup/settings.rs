@@ -9,7 +9,7 @@ use crate::util::{Name, size};
 
 /// A configured option that is not active.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InactiveOption {
+pub(crate) struct InactiveOption {
     pub option: String,
     pub value: String,
     /// The value that the daemon has instead.
@@ -20,7 +20,7 @@ pub struct InactiveOption {
 
 /// Returns the options whose configured value differs from the value that the daemon reports. `producers` are the
 /// producers that the daemon may have as an aggregator.
-pub fn inactive_options(
+pub(crate) fn inactive_options(
     options: &BTreeMap<String, String>,
     producers: &BTreeMap<Name, Producer>,
     observed: &Observation,

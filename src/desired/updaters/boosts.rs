@@ -48,7 +48,7 @@ fn start_one(boost: &BoostConfig) -> Vec<Step> {
 const MIN_INTERVAL_US: u64 = 105_000;
 /// Every interval is an integer fraction or a multiple of this time, so that a tick falls just after the one-second
 /// delay between the lookup of a set and its first update.
-pub const JUST_MORE_THAN_A_SECOND_US: u64 = 10 * MIN_INTERVAL_US;
+pub(crate) const JUST_MORE_THAN_A_SECOND_US: u64 = 10 * MIN_INTERVAL_US;
 /// The time that a daemon takes to fetch a set, and to match a set against an alternation of a few hundred names. Both
 /// are at least twice the measured times (4 µs and 0.3 µs at 2,000 sets per second, on the development branch).
 const FETCH_US: u64 = 10;
@@ -62,7 +62,7 @@ const BUSY_DIVISOR: u64 = 2;
 /// The updater ticks almost ten times per second, unless the daemon would then be busy more than half of the time. An
 /// updater of 50,000 sets that ticks faster than they can be fetched gains nothing, and starves the daemon's other
 /// work.
-pub fn boost_interval_us(named: usize, offered: usize) -> i64 {
+pub(crate) fn boost_interval_us(named: usize, offered: usize) -> i64 {
     let count = |sets: usize| u64::try_from(sets).unwrap_or(u64::MAX);
     let fetched = if named == 0 { offered } else { named };
     let tried = count(named.div_ceil(MAX_NAMES_PER_ALTERNATION)).saturating_mul(count(offered));

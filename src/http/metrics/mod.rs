@@ -131,7 +131,7 @@ impl Metrics {
     }
 
     /// Returns the histogram in which the agents record the response times of probes, in seconds.
-    pub fn probes(&self) -> Histogram {
+    pub(crate) fn probes(&self) -> Histogram {
         self.probes.clone()
     }
 

@@ -113,7 +113,7 @@ impl AuthMethod {
     }
 
     /// Returns whether a handshake needs [`AuthMethod::credential`] and [`AuthMethod::check`], which may block.
-    pub fn needs_service(&self) -> bool {
+    pub(crate) fn needs_service(&self) -> bool {
         matches!(self, AuthMethod::Munge(_))
     }
 

@@ -13,7 +13,7 @@ pub struct Credentials {
 
 impl Credentials {
     /// The ID that LDMS sends if none is configured. A daemon treats it as its own user, who has all permissions.
-    pub const NOBODY: u32 = 65534;
+    pub(crate) const NOBODY: u32 = 65534;
 }
 
 #[derive(Debug)]

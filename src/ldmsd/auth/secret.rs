@@ -109,7 +109,7 @@ impl Secret {
     ///
     /// # Errors
     /// Fails like [`Secret::read`], or if no file exists.
-    pub fn read_default() -> Result<Secret, SecretFileError> {
+    pub(crate) fn read_default() -> Result<Secret, SecretFileError> {
         if let Some(path) = std::env::var_os("LDMS_AUTH_FILE") {
             return Secret::read(path.as_ref());
         }

@@ -109,7 +109,7 @@ impl RecordAssembler {
     }
 
     /// Returns the number of bytes that are buffered for incomplete messages.
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 

@@ -3,10 +3,10 @@
 use super::field::{Fields, length_field};
 
 /// The longest message that a peer accepts, its header included ([`crate::ldmsd::protocol::layers`]).
-pub const MAX_FRAME_BYTES: usize = 1_048_576;
+pub(crate) const MAX_FRAME_BYTES: usize = 1_048_576;
 
 /// The longest payload of a SENDRECV, which is also the size limit of an LDMS message.
-pub const MAX_PAYLOAD_BYTES: usize = MAX_FRAME_BYTES - 40;
+pub(crate) const MAX_PAYLOAD_BYTES: usize = MAX_FRAME_BYTES - 40;
 
 /// The longest message that is accepted before the peer has authenticated itself. A connect message takes 88 bytes, and
 /// a MUNGE credential a few hundred.
@@ -82,7 +82,7 @@ impl Frame {
         Frame { xid, ctxt: 0, body }
     }
 
-    pub fn encode_into(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
         let (message_type, data): (u16, &[u8]) = match &self.body {
             FrameBody::Connect(data) => (CONNECT, data),
             FrameBody::Accepted(data) => (ACCEPTED, data),
@@ -167,17 +167,17 @@ impl FrameDecoder {
     }
 
     /// Creates a decoder for a new connection whose peer still has to authenticate itself.
-    pub fn unauthenticated() -> FrameDecoder {
+    pub(crate) fn unauthenticated() -> FrameDecoder {
         FrameDecoder { is_unauthenticated: true, ..FrameDecoder::default() }
     }
 
     /// Records that the peer has authenticated itself, which lifts the restrictions on its messages.
-    pub fn trust(&mut self) {
+    pub(crate) fn trust(&mut self) {
         self.is_unauthenticated = false;
     }
 
     /// Returns the number of bytes that are buffered for incomplete messages.
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         self.buffer.len() - self.start
     }
 

@@ -44,7 +44,7 @@ pub struct SetAccess {
 }
 
 impl SetAccess {
-    pub fn is_world_readable(self) -> bool {
+    pub(crate) fn is_world_readable(self) -> bool {
         self.mode & 0o004 != 0
     }
 }

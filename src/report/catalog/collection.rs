@@ -73,7 +73,7 @@ pub enum CollectionObstacle {
 
 impl CollectionObstacle {
     /// Returns the cause and the action, as sentences.
-    pub fn explain(&self) -> String {
+    pub(crate) fn explain(&self) -> String {
         let text = match self {
             CollectionObstacle::Discovering => "maestro is querying the aggregators. Existing collection continues.",
             CollectionObstacle::Connecting => {

@@ -12,7 +12,7 @@ use crate::util::printable::shell_quoted;
 use crate::util::words::{are, capitalize};
 
 /// The key of all conditions about the source. The status shows at most one of them.
-pub const SOURCE_KEY: &str = "configuration";
+pub(crate) const SOURCE_KEY: &str = "configuration";
 
 const PREVIOUS_STAYS: &str = "maestro is still using the previous configuration.";
 

@@ -82,7 +82,7 @@ fn exemption_key(daemons: &NameSet, kind: &str, state: &str, since_ms: u64) -> S
 }
 
 /// Adds to a condition whose daemons are all paused that maestro repairs nothing there.
-pub fn while_paused(condition: Condition) -> Condition {
+pub(crate) fn while_paused(condition: Condition) -> Condition {
     let subject = plural(condition.names.len(), "The daemon is", "These daemons are");
     let advice = &condition.doing;
     let advice = format!("{advice} {subject} paused, so maestro takes no action until you run `maestro_ctrl resume`.");

@@ -7,7 +7,7 @@ use super::declare::conditions;
 use crate::report::Condition;
 
 /// How long etcd may be unreachable before the overall result becomes `WARNING`: enough for a restart of etcd.
-pub const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
+pub(crate) const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
 
 /// The configuration that maestro uses while etcd is unreachable.
 #[derive(Debug, Clone, PartialEq, Eq)]

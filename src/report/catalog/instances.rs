@@ -37,7 +37,7 @@ fn pair<'n>(instances: impl IntoIterator<Item = &'n Name>) -> String {
 }
 
 /// Identifies the difference in options or `maestro_members` between two instances.
-pub fn mismatch_id(one: &Name, other: &Name) -> ConditionId {
+pub(crate) fn mismatch_id(one: &Name, other: &Name) -> ConditionId {
     ConditionId::new(OptionsDiffer::CODE, pair([one, other]))
 }
 

@@ -38,7 +38,7 @@ mod wording;
 
 use std::collections::BTreeSet;
 
-pub use reasons::explain_down_reason;
+pub(crate) use reasons::explain_down_reason;
 
 use super::code::Code;
 

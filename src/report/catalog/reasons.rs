@@ -5,7 +5,7 @@
 
 /// Returns a published reason as a short phrase in lower case, such as `connection refused`. A phrase that is already
 /// translated, or not recognized, is returned as it is.
-pub fn explain_down_reason(published: &str) -> String {
+pub(crate) fn explain_down_reason(published: &str) -> String {
     if let Some(detail) = published.strip_prefix("connection lost: ") {
         return match detail.strip_prefix("the connection broke: ") {
             Some(error) => os_error(error),

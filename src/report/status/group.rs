@@ -64,7 +64,7 @@ impl Group {
 
     /// Returns whether maestro has yet to assign the producers. If all aggregators are down, there is nothing to
     /// assign.
-    pub fn awaits_plan(&self) -> bool {
+    pub(crate) fn awaits_plan(&self) -> bool {
         !self.is_placed && !self.aggregators.iter().all(Aggregator::is_down)
     }
 

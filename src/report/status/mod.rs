@@ -29,7 +29,8 @@ pub use assessment::Assessment;
 pub use conditions::CodeSummary;
 pub(crate) use conditions::loses_rows;
 pub use daemon_detail::{DaemonCondition, DaemonDetail, DataPath, daemon_details};
-pub use nodes::{Node, NodeFilter, NodeRun, alike, nodes};
+pub(crate) use nodes::NodeFilter;
+pub use nodes::{Node, NodeRun, alike, nodes};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Status {
@@ -191,7 +192,7 @@ impl fmt::Display for Verdict {
 
 impl Status {
     /// Returns the leader, if it is alive and not suspended.
-    pub fn leader(&self) -> Option<&Maestro> {
+    pub(crate) fn leader(&self) -> Option<&Maestro> {
         self.maestros.iter().find(|maestro| maestro.leads && maestro.is_alive && maestro.suspended.is_none())
     }
 

@@ -44,7 +44,7 @@ pub struct Node {
 /// Selects the nodes of any of these kinds, or all nodes if no kind is set. A drained node is neither down nor late.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct NodeFilter {
+pub(crate) struct NodeFilter {
     pub down: bool,
     /// Selects nodes that are up, but whose data is late or missing.
     pub late: bool,
@@ -52,7 +52,7 @@ pub struct NodeFilter {
 }
 
 impl NodeFilter {
-    pub fn has(self, node: &Node) -> bool {
+    pub(crate) fn has(self, node: &Node) -> bool {
         let is_selected = match node.tone {
             Severity::Alarm => self.down,
             Severity::Warning => self.late,

@@ -36,7 +36,7 @@ impl Refusal {
 
     /// Merges the refusals with the same subject, verb and reply. A merged entry keeps the command of only one daemon,
     /// although each command may contain its daemon's own host or name.
-    pub fn merge<'r>(refusals: impl IntoIterator<Item = &'r Refusal>) -> Vec<Refusal> {
+    pub(crate) fn merge<'r>(refusals: impl IntoIterator<Item = &'r Refusal>) -> Vec<Refusal> {
         let mut together: BTreeMap<(&str, &str, String), Refusal> = BTreeMap::new();
         for refusal in refusals {
             let Refusal { subject, command, answer, since_ms, daemons, policies } = refusal;
@@ -54,7 +54,7 @@ impl Refusal {
     }
 
     /// Returns the event for the first rejection.
-    pub fn first_event(&self) -> ClusterEvent {
+    pub(crate) fn first_event(&self) -> ClusterEvent {
         let what = format!("{} rejected {}", self.daemons.folded(), self.subject);
         ClusterEvent { what, ..self.condition(false, self.since_ms).started() }
     }

@@ -74,7 +74,7 @@ impl VirtualCluster {
         }
         match mail {
             Packet::Connect { caller, producer, host, advertise, .. } => {
-                self.connect(caller, producer, host, advertise)
+                self.connect(caller, producer, host, advertise);
             }
             Packet::Retry { link, end } => self.retry(link, end),
             Packet::KeepAlive { link, end } => self.keep_alive(link, end),

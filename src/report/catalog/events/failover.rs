@@ -85,7 +85,7 @@ pub(super) fn describe_paused_owners(paused: &NameSet) -> String {
 
 /// Returns the reason that the status shows for an unresponsive aggregator that keeps its producers. `reason` is in its
 /// published form.
-pub fn explain_unresponsive(reason: &str, is_delivering: bool) -> String {
+pub(crate) fn explain_unresponsive(reason: &str, is_delivering: bool) -> String {
     let evidence = if is_delivering {
         "but samples are still arriving downstream"
     } else {

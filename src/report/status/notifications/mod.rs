@@ -49,7 +49,7 @@ pub struct Pending {
 
 impl NotificationState {
     /// Creates the state for the very first start, at which existing problems count as notified.
-    pub fn assuming_notified(snapshot: &Snapshot<'_>) -> NotificationState {
+    pub(crate) fn assuming_notified(snapshot: &Snapshot<'_>) -> NotificationState {
         let mut state = NotificationState::default();
         let current = state.update(snapshot);
         for (key, problem) in &mut state.problems {
@@ -90,7 +90,7 @@ impl NotificationState {
     }
 
     /// Schedules a retry. The retry describes the problem as it is then, and is dropped if nothing is left to report.
-    pub fn record_failure(&mut self, pending: &Pending, now_ms: u64) {
+    pub(crate) fn record_failure(&mut self, pending: &Pending, now_ms: u64) {
         if let Some(problem) = self.problems.get_mut(&pending.notification.key) {
             problem.back_off(now_ms);
         }
