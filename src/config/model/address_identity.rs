@@ -27,8 +27,8 @@ impl Cluster {
         removed.filter_map(renamed).collect()
     }
 
-    /// Returns the `names` that are in both clusters, but whose previous address belongs to another daemon in this
-    /// cluster.
+    /// Returns the daemons among `names` that are in both clusters, but whose previous address belongs to another
+    /// daemon in this cluster.
     pub(crate) fn renumbered_since<'n>(&self, previous: &Cluster, names: impl Iterator<Item = &'n Name>) -> NameSet {
         let owners = LazyCell::new(|| {
             let all = self.daemons.values().flat_map(|daemon| addresses(daemon).map(|address| (address, &daemon.name)));

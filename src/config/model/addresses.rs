@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{AuthDomain, Cluster, Daemon, Endpoint};
 use crate::util::Name;
 
-/// The host, the port and the authentication.
+/// The host, the port and the authentication with which maestro connects to a daemon.
 pub(crate) type Address<'a> = (&'a str, u16, &'a AuthDomain);
 
 impl Daemon {

@@ -28,7 +28,8 @@ pub struct AggregatorGroup {
 }
 
 impl AggregatorGroup {
-    /// Returns whether the group's members only open bridges. They are samplers in every other respect.
+    /// Returns whether the group's members only open bridges ([`ProducerKind::Bridge`]) and collect nothing. Such
+    /// members are samplers in every other respect.
     pub(crate) fn only_bridges(&self) -> bool {
         !self.producers.is_empty() && self.collected_producers().next().is_none() && self.listeners.is_empty()
     }
@@ -92,7 +93,8 @@ record! {
 const DEFAULT_RECONNECT_US: i64 = 2_000_000;
 
 impl Producer {
-    /// Returns the producer for a share of this producer. `number` counts from 1.
+    /// Returns the producer that collects one [`Share`], a subset of this producer's metric sets. `number` counts from
+    /// 1.
     pub(crate) fn to_share(&self, number: usize, share: Share) -> Producer {
         Producer { name: share_name(&self.name, number), share: Some(share), ..self.clone() }
     }
@@ -327,15 +329,16 @@ pub struct Share {
     pub sets: Arc<BTreeMap<String, String>>,
 }
 
-/// Separates the producer name from the number in the name of a share.
+/// Separates the producer name from the number in the name of a [`Share`], such as `node-1~2`.
 const SHARE_MARK: char = '~';
 
-/// Returns the name of a share of a producer. `number` counts from 1.
+/// Returns the name of a [`Share`] (one part of a split producer), such as `node-1~2`. `number` counts from 1.
 pub(crate) fn share_name(of: &Name, number: usize) -> Name {
     Name::from(format!("{of}{SHARE_MARK}{number}"))
 }
 
-/// Parses the name of a share into the producer name and the share's number. Returns `None` for any other name.
+/// Parses the name of a [`Share`], such as `node-1~2`, into the producer name and the share's number. Returns `None`
+/// for any other name.
 pub fn parse_share_name(share: &Name) -> Option<(Name, usize)> {
     let (of, number) = share.rsplit_once(SHARE_MARK)?;
     let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()) && !number.starts_with('0');

@@ -61,7 +61,7 @@ impl Daemon {
         self.endpoints.iter().find(|endpoint| endpoint.maestro_comm)
     }
 
-    /// Returns whether the configuration enables a service, or `None` if it does not specify that.
+    /// Returns whether the configuration enables the stream or message service, or `None` if it does not specify that.
     pub(crate) fn service_setting(&self, service: Service) -> Option<bool> {
         match service {
             Service::Streams => self.stream_enable,
@@ -69,7 +69,7 @@ impl Daemon {
         }
     }
 
-    /// Returns the services that the configuration forbids.
+    /// Returns the messaging services that the configuration explicitly disables.
     pub(crate) fn disabled_services(&self) -> impl Iterator<Item = Service> {
         Service::ALL.into_iter().filter(|service| self.service_setting(*service) == Some(false))
     }
@@ -84,7 +84,7 @@ impl Daemon {
     }
 }
 
-/// A service that an ldmsd offers once it is enabled.
+/// The stream service or the message service of an ldmsd, which carries published data once it is enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Service {
     Streams,

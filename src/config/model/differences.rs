@@ -16,7 +16,8 @@ use crate::util::{Interval, Name, NameSet, excerpt};
 /// The maximum width of a list of names, in characters.
 const NAMES_WIDTH: usize = 40;
 
-/// Objects of one kind, by name. The interval of an object, if any, is compared separately from its other properties.
+/// Configured objects of one type, such as daemons or updaters, by name. The interval of an object, if any, is compared
+/// separately from its other properties.
 type Objects<'c, T> = BTreeMap<&'c Name, (Option<&'c Interval>, T)>;
 
 /// Summarizes the differences between two configurations, such as
@@ -32,12 +33,12 @@ pub fn changes(before: &Cluster, after: &Cluster) -> String {
     compare(&mut phrases, "updater", &updaters(before), &updaters(after), PartialEq::eq);
     compare(&mut phrases, "plugin", &plugins(before), &plugins(after), PartialEq::eq);
     compare(&mut phrases, "storage policy", &stores(before), &stores(after), PartialEq::eq);
-    let previous_plugins = plugins_of_daemons(before);
-    let current_plugins = plugins_of_daemons(after);
+    let previous_plugins = plugins_by_daemon(before);
+    let current_plugins = plugins_by_daemon(after);
     let others = current_plugins
         .into_iter()
         .filter(|(daemon, plugins)| previous_plugins.get(daemon).is_some_and(|before| before != plugins));
-    phrases.extend(counted(others.map(|(daemon, _)| daemon), "daemon", "with a changed plugin list"));
+    phrases.extend(count_phrase(others.map(|(daemon, _)| daemon), "daemon", "with a changed plugin list"));
     if !phrases.is_empty() {
         excerpt(&phrases.join(", "))
     } else if before == after {
@@ -55,15 +56,15 @@ fn compare<T: PartialEq>(
     is_same: impl Fn(&T, &T) -> bool,
 ) {
     let missing_in = |others: &Objects<'_, T>, name: &Name| !others.contains_key(name);
-    phrases.extend(counted(before.keys().copied().filter(|name| missing_in(after, name)), kind, "removed"));
-    phrases.extend(counted(after.keys().copied().filter(|name| missing_in(before, name)), kind, "added"));
+    phrases.extend(count_phrase(before.keys().copied().filter(|name| missing_in(after, name)), kind, "removed"));
+    phrases.extend(count_phrase(after.keys().copied().filter(|name| missing_in(before, name)), kind, "added"));
     let in_both = || after.iter().filter_map(|(name, after)| Some((*name, before.get(name)?, after)));
     let changed = in_both().filter(|(_, (_, before), (_, after))| before != after && !is_same(before, after));
-    phrases.extend(counted(changed.map(|(name, ..)| name), kind, "changed"));
+    phrases.extend(count_phrase(changed.map(|(name, ..)| name), kind, "changed"));
 
     let mut intervals: BTreeMap<[String; 2], NameSet> = BTreeMap::new();
     for (name, (before, _), (after, _)) in in_both().filter(|(_, (before, _), (after, _))| before != after) {
-        intervals.entry([before, after].map(|interval| shown(*interval))).or_default().insert(name.clone());
+        intervals.entry([before, after].map(|interval| interval_text(*interval))).or_default().insert(name.clone());
     }
     let interval = |([before, after], names): (&[String; 2], &NameSet)| {
         format!("interval of {} {before} -> {after}", truncated_hostlist(names, Some(NAMES_WIDTH)))
@@ -72,13 +73,13 @@ fn compare<T: PartialEq>(
 }
 
 /// Returns a phrase such as `2 daemons added (node-[5-6])`, or `None` if there are no names.
-fn counted<'c>(names: impl Iterator<Item = &'c Name>, kind: &str, what: &str) -> Option<String> {
+fn count_phrase<'c>(names: impl Iterator<Item = &'c Name>, kind: &str, what: &str) -> Option<String> {
     let names: NameSet = names.cloned().collect();
     let count = pluralize(names.len(), kind).replace("policys", "policies");
     (!names.is_empty()).then(|| format!("{count} {what} ({})", truncated_hostlist(&names, Some(NAMES_WIDTH))))
 }
 
-fn shown(interval: Option<&Interval>) -> String {
+fn interval_text(interval: Option<&Interval>) -> String {
     interval.map_or_else(|| "none".to_owned(), Interval::in_units)
 }
 
@@ -127,7 +128,7 @@ fn stores(cluster: &Cluster) -> Objects<'_, impl PartialEq> {
     all
 }
 
-fn plugins_of_daemons(cluster: &Cluster) -> BTreeMap<&Name, Vec<&Name>> {
+fn plugins_by_daemon(cluster: &Cluster) -> BTreeMap<&Name, Vec<&Name>> {
     let samplers = cluster.samplers.values().map(|group| (&group.daemons, &group.plugins));
     let aggregators = cluster.groups.values().map(|group| (&group.aggregators, &group.plugins));
     let mut all: BTreeMap<&Name, Vec<&Name>> = cluster.daemons.keys().map(|daemon| (daemon, Vec::new())).collect();
@@ -137,7 +138,8 @@ fn plugins_of_daemons(cluster: &Cluster) -> BTreeMap<&Name, Vec<&Name>> {
     all
 }
 
-/// The default limit on how much of each kind of object a change may remove, in percent.
+/// The default limit on how many of the producers, daemons, plugins or storage policies a configuration change may
+/// remove, in percent.
 pub(crate) const DEFAULT_MAX_REMOVED: u8 = 25;
 
 /// The kinds of objects that are counted, in the order of [`ObjectCounts`].
@@ -148,12 +150,13 @@ const KINDS: [&str; 4] = ["producers", "daemons", "plugins", "storage policies"]
 /// removes nothing.
 type ObjectCounts = [usize; 4];
 
-/// How much a change removes, relative to the previous configuration.
+/// How many producers, daemons, plugins and storage policies a configuration change removes, relative to the previous
+/// configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Removal {
-    /// The number of removed objects of each kind.
+    /// The numbers of removed producers, daemons, plugins and storage policies.
     removed: ObjectCounts,
-    /// The number of objects of each kind before the change.
+    /// The numbers of producers, daemons, plugins and storage policies before the change.
     of: ObjectCounts,
 }
 
@@ -189,21 +192,22 @@ impl Removal {
             let has = left.get(daemon).copied().unwrap_or_default();
             for (kind, (had, has)) in had.into_iter().zip(has).enumerate() {
                 removal.of[kind] += had;
-                removal.removed[kind] += missing(had, has);
+                removal.removed[kind] += removed_count(had, has);
             }
         }
         removal
     }
 
-    /// Returns whether more than `percent` percent of any kind of object are removed.
+    /// Returns whether more than `percent` percent of the producers, daemons, plugins or storage policies are removed.
     pub(crate) fn exceeds(&self, percent: u8) -> bool {
         self.removed.iter().zip(self.of).any(|(removed, of)| removed * 100 > usize::from(percent) * of)
     }
 }
 
-/// Returns how many objects of one kind a daemon has lost. Removing a single object is routine and does not count, as
-/// long as others remain. Otherwise, a site with two plugins could never drop one of them.
-fn missing(had: usize, has: usize) -> usize {
+/// Returns how many objects of one type, such as plugins, a configuration change removes from a daemon. Removing a
+/// single object is routine and does not count, as long as others remain. Otherwise, a site with two plugins could
+/// never drop one of them.
+fn removed_count(had: usize, has: usize) -> usize {
     match had.saturating_sub(has) {
         1 if has > 0 => 0,
         missing => missing,
@@ -230,7 +234,7 @@ fn object_counts(cluster: &Cluster) -> HashMap<&Name, ObjectCounts> {
             sum.iter_mut().zip(object_counts).for_each(|(sum, more)| *sum += more);
         }
     };
-    for (_, daemon) in collected(cluster) {
+    for (_, daemon) in group_daemon_pairs(cluster) {
         add(daemon, [1, 0, 0, 0]);
     }
     for group in cluster.groups.values() {
@@ -248,7 +252,7 @@ fn object_counts(cluster: &Cluster) -> HashMap<&Name, ObjectCounts> {
 
 /// Returns a pair of an aggregator group and a daemon for each daemon that a group collects from, including daemons
 /// that advertise themselves.
-fn collected(cluster: &Cluster) -> HashSet<(&Name, &Name)> {
+fn group_daemon_pairs(cluster: &Cluster) -> HashSet<(&Name, &Name)> {
     // A group without an updater or a subscription connects to its producers, but fetches nothing.
     let collects = |group: &AggregatorGroup| !group.updaters.is_empty() || !group.subscriptions.is_empty();
     let groups = cluster.groups.iter().filter(|(_, group)| collects(group));

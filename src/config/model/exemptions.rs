@@ -15,12 +15,12 @@ pub(crate) const UNTIL_UP_LIMIT: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "StoredExemption")]
 pub struct Exemption {
-    /// The start in milliseconds since the epoch, if known.
+    /// The start of the drain or pause in milliseconds since the epoch, if known.
     pub since_ms: Option<u64>,
-    /// The expiry in milliseconds since the epoch, if any.
+    /// The expiry of the drain or pause in milliseconds since the epoch, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until_ms: Option<u64>,
-    /// Whether the override ends when the daemon has restarted.
+    /// Whether the drain or pause ends when the daemon has restarted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub until_up: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -29,7 +29,7 @@ pub struct Exemption {
     pub reason: String,
 }
 
-/// An [`Exemption`] as any release may have stored it.
+/// A drain or pause ([`Exemption`]) as any maestro release may have stored it.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct StoredExemption {
@@ -41,7 +41,7 @@ struct StoredExemption {
 }
 
 /// Gives an `--until-up` drain without an expiry the default expiry. That depends only on the stored start, so all
-/// instances agree on it, even after a restart. Such a drain without a start has expired.
+/// maestro instances agree on it, even after a restart. Such a drain without a start has expired.
 impl From<StoredExemption> for Exemption {
     fn from(stored: StoredExemption) -> Exemption {
         let StoredExemption { since_ms, until_ms, until_up, by, reason } = stored;

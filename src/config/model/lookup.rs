@@ -9,7 +9,7 @@ use crate::util::words::pluralize;
 use crate::util::{Name, excerpt};
 
 /// The memory limit for the names of one request, since any client can send names. The names of 30,000 nodes take 3 MB.
-const MAX_BYTES: usize = 16 << 20;
+const MAX_REQUESTED_NAME_BYTES: usize = 16 << 20;
 
 /// A failed lookup: a name is not in the cluster, or a hostlist is invalid or too large.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) ->
         match Hostlist::parse(text) {
             Ok(list) => {
                 bytes += list.bytes();
-                if bytes > MAX_BYTES {
+                if bytes > MAX_REQUESTED_NAME_BYTES {
                     return Err(UnknownNames(format!("hostlist {} expands to too many names", excerpt(text))));
                 }
                 requested.extend(list.expand());
@@ -50,10 +50,10 @@ pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) ->
         // Other programs may write host names in another case, or with or without the domain.
         let mut spelled: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for name in &unknown {
-            spelled.entry(short(name).to_lowercase()).or_default().push(name.clone());
+            spelled.entry(without_domain(name).to_lowercase()).or_default().push(name.clone());
         }
         found = matching_daemons(cluster, &requested, &mut |name| {
-            let alike = spelled.get(&short(name).to_lowercase()).into_iter().flatten();
+            let alike = spelled.get(&without_domain(name).to_lowercase()).into_iter().flatten();
             let mut alike = alike.filter(|spelling| is_same_host(spelling, name)).peekable();
             let is_match = requested.contains(name) || alike.peek().is_some();
             alike.for_each(|spelling| _ = unknown.remove(spelling));
@@ -67,7 +67,7 @@ pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) ->
     let first = unknown.iter().map(|name| Name::from(name.as_str())).min();
     let first = first.map(|name| excerpt(&name)).unwrap_or_default();
     let names = if others > 0 { format!("{first} (and {})", pluralize(others, "more unknown name")) } else { first };
-    let range = unknown.iter().find_map(|name| range_in(name)).map(|range| format!("; write a range as `{range}`"));
+    let range = unknown.iter().find_map(|name| intended_hostlist(name)).map(|range| format!("; write a range as `{range}`"));
     let near = || {
         let names = cluster.daemons.values().flat_map(|daemon| [daemon.name.as_str(), &daemon.host]);
         nearest(unknown.first()?, names).map(|near| format!("; did you mean `{near}`?"))
@@ -88,10 +88,10 @@ fn matching_daemons<'c>(
     let has_match = |daemon: &&Daemon| {
         let mut has_match = false;
         let mut check = |name: &str| has_match |= is_match(name);
-        [daemon.name.as_str(), &daemon.host, short(&daemon.host)].into_iter().for_each(&mut check);
+        [daemon.name.as_str(), &daemon.host, without_domain(&daemon.host)].into_iter().for_each(&mut check);
         for endpoint in &daemon.endpoints {
             let host = daemon.host_of(endpoint);
-            [endpoint.name.as_str(), host, short(host)].into_iter().for_each(&mut check);
+            [endpoint.name.as_str(), host, without_domain(host)].into_iter().for_each(&mut check);
             if has_addresses {
                 check(&format!("{host}:{}", endpoint.port));
             }
@@ -104,11 +104,11 @@ fn matching_daemons<'c>(
 /// Returns whether two names may denote the same host: they are equal except for case, or for a domain that one lacks.
 fn is_same_host(one: &str, other: &str) -> bool {
     one.eq_ignore_ascii_case(other)
-        || (short(one) == one) != (short(other) == other) && short(one).eq_ignore_ascii_case(short(other))
+        || (without_domain(one) == one) != (without_domain(other) == other) && without_domain(one).eq_ignore_ascii_case(without_domain(other))
 }
 
 /// Returns the hostlist that is probably intended by `n09-n12` or `n09-12`.
-fn range_in(name: &str) -> Option<String> {
+fn intended_hostlist(name: &str) -> Option<String> {
     let (first, last) = name.rsplit_once('-')?;
     let (prefix, first) = first.split_at(first.trim_end_matches(|letter: char| letter.is_ascii_digit()).len());
     let last = last.strip_prefix(prefix).unwrap_or(last);
@@ -117,7 +117,7 @@ fn range_in(name: &str) -> Option<String> {
 }
 
 /// Returns a host name without its domain. An IP address is returned unchanged.
-fn short(host: &str) -> &str {
+fn without_domain(host: &str) -> &str {
     match host.split_once('.') {
         Some((short, _)) if !host.contains(':') && !host.starts_with(|first: char| first.is_ascii_digit()) => short,
         _ => host,

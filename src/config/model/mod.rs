@@ -64,11 +64,11 @@ impl Cluster {
     /// offsets and updater producers, and converts producer names to regular expressions.
     pub fn resolved_for_daemons(self: Arc<Cluster>) -> Arc<Cluster> {
         let mut cluster = Arc::unwrap_or_clone(self);
-        cluster.resolve_times();
-        cluster.add_offsets();
+        cluster.resolve_interval_variables();
+        cluster.fill_in_omitted_offsets();
         for group in cluster.groups.values_mut() {
             updater_producers::anchor_producer_names(group);
-            updater_producers::narrow_to_entries(group);
+            updater_producers::narrow_updaters_to_own_producers(group);
             stored_producers::anchor_producer_names(group);
         }
         Arc::new(cluster)

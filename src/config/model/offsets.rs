@@ -11,7 +11,8 @@ use crate::util::{Interval, Name};
 
 /// The delay between the tick of a source and the fetch, if the updater's interval leaves room for it.
 const LEVEL_DELAY_US: u64 = 150_000;
-/// A configured offset that gives a shorter delay after the tick of a source is a collision.
+/// The minimum delay between a source's sample or fetch and the updater's fetch. A configured offset that gives a
+/// shorter delay is a [`Collision`].
 const MIN_DELAY_US: u64 = 100_000;
 /// A fetch that begins less than this long before the tick of a source may still be running at that tick.
 const FETCH_DURATION_US: u64 = 50_000;
@@ -29,7 +30,7 @@ pub struct Collision {
 }
 
 impl Collision {
-    /// The suggested fix for a collision.
+    /// The suggested fix for an updater whose offset is too close to that of its sources.
     pub(crate) const HELP: &str =
         "remove the updater's `offset`, so that maestro schedules the updater about 150 ms after its producers";
 
@@ -50,7 +51,7 @@ impl Collision {
 
 impl Cluster {
     /// Fills in omitted offsets. A sampler gets zero, and an updater gets an offset shortly after that of its sources.
-    pub(super) fn add_offsets(&mut self) {
+    pub(super) fn fill_in_omitted_offsets(&mut self) {
         let offsets = OffsetPass::through(self).offsets;
         for plugin in self.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
             plugin.offset.get_or_insert_with(|| Interval::from_us(0));
@@ -95,7 +96,8 @@ fn lacks_offset(updater: &Updater) -> bool {
     updater.offset.is_none() && updater.mode == UpdaterMode::Pull
 }
 
-/// One pass through the levels, from the samplers up.
+/// Chooses omitted updater offsets and finds collisions, in one pass through the aggregator levels from the samplers
+/// up.
 #[derive(Default)]
 struct OffsetPass {
     /// The chosen offsets of the updaters that have no configured offset, in microseconds.
@@ -119,7 +121,7 @@ impl OffsetPass {
             let mut below = plugin_ticks(cluster, samplers.flat_map(|group| &group.plugins));
             below.extend(relations.groups_below(name).filter_map(|group| ticks.get(group)).flatten());
             let mut own = plugin_ticks(cluster, &group.plugins);
-            own.extend(group.updaters.iter().flat_map(|updater| pass.ticks_of(name, updater, &below, levels.into())));
+            own.extend(group.updaters.iter().flat_map(|updater| pass.schedule_updater(name, updater, &below, levels.into())));
             ticks.insert(name, own);
         }
         pass
@@ -127,7 +129,7 @@ impl OffsetPass {
 
     /// Returns the schedules on which an updater of `group` receives new samples from sources with the schedules
     /// `below`. Records the chosen offset or a collision.
-    fn ticks_of(&mut self, group: &Name, updater: &Updater, below: &BTreeSet<Ticks>, levels: u64) -> BTreeSet<Ticks> {
+    fn schedule_updater(&mut self, group: &Name, updater: &Updater, below: &BTreeSet<Ticks>, levels: u64) -> BTreeSet<Ticks> {
         let late = |ticks: &Ticks, us: u64| Ticks { offset_us: (ticks.offset_us + us) % ticks.interval_us, ..*ticks };
         match updater.mode {
             UpdaterMode::Push | UpdaterMode::OnChange => return below.clone(),
@@ -138,9 +140,9 @@ impl OffsetPass {
             return BTreeSet::new();
         };
         if lacks_offset(updater) {
-            ticks.offset_us = offset_above(below, ticks.interval_us, levels);
+            ticks.offset_us = offset_after_sources(below, ticks.interval_us, levels);
             self.offsets.insert(updater.name.clone(), ticks.offset_us);
-        } else if let Some(after_us) = below.iter().find_map(|below| too_close(ticks, *below)) {
+        } else if let Some(after_us) = below.iter().find_map(|below| collision_delay_us(ticks, *below)) {
             self.collisions.push(Collision { group: group.clone(), updater: updater.name.clone(), after_us });
         }
         BTreeSet::from([ticks])
@@ -153,8 +155,8 @@ fn plugin_ticks<'c>(cluster: &'c Cluster, keys: impl IntoIterator<Item = &'c Nam
 }
 
 /// Returns an offset at which an updater fetches shortly after all schedules in `below`. ldmsd rejects an offset of
-/// more than half of the interval, so with short intervals the levels share that half.
-fn offset_above(below: &BTreeSet<Ticks>, interval_us: u64, levels: u64) -> u64 {
+/// more than half of the interval, so with short intervals that half is divided among the aggregator levels.
+fn offset_after_sources(below: &BTreeSet<Ticks>, interval_us: u64, levels: u64) -> u64 {
     let max_us = interval_us / 2;
     let delay_us = LEVEL_DELAY_US.min(max_us / levels.max(1));
     let is_free = |offset_us: &u64| {
@@ -172,7 +174,7 @@ fn after_us(updater: Ticks, below: Ticks) -> u64 {
 
 /// Returns the time from a tick of the source to that of the updater, if the two are too close. Different intervals
 /// never collide: a faster updater gets the sample on its next tick, and a slower updater skips samples anyway.
-fn too_close(updater: Ticks, below: Ticks) -> Option<i64> {
+fn collision_delay_us(updater: Ticks, below: Ticks) -> Option<i64> {
     let interval_us = updater.interval_us;
     let after_us = after_us(updater, below);
     let before_us = interval_us - after_us;
@@ -213,7 +215,7 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
     /// Returns the offsets of the sampler and the two levels, in milliseconds.
     fn offsets_ms(sampler: &str, first: &str, second: &str) -> [Option<i64>; 3] {
         let mut cluster = cluster(sampler, first, second);
-        cluster.add_offsets();
+        cluster.fill_in_omitted_offsets();
         let ms = |offset: Option<&Interval>| offset.and_then(Interval::us).map(|us| us / 1000);
         let updater = |group: &str| ms(cluster.groups[&Name::from(group)].updaters[0].offset.as_ref());
         [ms(cluster.plugins[&Name::from("m")].offset.as_ref()), updater("a"), updater("b")]
@@ -262,7 +264,7 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         let back =
             super::super::Producer { name: "b-ep".into(), daemon: "b".into(), endpoint: "b-ep".into(), ..from_b };
         cluster.groups.get_mut(&Name::from("a")).unwrap().producers.insert(back.name.clone(), back);
-        cluster.add_offsets();
+        cluster.fill_in_omitted_offsets();
         assert!(cluster.groups.values().all(|group| group.updaters[0].offset.is_some()));
     }
 }

@@ -67,7 +67,7 @@ impl Plugin {
     }
 
     /// Returns whether maestro adds `producer`, `instance` and `component_id` where the `config` lacks them. A `config`
-    /// that consists only of lines, and names the producer or the set itself, is sent unchanged.
+    /// that consists only of `key=value` strings, and names the producer or the set itself, is sent unchanged.
     pub(crate) fn gets_default_identity(&self) -> bool {
         let has_mapping = self.config.iter().any(|config| matches!(config, PluginConfig::Attributes(_)));
         has_mapping || (self.option("producer").is_none() && self.option("instance").is_none())
@@ -109,19 +109,19 @@ pub enum PluginConfig {
 impl PluginConfig {
     /// Returns the attributes that identify the metric sets: `producer`, `instance` and `component_id`.
     pub fn identity(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.words().filter(|(key, _)| IDENTITY.contains(key))
+        self.words().filter(|(key, _)| IDENTITY_ATTRIBUTES.contains(key))
     }
 
-    /// Returns the attributes that [`PluginConfig::identity`] omits.
+    /// Returns all attributes except `producer`, `instance` and `component_id`.
     pub fn others(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.words().filter(|(key, _)| !IDENTITY.contains(key))
+        self.words().filter(|(key, _)| !IDENTITY_ATTRIBUTES.contains(key))
     }
 
     pub(crate) fn values_of(&self, key: &str) -> Vec<&str> {
         self.words().filter(|(other, _)| *other == key).map(|(_, value)| value).collect()
     }
 
-    /// Returns a pair for each value of each attribute.
+    /// Returns an (attribute, value) pair for each value of each attribute.
     fn words(&self) -> impl Iterator<Item = (&str, &str)> {
         let (line, attributes) = match self {
             PluginConfig::Line(line) => (Some(line), None),
@@ -136,7 +136,7 @@ impl PluginConfig {
 }
 
 /// The attributes that every sampler accepts, and that distinguish the data of one node from that of another.
-const IDENTITY: [&str; 3] = ["producer", "instance", "component_id"];
+const IDENTITY_ATTRIBUTES: [&str; 3] = ["producer", "instance", "component_id"];
 
 /// Samplers with the same plugins, or aggregators that advertise themselves.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

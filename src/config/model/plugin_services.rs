@@ -6,7 +6,7 @@ use super::{Plugin, Service};
 const SOURCE_OPTIONS: [&str; 3] = ["stream", "message_tag", "message_channel"];
 
 impl Plugin {
-    /// Returns the services from which the plugin receives its data.
+    /// Returns the messaging services (streams, messages) from which the plugin receives its data.
     pub fn services(&self) -> &'static [Service] {
         match self.plugin.as_str() {
             "app_sampler" | "blob_msg_writer" | "hello_ldms_msg" | "linux_proc_sampler" | "papi_sampler"

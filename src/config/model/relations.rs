@@ -77,7 +77,7 @@ impl Relations {
     }
 
     /// Returns all upstream groups whose data reaches an aggregator group, directly or indirectly.
-    pub(crate) fn all_below<'a>(&'a self, group: &'a Name) -> BTreeSet<&'a Name> {
+    pub(crate) fn all_upstream_groups<'a>(&'a self, group: &'a Name) -> BTreeSet<&'a Name> {
         let mut below = BTreeSet::new();
         let mut next = vec![group];
         while let Some(group) = next.pop() {
@@ -124,8 +124,8 @@ impl Relations {
         self.sampler_groups.get(daemon).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the services to enable on a daemon. Unless the configuration enables or disables a service explicitly,
-    /// the service is enabled if a subscription, a plugin or a sampler policy needs it.
+    /// Returns the messaging services (streams, messages) to enable on a daemon. Unless the configuration enables or
+    /// disables a service explicitly, the service is enabled if a subscription, a plugin or a sampler policy needs it.
     pub(crate) fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<Service> {
         let Some(daemon) = cluster.daemons.get(name) else { return BTreeSet::new() };
         let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
@@ -157,8 +157,9 @@ impl Relations {
     }
 }
 
-/// Returns the level of each collector, counting from 1, given its sources. Sources that are not collectors are
-/// ignored. A cycle is broken by treating one of the remaining collectors as the lowest.
+/// Returns the aggregation level of each collector (an aggregator or a group), counting from 1, given its sources.
+/// Sources that are not collectors are ignored. A cycle is broken by treating one of the remaining collectors as the
+/// lowest.
 pub fn levels(sources: &BTreeMap<Name, BTreeSet<Name>>) -> BTreeMap<Name, u32> {
     let mut levels = BTreeMap::new();
     let mut left: BTreeMap<&Name, &BTreeSet<Name>> = sources.iter().collect();

@@ -20,7 +20,7 @@ impl Cluster {
         if !omits_name || !policy.producers.is_empty() {
             return NameSet::default();
         }
-        let mut groups = relations.all_below(group);
+        let mut groups = relations.all_upstream_groups(group);
         groups.insert(group);
         let is_collected = |daemon: &&Name| relations.groups_above(daemon).any(|above| groups.contains(above));
 

@@ -8,7 +8,7 @@ use super::{Cluster, Plugin, StoragePolicy};
 /// A property of a store library.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StoreProperty {
-    /// The plugin crashes or hangs if it cannot write, so each call that ldmsd counts is a stored row.
+    /// The plugin crashes or hangs if it cannot write, so each call to the plugin that ldmsd counts is a stored row.
     CallProvesRow,
     /// The plugin sends its rows to a server. Its `path`, if any, is not a data directory.
     SendsRows,
@@ -27,7 +27,7 @@ pub(crate) enum StoreProperty {
     NeedsExistingPath,
     /// Two daemons that write to the same container corrupt its files.
     NeedsOwnFiles,
-    /// All instances share one configuration, which is permanent once a policy has used the plugin (LDMS 4.5).
+    /// All plugin instances share one configuration, which is permanent once a policy has used the plugin (LDMS 4.5).
     ConfiguredOnce,
     /// The plugin has no flush function, so `flush` crashes ldmsd in a policy without a decomposition.
     CrashesOnFlush,
@@ -71,7 +71,7 @@ impl StoreLibrary {
         self.0.contains(&property)
     }
 
-    /// Returns the keys that a policy lacks, and without which the plugin stores nothing.
+    /// Returns the YAML keys that a storage policy lacks, and without which the plugin stores nothing.
     pub(crate) fn missing_keys(self, policy: &StoragePolicy) -> impl Iterator<Item = &'static str> {
         let lacks_container = self.has(StoreProperty::NeedsContainer) && policy.container.is_none();
         let lacks_decomposition = self.has(StoreProperty::NeedsDecomposition) && policy.decomposition.is_none();

@@ -6,18 +6,18 @@ use super::{AggregatorGroup, Producer};
 use crate::util::Name;
 use crate::util::alternation::distinguishing_patterns;
 
-/// Ends an expression so that it also matches the shares of a split producer.
+/// Ends a regular expression so that it also matches the parts of a split producer, such as `node-1~2`.
 const OPTIONAL_SHARE_SUFFIX: &str = "(~[0-9]+)?$";
 
 /// Replaces the producer names in a group's storage policies with anchored expressions. ldmsd does not anchor
 /// expressions, so a policy with the bare name `node-1` would also store data from `node-10`.
 pub(super) fn anchor_producer_names(AggregatorGroup { producers, stores, .. }: &mut AggregatorGroup) {
     for policy in stores.values_mut().filter(|policy| !policy.producers.is_empty()) {
-        policy.producers = by_expression(&policy.producers, producers);
+        policy.producers = to_anchored_patterns(&policy.producers, producers);
     }
 }
 
-fn by_expression(written: &[String], producers: &BTreeMap<Name, Producer>) -> Vec<String> {
+fn to_anchored_patterns(written: &[String], producers: &BTreeMap<Name, Producer>) -> Vec<String> {
     let written: BTreeSet<Name> = written.iter().map(|text| Name::from(text.as_str())).collect();
     // A daemon's name may differ from its producer name.
     let is_named = |producer: &Producer| written.contains(&producer.name) || written.contains(&producer.daemon);

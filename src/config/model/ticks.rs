@@ -8,9 +8,9 @@ use crate::util::{Interval, WallTime};
 /// A schedule that ticks at each multiple of the interval on the wall clock, plus the offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticks {
-    /// Always less than the interval.
+    /// The delay of each tick after a multiple of the interval. Always less than the interval.
     pub offset_us: u64,
-    /// Never zero.
+    /// The time between two ticks. Never zero.
     pub interval_us: u64,
 }
 

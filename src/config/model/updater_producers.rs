@@ -11,14 +11,14 @@ use super::{AggregatorGroup, Producer, ProducerKind, Updater};
 use crate::util::alternation::distinguishing_patterns;
 use crate::util::{Name, regex};
 
-/// The default expression, if the YAML specifies none.
-const ALL: &str = ".*";
+/// The regular expression for an updater's producers, if the YAML specifies none.
+const ALL_PRODUCERS_PATTERN: &str = ".*";
 /// Matches advertised producers, which are named after their host and port ([`crate::ldmsd::operations::advertising`]).
-const ADVERTISED: &str = ":[0-9]+$";
+const ADVERTISED_PRODUCER_PATTERN: &str = ":[0-9]+$";
 
 /// Restricts each updater that covers only some of the group's producers to those producers. An updater that covers the
 /// whole group is unchanged.
-pub(super) fn narrow_to_entries(group: &mut AggregatorGroup) {
+pub(super) fn narrow_updaters_to_own_producers(group: &mut AggregatorGroup) {
     let known: BTreeSet<&Name> = group.updaters.iter().map(|updater| &updater.name).collect();
     let referenced: BTreeSet<&Name> =
         group.producers.values().flat_map(|producer| &producer.updaters).filter(|name| known.contains(name)).collect();
@@ -32,13 +32,13 @@ pub(super) fn narrow_to_entries(group: &mut AggregatorGroup) {
         let (own, others): (Vec<&Producer>, Vec<&Producer>) = collected.partition(|producer| uses(producer, updater));
         let is_for_advertised = listens && (!referenced.contains(&updater.name) || referenced.len() == known.len());
         let is_for_all = others.is_empty() && is_for_advertised == listens;
-        if updater.producers != [ALL] || is_for_all || (own.is_empty() && !is_for_advertised) {
+        if updater.producers != [ALL_PRODUCERS_PATTERN] || is_for_all || (own.is_empty() && !is_for_advertised) {
             return updater.producers.clone();
         }
         let names = |producers: &[&'_ Producer]| producers.iter().map(|producer| producer.name.to_string()).collect();
         let (own, others): (Vec<String>, Vec<String>) = (names(&own), names(&others));
         let mut expressions = distinguishing_patterns(&own, &others);
-        expressions.extend(is_for_advertised.then(|| ADVERTISED.to_owned()));
+        expressions.extend(is_for_advertised.then(|| ADVERTISED_PRODUCER_PATTERN.to_owned()));
         expressions
     };
     let narrowed: Vec<Vec<String>> = group.updaters.iter().map(producers_of).collect();

@@ -26,7 +26,8 @@ impl Daemon {
         expanded + rest
     }
 
-    /// Returns the value that an interval or offset has on this daemon. It keeps its variable if that is unknown.
+    /// Returns the value that an interval or offset has on this daemon. Returns `time` unchanged if the daemon's
+    /// `environment` does not define its variable.
     pub(crate) fn resolve(&self, time: &Interval) -> Interval {
         if time.us().is_some() {
             return time.clone();
@@ -37,8 +38,9 @@ impl Daemon {
 }
 
 impl Cluster {
-    /// Resolves the intervals and offsets of plugins and updaters that are the same on all of their daemons.
-    pub(crate) fn resolve_times(&mut self) {
+    /// Expands `${NAME}` in the intervals and offsets of plugins and updaters, where the result is the same on all of
+    /// their daemons.
+    pub(crate) fn resolve_interval_variables(&mut self) {
         let Cluster { daemons, groups, samplers, plugins } = self;
         for (key, plugin) in plugins {
             let of_samplers = samplers.values().filter(|group| group.plugins.contains(key));

@@ -49,7 +49,7 @@ pub(super) fn read(
     }
 
     let (advertising, endpoints) = match &names {
-        Some(names) => advertising(names, members, daemons, report)?,
+        Some(names) => advertising_daemons_and_endpoints(names, members, daemons, report)?,
         None => (members.to_vec(), endpoints_of(members, daemons)),
     };
     let names = names.as_ref().unwrap_or(group).written.to_string();
@@ -57,7 +57,7 @@ pub(super) fn read(
     Some(Advertisement { advertiser, endpoints })
 }
 
-fn advertising(names: &Names, members: &[Name], daemons: &Daemons, report: &Report) -> Option<(Vec<Name>, Vec<Name>)> {
+fn advertising_daemons_and_endpoints(names: &Names, members: &[Name], daemons: &Daemons, report: &Report) -> Option<(Vec<Name>, Vec<Name>)> {
     let listed = names.list.clone();
     let owners: Option<Vec<Name>> =
         listed.iter().map(|name| daemons.endpoint(name).map(|(daemon, _)| daemon.name.clone())).collect();

@@ -16,7 +16,7 @@ use crate::config::yaml::tree::Node;
 use crate::util::words::are;
 use crate::util::{Interval, Name};
 
-/// Groups of aggregators before their plugins are resolved.
+/// Groups of aggregators whose plugin references have not been looked up in the [`PluginTable`] yet.
 #[derive(Default)]
 pub(super) struct PendingGroups {
     groups: BTreeMap<Name, AggregatorGroup>,
@@ -34,7 +34,7 @@ pub(super) fn read_section(
     report: &Report,
 ) -> PendingGroups {
     let pending = PendingGroups::default();
-    let mut reader = Reader { daemons, samplers, report, updaters: 0, claimed: BTreeMap::new(), pending };
+    let mut reader = AggregatorsReader { daemons, samplers, report, updaters: 0, claimed: BTreeMap::new(), pending };
     for node in section {
         if let Some(fields) = Fields::of(node, "an aggregators entry", report) {
             reader.read_entry(&fields);
@@ -92,7 +92,7 @@ impl PendingGroups {
     }
 }
 
-struct Reader<'a> {
+struct AggregatorsReader<'a> {
     daemons: &'a Daemons,
     samplers: &'a mut samplers::PendingGroups,
     report: &'a Report,
@@ -112,7 +112,7 @@ struct Peers {
     updaters: Vec<Updater>,
 }
 
-impl Reader<'_> {
+impl AggregatorsReader<'_> {
     fn read_entry(&mut self, fields: &Fields<'_>) {
         let names = fields.required_names("daemons");
         let peers: Vec<Peers> = fields.items("peers").iter().filter_map(|node| self.read_peers(node)).collect();
@@ -124,7 +124,7 @@ impl Reader<'_> {
             updaters.extend(updaters::read_all(&fields, &mut self.updaters));
             fields.report_unknown_keys();
         }
-        let position = fields.position_of("peers");
+        let position = fields.value_position("peers");
         let subscriptions = fields.each("subscribe", read_subscription);
         let plugins = fields.each("plugins", plugins::read_use);
         let advertise = fields.items("advertise");
@@ -189,13 +189,13 @@ impl Reader<'_> {
             _ => fields.required_names("endpoints"),
         };
         let template = Producer::of(&fields);
-        let is_advertised = fields.text("type").is_some_and(|word| word.eq_ignore_ascii_case(ADVERTISED));
-        let advertised = is_advertised.then(|| fields.position_of("type"));
+        let is_advertised = fields.text("type").is_some_and(|word| word.eq_ignore_ascii_case(ADVERTISED_TYPE));
+        let advertised = is_advertised.then(|| fields.value_position("type"));
         let updaters = updaters::read_all(&fields, &mut self.updaters);
         fields.report_unknown_keys();
         let template = template?;
         if template.kind == ProducerKind::Active {
-            check_reconnect(&template.reconnect, &updaters, fields.position_of("reconnect"), self.report);
+            check_reconnect(&template.reconnect, &updaters, fields.value_position("reconnect"), self.report);
         }
         let endpoints = endpoints.filter(|names| {
             let texts = [&template.rail, &template.quota, &template.rx_rate].into_iter().flatten();
@@ -264,9 +264,9 @@ fn add_producer(group: &mut AggregatorGroup, producer: Producer) -> bool {
     agree
 }
 
-/// A shorter reconnect interval loads the aggregator for little benefit.
+/// A reconnect interval below this gets a warning, because it loads the aggregator for little benefit.
 const SHORT_RECONNECT_US: i64 = 100_000;
-/// A longer reconnect interval loses samples, and saves almost nothing.
+/// A reconnect interval above this gets a warning, because it loses samples, and saves almost nothing.
 const LONG_RECONNECT_US: i64 = 30_000_000;
 
 fn check_reconnect(reconnect: &Interval, updaters: &[Updater], position: Position, report: &Report) {
@@ -294,7 +294,7 @@ fn how_often(us: i64) -> String {
 }
 
 /// The type of producers that advertise themselves: the group listens for them, and does not connect.
-const ADVERTISED: &str = "advertised";
+const ADVERTISED_TYPE: &str = "advertised";
 
 fn read_subscription(node: &Node, report: &Report) -> Option<Subscription> {
     let subscription = Subscription::read_whole(node, report)?;

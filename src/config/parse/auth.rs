@@ -48,7 +48,7 @@ impl As<Plain> for AuthDomain {
 /// A missing secret file is only a warning: it may exist on the hosts that need it.
 fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
     if let Value::Text(plugin) = node.value() {
-        let plugin = plugin_of(plugin, node.position, report);
+        let plugin = checked_plugin_name(plugin, node.position, report);
         return Some(AuthDomain { name: plugin.into(), plugin: plugin.to_owned(), options: BTreeMap::new() });
     }
     let fields = Fields::of(node, "an authentication domain", report)?;
@@ -66,7 +66,7 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
         return None;
     };
     let position = fields.get("plugin").or(fields.get("name")).map_or(fields.position, |node| node.position);
-    let plugin = plugin_of(plugin, position, report);
+    let plugin = checked_plugin_name(plugin, position, report);
     let mut options = BTreeMap::new();
     for entry in fields.others() {
         match entry.value.value() {
@@ -77,7 +77,7 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
                     // The manual of ldmsd's own YAML parser specifies the secret file in this form.
                     let is_file = plugin == "ovis" && ["conf", "path"].contains(&&*option.key);
                     if is_file {
-                        warn_missing(value, option.value.position, report);
+                        warn_if_secret_file_missing(value, option.value.position, report);
                     }
                     options.insert(if is_file { "conf".to_owned() } else { option.key.to_string() }, value.to_owned());
                 }
@@ -85,7 +85,7 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
             _ => {
                 let value = text_of(&entry.value, &entry.key, report)?;
                 if &*entry.key == "conf" {
-                    warn_missing(value, entry.value.position, report);
+                    warn_if_secret_file_missing(value, entry.value.position, report);
                 }
                 options.insert(entry.key.to_string(), value.to_owned());
             }
@@ -94,23 +94,23 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
     Some(AuthDomain { name: name.unwrap_or(plugin).into(), plugin: plugin.to_owned(), options })
 }
 
-/// The plugins that come with LDMS. A site may have its own, for endpoints that maestro does not use.
-const PLUGINS: [&str; 4] = ["none", "naive", "ovis", "munge"];
+/// The authentication plugins that come with LDMS. A site may have its own, for endpoints that maestro does not use.
+const STANDARD_AUTH_PLUGINS: [&str; 4] = ["none", "naive", "ovis", "munge"];
 
-fn plugin_of<'p>(plugin: &'p str, position: Position, report: &Report) -> &'p str {
-    let known = find_ignoring_case(plugin, &PLUGINS);
+fn checked_plugin_name<'p>(plugin: &'p str, position: Position, report: &Report) -> &'p str {
+    let known = find_ignoring_case(plugin, &STANDARD_AUTH_PLUGINS);
     if known.is_some() || report.is_from_etcd {
         return known.unwrap_or(plugin);
     }
     let message = format!("`{plugin}` is not a standard LDMS authentication plugin");
-    match nearest(plugin, PLUGINS) {
+    match nearest(plugin, STANDARD_AUTH_PLUGINS) {
         Some(near) => report.error(position, message, format!("did you mean `{near}`?")),
         None => report.warning(position, message, "use `none`, `naive`, `ovis` or `munge`"),
     }
     plugin
 }
 
-fn warn_missing(path: &str, position: Position, report: &Report) {
+fn warn_if_secret_file_missing(path: &str, position: Position, report: &Report) {
     // A path with a variable is expanded by the daemon.
     if !path.contains("${") && !(report.file_exists)(Path::new(path)) {
         let help = "copy the file to each host that runs maestro; without the secret, maestro cannot connect to \

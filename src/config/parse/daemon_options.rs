@@ -5,7 +5,7 @@ use crate::util::{Interval, size};
 
 /// The log levels, and `DEFAULT`, which resets a log to the level of the daemon.
 const LEVELS: [&str; 7] = ["QUIET", "DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL", "DEFAULT"];
-const A_LEVEL: &str = "a log level (QUIET, DEBUG, INFO, WARNING, ERROR or CRITICAL)";
+const LOG_LEVEL_DESCRIPTION: &str = "a log level (QUIET, DEBUG, INFO, WARNING, ERROR or CRITICAL)";
 
 /// The minimum interval of log rotation.
 pub(crate) const SHORTEST_ROTATION_US: i64 = 60_000_000;
@@ -15,7 +15,7 @@ pub(crate) const SHORTEST_ROTATION_US: i64 = 60_000_000;
 pub(crate) fn expected(option: &str, value: &str) -> Option<&'static str> {
     let (is_valid, expected) = match option {
         _ if value.contains('$') => return None,
-        "log_level" | "loglevel" if !value.contains('=') => (is_level(value), A_LEVEL),
+        "log_level" | "loglevel" if !value.contains('=') => (is_level(value), LOG_LEVEL_DESCRIPTION),
         "log_levels" => {
             let is_set =
                 |word: &str| word.split_once('=').is_some_and(|(log, level)| !log.is_empty() && is_level(level));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::daemon_options::expected;
-use super::endpoints::{EndpointEntry, EndpointReader, stretch_or_report};
+use super::endpoints::{EndpointEntry, EndpointReader, host_per_name};
 use super::environment::Environment;
 use super::workload::WorkloadEntry;
 use crate::config::model::{AggregatorGroup, AuthDomain, Daemon, Endpoint};
@@ -23,7 +23,8 @@ pub(super) struct Daemons {
     positions: BTreeMap<Name, Position>,
     /// The daemon of each endpoint, and where the endpoint is named.
     endpoints: BTreeMap<Name, (Name, Position)>,
-    /// Whether an entry could not be read. Unknown names are then not reported, since that entry may define them.
+    /// Whether an entry of the `daemons` section could not be read. Unknown names are then not reported, since that
+    /// entry may define them.
     incomplete: bool,
     /// The `weight` and `drained` of each entry that has one of these keys.
     pub(super) workloads: Vec<WorkloadEntry>,
@@ -185,9 +186,9 @@ impl Daemons {
         for entry in &entries {
             self.claim_endpoints(entry, &names, report);
         }
-        let hosts = hosts.and_then(|hosts| stretch_or_report(&hosts, ("daemons", &names), report));
+        let hosts = hosts.and_then(|hosts| host_per_name(&hosts, ("daemons", &names), report));
         let group = &names.written;
-        report.record_position(ClusterPart::Endpoints(group.clone()), fields.position_of("endpoints"));
+        report.record_position(ClusterPart::Endpoints(group.clone()), fields.value_position("endpoints"));
         let mut duplicates = Vec::new();
         for (index, name) in names.list.iter().enumerate() {
             if let Some(first) = self.positions.get(name) {
@@ -195,7 +196,7 @@ impl Daemons {
                 continue;
             }
             let mut endpoints: Vec<Endpoint> =
-                entries.iter().flat_map(|entry| entry.of_daemons[index].iter().cloned()).collect();
+                entries.iter().flat_map(|entry| entry.endpoints_per_daemon[index].iter().cloned()).collect();
             endpoints.sort_by(|a, b| a.name.cmp(&b.name));
             let daemon = Daemon {
                 name: name.clone(),
@@ -217,7 +218,7 @@ impl Daemons {
 
     fn claim_endpoints(&mut self, entry: &EndpointEntry, daemons: &Names, report: &Report) {
         let mut duplicates = Vec::new();
-        for (daemon, endpoints) in daemons.list.iter().zip(&entry.of_daemons) {
+        for (daemon, endpoints) in daemons.list.iter().zip(&entry.endpoints_per_daemon) {
             for endpoint in endpoints {
                 match self.endpoints.get(&endpoint.name) {
                     Some((_, first)) => duplicates.push((endpoint.name.clone(), *first)),
@@ -246,7 +247,8 @@ fn report_duplicates(kind: &str, duplicates: &[(Name, Position)], position: Posi
     );
 }
 
-/// Reads all remaining keys as ldmsd options. An option with several parameters may be written as a mapping.
+/// Reads all remaining YAML keys of a daemon entry as ldmsd options. An option with several parameters may be written
+/// as a mapping.
 fn read_options(fields: &Fields<'_>, report: &Report) -> BTreeMap<String, String> {
     let mut options = BTreeMap::new();
     for entry in fields.others() {

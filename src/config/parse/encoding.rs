@@ -17,7 +17,7 @@ pub fn decode(file_name: &str, bytes: Vec<u8>) -> Result<String, Box<Diagnostic>
         let units: Vec<u16> =
             bytes[2..].chunks(2).map(|pair| order([pair[0], pair.get(1).copied().unwrap_or(0)])).collect();
         return String::from_utf16(&units).map_err(|_| {
-            error_after(
+            error_after_valid_bytes(
                 file_name,
                 b"",
                 "the file has a UTF-16 byte order mark, but is not valid UTF-16",
@@ -27,17 +27,17 @@ pub fn decode(file_name: &str, bytes: Vec<u8>) -> Result<String, Box<Diagnostic>
     }
     if let Some(zero) = bytes.iter().position(|byte| *byte == 0) {
         let message = "the file is binary, not text";
-        return Err(error_after(file_name, &bytes[..zero], message, "check that the path names the YAML file"));
+        return Err(error_after_valid_bytes(file_name, &bytes[..zero], message, "check that the path names the YAML file"));
     }
     String::from_utf8(bytes).map_err(|error| {
         let valid = error.utf8_error().valid_up_to();
         let help = "convert the file to UTF-8, for example with `iconv -f ISO-8859-1 -t UTF-8`";
-        error_after(file_name, &error.as_bytes()[..valid], "invalid UTF-8", help)
+        error_after_valid_bytes(file_name, &error.as_bytes()[..valid], "invalid UTF-8", help)
     })
 }
 
 /// Returns an error at the position that follows the valid bytes in `before`.
-fn error_after(file_name: &str, before: &[u8], message: &str, help: &str) -> Box<Diagnostic> {
+fn error_after_valid_bytes(file_name: &str, before: &[u8], message: &str, help: &str) -> Box<Diagnostic> {
     let before = String::from_utf8_lossy(before);
     let line_begin = before.rfind('\n').map_or(0, |newline| newline + 1);
     let position =

@@ -12,7 +12,7 @@ use crate::util::{Name, hostlist};
 pub(super) struct EndpointEntry {
     pub(super) position: Position,
     /// The endpoints of each daemon, in the order of the daemons.
-    pub(super) of_daemons: Vec<Vec<Endpoint>>,
+    pub(super) endpoints_per_daemon: Vec<Vec<Endpoint>>,
 }
 
 pub(super) struct EndpointReader<'a> {
@@ -36,7 +36,7 @@ impl EndpointReader<'_> {
         fields.report_unknown_keys();
         let xprt = template.xprt.as_str();
         if template.maestro_comm && TRANSPORTS.contains(&xprt) && xprt != "sock" {
-            let position = fields.position_of("xprt");
+            let position = fields.value_position("xprt");
             let message = format!("maestro can connect to daemons only over `sock`, not over `{xprt}`");
             let help = format!(
                 "set `maestro_comm: false` here, and add a second endpoint with `xprt: sock` and \
@@ -72,7 +72,7 @@ impl EndpointReader<'_> {
             return None;
         }
         let hosts = match hosts {
-            Some(hosts) => Some(stretch_or_report(&hosts, ("endpoints", &names), self.report)?),
+            Some(hosts) => Some(host_per_name(&hosts, ("endpoints", &names), self.report)?),
             None => None,
         };
         let endpoints: Vec<Endpoint> = names
@@ -86,8 +86,8 @@ impl EndpointReader<'_> {
                 ..template.clone()
             })
             .collect();
-        let of_daemons = endpoints.chunks(count / daemons).map(<[_]>::to_vec).collect();
-        Some(EndpointEntry { position: names.position, of_daemons })
+        let endpoints_per_daemon = endpoints.chunks(count / daemons).map(<[_]>::to_vec).collect();
+        Some(EndpointEntry { position: names.position, endpoints_per_daemon })
     }
 
     /// Returns the default endpoint names: `HOST-PORT`, or `HOST-PORT/XPRT` for a transport other than `sock`.
@@ -102,7 +102,7 @@ impl EndpointReader<'_> {
         if !self.report.try_reserve(count, hosts.written.len(), ports.position) {
             return None;
         }
-        let hosts = stretch_or_report(hosts, ("daemons", self.names), self.report)?;
+        let hosts = host_per_name(hosts, ("daemons", self.names), self.report)?;
         let transport = if xprt == "sock" { String::new() } else { format!("/{xprt}") };
         let address = |index: usize| {
             let host = &hosts[index * daemons / count];
@@ -129,7 +129,7 @@ impl EndpointReader<'_> {
     }
 }
 
-/// Returns whether a name ends in `~` and a number, like the name of a producer's share.
+/// Returns whether a name ends in `~` and a number, like the name that maestro gives to one part of a split producer.
 fn has_share_suffix(name: &str) -> bool {
     let number = name.rsplit_once('~').map(|(_, number)| number);
     number.is_some_and(|number| !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()))
@@ -137,7 +137,7 @@ fn has_share_suffix(name: &str) -> bool {
 
 /// Returns the host for each name. If there are fewer hosts than names, each host serves an equal block of consecutive
 /// names. Reports counts that do not divide evenly.
-pub(super) fn stretch_or_report(hosts: &Names, names: (&str, &Names), report: &Report) -> Option<Vec<Name>> {
+pub(super) fn host_per_name(hosts: &Names, names: (&str, &Names), report: &Report) -> Option<Vec<Name>> {
     let hosts_count = hosts.list.len();
     let count = names.1.list.len();
     if hosts_count == 0 || !count.is_multiple_of(hosts_count) {

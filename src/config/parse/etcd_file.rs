@@ -12,7 +12,7 @@ pub struct EtcdConfig {
     pub cluster: Option<String>,
     /// The members of etcd; at least one.
     pub members: Vec<Member>,
-    /// The instances of maestro that share the work; empty for a single one.
+    /// The maestro instances that share the work; empty if maestro runs as a single instance.
     pub maestro_members: Vec<Member>,
     /// The path of the certificate of the authority that signs etcd's certificates.
     pub ca: Option<String>,
@@ -80,7 +80,7 @@ fn read_document(root: &Node, report: &Report) -> Option<EtcdConfig> {
     fields.report_unknown_keys();
     if config.members.is_empty() && !report.has_errors() {
         let help = "add `- host: …` for each etcd member";
-        report.error(fields.position_of("members"), "`members` is an empty list", help);
+        report.error(fields.value_position("members"), "`members` is an empty list", help);
     }
     for (one, other, set) in [
         ("cert", "key", (config.cert.is_some(), config.key.is_some())),
@@ -140,7 +140,7 @@ fn read_members(nodes: &[Node], default_port: u16, report: &Report) -> Vec<Membe
 }
 
 /// Returns the part of a line before the first key whose value may be a secret, which is any key that does not resemble
-/// one of [`HARMLESS`]. A line without a key is hidden completely, since it may continue the previous value.
+/// one of [`NON_SECRET_KEYS`]. A line without a key is hidden completely, since it may continue the previous value.
 fn safe_prefix(line: &str) -> &str {
     let mut shown = 0;
     for (colon, _) in line.match_indices(':') {
@@ -148,21 +148,21 @@ fn safe_prefix(line: &str) -> &str {
         let word_begin = before.rfind(|c: char| !c.is_alphanumeric() && c != '_');
         let word_begin = word_begin.map_or(0, |at| at + before[at..].chars().next().map_or(0, char::len_utf8));
         let word = line[word_begin..colon].trim_end().trim_matches(['"', '\'']);
-        if nearest(word, HARMLESS).is_some() {
+        if nearest(word, NON_SECRET_KEYS).is_some() {
             shown = line.len();
-        } else if !is_number(word) || shown == 0 {
+        } else if !may_be_address_part(word) || shown == 0 {
             return line[..word_begin].trim_end();
         }
     }
     &line[..shown]
 }
 
-/// The keys whose values may be shown.
-const HARMLESS: [&str; 11] =
+/// The YAML keys of etcd.yaml whose values may be shown in diagnostics.
+const NON_SECRET_KEYS: [&str; 11] =
     ["cluster", "members", "maestro_members", "host", "port", "ca", "ca_cert", "cert", "cert_key", "key", "user"];
 
 /// Returns whether a word can be part of an address, such as `::1` or `[fe80::2]:2379`.
-fn is_number(word: &str) -> bool {
+fn may_be_address_part(word: &str) -> bool {
     word.chars().all(|c| c.is_ascii_hexdigit())
 }
 

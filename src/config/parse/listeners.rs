@@ -10,15 +10,15 @@ use crate::config::yaml::record::Record;
 use crate::config::yaml::tree::{Node, Value};
 use crate::util::Name;
 
-/// A listener whose name may still be missing.
+/// A parsed `prdcr_listen` entry, before an entry without `name` gets its default name.
 pub(super) struct Listener {
     name: Option<Name>,
     position: Position,
     listener: ProducerListener,
 }
 
-/// Reads an entry: `name` is the name of the listener; `names` are the endpoints that are expected to advertise
-/// themselves.
+/// Reads a `prdcr_listen` entry: `name` is the name of the listener; `names` are the endpoints that are expected to
+/// advertise themselves.
 pub(super) fn read(fields: &Fields<'_>, daemons: &Daemons) -> Option<Listener> {
     let name = fields.text("name").map(Name::from);
     let expected = fields.names("names");
@@ -66,7 +66,7 @@ fn check_type(fields: &Fields<'_>) {
         Some(word) => {
             let help = suggestion(word, ["active", "passive"], "write `active` or `passive`");
             fields.report.error(
-                fields.position_of("type"),
+                fields.value_position("type"),
                 format!("unknown type `{word}` in a prdcr_listen entry"),
                 help,
             );

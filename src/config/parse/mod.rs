@@ -53,11 +53,12 @@ pub fn read_cluster(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagno
     read_cluster_with(file_name, text, &|path| path.exists())
 }
 
-/// Like [`read_cluster`], for a file that an earlier release accepted. Anything that it allowed is at most a warning.
+/// Like [`read_cluster`], for a file that an earlier maestro release accepted. Anything that such a release allowed is
+/// at most a warning.
 pub(crate) fn read_active_cluster(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
     let mut report = Report::new(file_name, text);
     report.is_already_active = true;
-    read_with(report, text)
+    read_with_report(report, text)
 }
 
 /// Like [`read_cluster`], with `file_exists` as the check for secret files.
@@ -68,10 +69,10 @@ pub fn read_cluster_with(
 ) -> (Option<Cluster>, Vec<Diagnostic>) {
     let mut report = Report::new(file_name, text);
     report.file_exists = file_exists;
-    read_with(report, text)
+    read_with_report(report, text)
 }
 
-fn read_with(report: Report, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
+fn read_with_report(report: Report, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
     let cluster = tree::parse(text, &report).and_then(|root| read_document(&root, &report));
     let cluster = if report.has_errors() { None } else { cluster };
     (cluster, report.into_diagnostics())
@@ -86,7 +87,7 @@ fn read_document(root: &Node, report: &Report) -> Option<Cluster> {
         );
         return None;
     }
-    let root = &join_repeated(root, report);
+    let root = &merge_duplicate_sections(root, report);
     let fields = Fields::of(root, "an LDMS configuration", report)?;
     // A section with a misspelled name is read anyway, so that references to it cause no further errors.
     let section = |key| fields.get_or_misspelled(key);
@@ -131,7 +132,7 @@ fn read_document(root: &Node, report: &Report) -> Option<Cluster> {
     Some(cluster)
 }
 
-/// Returns the key positions of the sections with anchors that other sections refer to.
+/// Returns the key positions of the sections with YAML anchors that other sections refer to.
 fn aliased_sections(root: &Node) -> HashSet<Position> {
     let Value::Map(sections) = root.value() else { return HashSet::new() };
     let starts: BTreeSet<Position> = sections.iter().map(|section| section.key_position).collect();
@@ -145,7 +146,7 @@ fn aliased_sections(root: &Node) -> HashSet<Position> {
 
 /// Reports duplicate sections and merges them, so that references to their content cause no further errors. Drops
 /// private sections ([`PRIVATE_PREFIX`]).
-fn join_repeated(root: &Node, report: &Report) -> Node {
+fn merge_duplicate_sections(root: &Node, report: &Report) -> Node {
     let Value::Map(entries) = root.value() else { return root.clone() };
     let mut joined: Vec<Entry> = Vec::new();
     let mut indexes: HashMap<&str, usize> = HashMap::new();

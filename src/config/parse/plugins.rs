@@ -37,11 +37,12 @@ enum PluginReference {
 pub(crate) struct PluginTable {
     plugins: BTreeMap<Name, Plugin>,
     users: BTreeMap<Name, BTreeSet<Name>>,
-    /// The name of each instance with each of its daemons.
+    /// A pair of plugin instance name and daemon name for each daemon that loads the instance.
     instances: BTreeSet<(Name, Name)>,
-    /// The key of each plugin, by its requested name and its content.
+    /// The key under which each plugin is stored in `plugins`, by its requested instance name and its
+    /// [`settings_text`]. Identical inline definitions therefore become one plugin.
     keys: HashMap<(Name, String), Name>,
-    /// The last number that was appended to each name.
+    /// For each requested instance name, the last N that was used to form a unique key `name@N`.
     numbers: HashMap<Name, u32>,
 }
 
@@ -55,11 +56,11 @@ pub(crate) struct Clash {
 impl PluginTable {
     /// Creates a table from the `plugins` section. No daemon uses these plugins yet.
     pub(crate) fn new(defined: BTreeMap<Name, Plugin>) -> PluginTable {
-        let keys = defined.iter().map(|(key, plugin)| ((key.clone(), content(plugin)), key.clone())).collect();
+        let keys = defined.iter().map(|(key, plugin)| ((key.clone(), settings_text(plugin)), key.clone())).collect();
         PluginTable { plugins: defined, keys, ..PluginTable::default() }
     }
 
-    /// Records that `daemons` use a plugin of the section. Returns `false` if there is no such plugin.
+    /// Records that `daemons` use a plugin of the `plugins` section. Returns `false` if there is no such plugin.
     pub(crate) fn use_named(&mut self, key: &Name, daemons: &[Name]) -> bool {
         let Some(plugin) = self.plugins.get(key) else { return false };
         let instance = plugin.instance.clone();
@@ -67,14 +68,14 @@ impl PluginTable {
         true
     }
 
-    /// Adds an inline plugin and returns its key.
+    /// Adds a plugin that is defined outside the `plugins` section, and returns its key in the table.
     ///
     /// The key is the requested instance name, and equal plugins share a key. If a different plugin already has the
     /// name, the key is `name@2`, `name@3`, and so on. If a daemon has both plugins, the instance is renamed to its
     /// key.
     pub(crate) fn add_inline(&mut self, mut plugin: Plugin, daemons: &[Name]) -> Name {
         let requested = plugin.instance.clone();
-        let content = content(&plugin);
+        let content = settings_text(&plugin);
         if let Some(key) = self.keys.get(&(requested.clone(), content.clone())).cloned() {
             let instance = self.plugins.get(&key).map_or(requested, |plugin| plugin.instance.clone());
             self.record_users(&key, &instance, daemons);
@@ -100,7 +101,7 @@ impl PluginTable {
         self.users.entry(key.clone()).or_default().extend(daemons.iter().cloned());
     }
 
-    /// Returns the first two plugins that clash.
+    /// Returns the first two plugins that would have the same instance name on the same daemon.
     pub(crate) fn clash(&self) -> Option<Clash> {
         let mut taken: BTreeMap<(&Name, &Name), &Name> = BTreeMap::new();
         for (key, users) in &self.users {
@@ -129,12 +130,12 @@ impl PluginTable {
 }
 
 /// Returns a string that is equal for plugins that differ only in their instance names.
-fn content(Plugin { instance: _, plugin, interval, offset, exclusive_thread, config }: &Plugin) -> String {
+fn settings_text(Plugin { instance: _, plugin, interval, offset, exclusive_thread, config }: &Plugin) -> String {
     let us = |time: &Option<Interval>| time.as_ref().map(Interval::to_string);
     format!("{:?}", (plugin, us(interval), us(offset), exclusive_thread, config))
 }
 
-/// Reads the section: a mapping of instance names, or a list of plugins with their names.
+/// Reads the `plugins` section: a mapping of instance names, or a list of plugins with their names.
 pub(super) fn read_section(node: &Node, report: &Report) -> BTreeMap<Name, Plugin> {
     let mut plugins = BTreeMap::new();
     let mut positions: BTreeMap<Name, Position> = BTreeMap::new();
@@ -209,8 +210,8 @@ fn warn_about_lists(plugin: &Plugin, daemons: usize, position: Position, report:
     }
 }
 
-/// Reports an identity option whose number of values does not fit the number of daemons. Warns about an `instance` that
-/// gives the metric sets of all daemons the same name.
+/// Reports a `producer`, `instance` or `component_id` option whose number of values does not fit the number of daemons.
+/// Warns about an `instance` that gives the metric sets of all daemons the same name.
 pub(super) fn check_per_daemon_values(plugin: &Plugin, daemons: usize, position: Position, report: &Report) {
     for (key, value) in plugin.config.iter().flat_map(PluginConfig::identity) {
         match spread(value, daemons) {

@@ -12,7 +12,7 @@ use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::tree::Node;
 use crate::util::Name;
 
-/// A group of samplers before its plugins are resolved.
+/// A group of samplers whose plugin references have not been looked up in the [`PluginTable`] yet.
 #[derive(Default)]
 pub(super) struct PendingGroup {
     daemons: Vec<Name>,
@@ -20,7 +20,7 @@ pub(super) struct PendingGroup {
     advertisements: Vec<Advertisement>,
 }
 
-/// The groups by their hostlist as written.
+/// The sampler groups by their hostlist as written.
 pub(super) type PendingGroups = BTreeMap<Name, PendingGroup>;
 
 /// Reads the `samplers` section. Entries with the same hostlist form one group.

@@ -11,7 +11,7 @@ use crate::config::yaml::record::Record;
 use crate::config::yaml::tree::Node;
 use crate::util::Name;
 
-/// A policy before its plugin is resolved.
+/// A storage policy whose plugin reference has not been looked up in the [`PluginTable`] yet.
 #[derive(Clone)]
 struct PendingPolicy {
     policy: StoragePolicy,
@@ -21,7 +21,7 @@ struct PendingPolicy {
     selection: Position,
 }
 
-/// Reads the section, a mapping of names or a list of entries with a `name`, into the groups.
+/// Reads the `stores` section, a mapping of names or a list of entries with a `name`, into the groups.
 pub(super) fn read_section(
     node: &Node,
     groups: &mut BTreeMap<Name, AggregatorGroup>,
@@ -68,7 +68,7 @@ fn read(node: &Node, key: Option<&str>, report: &Report) -> Option<(Names, Pendi
     };
     let policy = StoragePolicy { name: name.into(), ..policy? };
     check_selection(&policy, &fields, report);
-    let selection = fields.position_of(if policy.schema.is_some() { "schema" } else { "regex" });
+    let selection = fields.value_position(if policy.schema.is_some() { "schema" } else { "regex" });
     Some((daemons?, PendingPolicy { policy, plugin: plugin?, position: fields.position, selection }))
 }
 

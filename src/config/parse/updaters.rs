@@ -25,10 +25,10 @@ pub(super) fn read_all(fields: &Fields<'_>, count: &mut usize) -> Vec<Updater> {
 fn read(node: &Node, name: Name, report: &Report) -> Option<Updater> {
     let fields = Fields::of(node, Updater::WHAT, report)?;
     let updater = Updater::of(&fields);
-    let mode = read_own_mode(&fields);
-    report.record_position(ClusterPart::Offset(name.clone()), fields.position_of("offset"));
-    report.record_position(ClusterPart::Producers(name.clone()), fields.position_of("producers"));
-    report.record_position(ClusterPart::Sets(name.clone()), fields.position_of("sets"));
+    let mode = read_mode_in_ldmsd_notation(&fields);
+    report.record_position(ClusterPart::Offset(name.clone()), fields.value_position("offset"));
+    report.record_position(ClusterPart::Producers(name.clone()), fields.value_position("producers"));
+    report.record_position(ClusterPart::Sets(name.clone()), fields.value_position("sets"));
     fields.report_unknown_keys();
     let updater = updater?;
     schedule::check(Some(&updater.interval), updater.offset.as_ref(), &fields);
@@ -36,7 +36,7 @@ fn read(node: &Node, name: Name, report: &Report) -> Option<Updater> {
 }
 
 /// Reads ldmsd's own notation, `push: onchange` or `auto_interval: true`. Returns `None` if `mode` is set.
-fn read_own_mode(fields: &Fields<'_>) -> Option<UpdaterMode> {
+fn read_mode_in_ldmsd_notation(fields: &Fields<'_>) -> Option<UpdaterMode> {
     let push = fields.text("push").map(str::to_ascii_lowercase);
     let auto = fields.boolean("auto_interval").filter(|is_auto| *is_auto).map(|_| UpdaterMode::Auto);
     if fields.get("mode").is_some() {

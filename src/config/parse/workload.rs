@@ -11,7 +11,7 @@ use crate::util::{Name, boolean};
 pub(super) struct WorkloadEntry {
     /// The drained daemons of the entry.
     pub(super) drained: BTreeSet<Name>,
-    /// Which of the two keys the entry has, with the positions of their values.
+    /// Which of `weight` and `drained` the daemon entry has, with the positions of their values.
     keys: Vec<(&'static str, Position)>,
     /// The daemons of the entry, as written.
     written: Name,
@@ -52,7 +52,8 @@ fn read_drained(fields: &Fields<'_>, names: &Names) -> Option<BTreeSet<Name>> {
     Some(known.into_iter().collect())
 }
 
-/// Warns about keys that have no effect, because the entry has no aggregator or because a whole group is drained.
+/// Warns about `weight` and `drained` keys that have no effect, because the entry has no aggregator or because a whole
+/// group is drained.
 pub(super) fn check(
     workloads: &[WorkloadEntry],
     daemons: &BTreeMap<Name, Daemon>,

@@ -66,10 +66,11 @@ impl fmt::Display for Diagnostic {
 /// The maximum length of an excerpt, in characters.
 const EXCERPT_COLUMNS: usize = 160;
 
-/// A longer line gets no excerpt: it was not written manually, and finding the column would be slow.
+/// A source line longer than this is not quoted in a diagnostic: it was not written manually, and finding the column
+/// would be slow.
 const MAX_LINE_BYTES: usize = 64 << 10;
 
-/// A longer message or help is shortened in the middle.
+/// A diagnostic's message or help text longer than this is shortened in the middle.
 const MAX_MESSAGE_CHARS: usize = 600;
 
 /// The limit on the errors of one file, and separately on its warnings. A file with more comes from a faulty generator.
@@ -102,7 +103,7 @@ pub(crate) struct Report {
     pub(crate) is_from_etcd: bool,
     /// Whether an earlier release accepted the document. Anything that such a release allowed is not an error.
     pub(crate) is_already_active: bool,
-    /// The position of each part of the cluster.
+    /// The position in the file of each [`ClusterPart`], for warnings that are found after parsing.
     positions: RefCell<BTreeMap<ClusterPart, Position>>,
 }
 
@@ -159,8 +160,8 @@ impl Report {
         self.add(DiagnosticLevel::Error, position, message.into(), help.into());
     }
 
-    /// Reports a nonsensical value that earlier releases accepted. This is only a warning if the document is already
-    /// active.
+    /// Reports a nonsensical value that earlier releases accepted. This is only a warning if an earlier maestro release
+    /// has already accepted the document.
     pub(crate) fn error_unless_active(&self, position: Position, message: impl Into<String>, help: impl Into<String>) {
         let severity = if self.is_already_active { DiagnosticLevel::Warning } else { DiagnosticLevel::Error };
         self.add(severity, position, message.into(), help.into());

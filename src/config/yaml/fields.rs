@@ -1,4 +1,4 @@
-//! Reads the keys of a mapping by name, and validates their values.
+//! Reads the keys of a YAML mapping by name, and validates their values.
 //!
 //! An invalid value is reported and reads as `None`, so that the caller continues and finds the other errors too.
 
@@ -95,7 +95,7 @@ impl<'d> Fields<'d> {
     }
 
     /// Returns the position of a key's value, or that of the mapping if there is no value.
-    pub(crate) fn position_of(&self, key: &'static str) -> Position {
+    pub(crate) fn value_position(&self, key: &'static str) -> Position {
         self.get(key).map_or(self.position, |node| node.position)
     }
 
@@ -146,7 +146,7 @@ impl<'d> Fields<'d> {
     }
 
     pub(crate) fn boolean(&self, key: &'static str) -> Option<bool> {
-        self.field(key)?.truth()
+        self.field(key)?.boolean()
     }
 
     /// Reads a hostlist or a sequence of hostlists.
@@ -184,7 +184,7 @@ impl<'d> Fields<'d> {
         self.items(key).iter().flat_map(|item| read(item, self.report)).collect()
     }
 
-    /// Returns the entries whose keys have not been queried.
+    /// Returns the entries of the mapping whose keys no reader has asked for yet.
     pub(crate) fn others(&self) -> impl Iterator<Item = &'d Entry> {
         let known = |key: &str| self.queried.borrow().contains(&key) || self.handled.borrow().contains(&key);
         self.entries.iter().copied().filter(move |entry| !known(&entry.key))
@@ -316,7 +316,7 @@ pub(crate) fn text_of<'n>(node: &'n Node, what: &str, report: &Report) -> Option
     }
 }
 
-/// The value of a key.
+/// The value of a YAML key, with the key's name and the report that receives its errors.
 #[derive(Clone, Copy)]
 pub(crate) struct Field<'d> {
     pub(crate) node: &'d Node,
@@ -325,7 +325,7 @@ pub(crate) struct Field<'d> {
 }
 
 /// The text that the Python maestro stores for some unset values.
-const NONE: &str = "None";
+const PYTHON_NONE: &str = "None";
 
 impl<'d> Field<'d> {
     pub(crate) fn text(self) -> Option<&'d str> {
@@ -343,7 +343,7 @@ impl<'d> Field<'d> {
 
     /// Parses the value with `parse`, and reports a failure.
     pub(crate) fn parsed<T>(self, parse: fn(&str) -> Result<T, ParseError>) -> Option<T> {
-        let text = self.text().filter(|text| !(self.report.is_from_etcd && *text == NONE))?;
+        let text = self.text().filter(|text| !(self.report.is_from_etcd && *text == PYTHON_NONE))?;
         parse(text).map_err(|error| self.error(format!("`{}`: {error}", self.key), error.help)).ok()
     }
 
@@ -355,7 +355,7 @@ impl<'d> Field<'d> {
                 format!("`{}: {text}` means {}", self.key, pluralize(interval.us().unwrap_or_default(), "microsecond"));
             let help = format!("did you mean `{intended}`? A number without a unit is in microseconds");
             match interval.us() {
-                Some(..SHORTEST_US) if self.key == "interval" => {
+                Some(..MIN_INTERVAL_US) if self.key == "interval" => {
                     self.report.error_unless_active(self.node.position, message, help);
                 }
                 _ => self.report.warning(self.node.position, message, help),
@@ -364,8 +364,8 @@ impl<'d> Field<'d> {
         Some(interval)
     }
 
-    pub(crate) fn truth(self) -> Option<bool> {
-        let text = self.text().filter(|text| !(self.report.is_from_etcd && *text == NONE))?;
+    pub(crate) fn boolean(self) -> Option<bool> {
+        let text = self.text().filter(|text| !(self.report.is_from_etcd && *text == PYTHON_NONE))?;
         let message = || format!("`{}`: `{text}` is not a boolean", self.key);
         boolean::parse(text).map_err(|_| self.error(message(), "write `true` or `false`")).ok()
     }
@@ -412,7 +412,7 @@ impl<'d> Field<'d> {
 }
 
 /// The minimum interval of a sampler or an updater. A shorter interval would occupy a processor on each node.
-pub(crate) const SHORTEST_US: i64 = 1_000;
+pub(crate) const MIN_INTERVAL_US: i64 = 1_000;
 
 /// Returns the duration that is probably intended by a bare number that is too small to be in microseconds.
 fn intended_duration(text: &str, interval: &Interval, what: &str) -> Option<String> {

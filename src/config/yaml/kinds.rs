@@ -1,5 +1,5 @@
-//! Defines the kinds of keys. A kind determines how the value of a declared key is read and written. For example,
-//! `impl As<Size> for String` lets a declaration specify `String as Size`.
+//! Defines the kinds of YAML keys. A kind is a marker type that determines how the value of a declared key is read and
+//! written. For example, `impl As<Size> for String` lets a declaration specify `String as Size`.
 
 use serde_yaml::Value;
 
@@ -25,8 +25,8 @@ pub(crate) struct Bytes;
 /// An LDMS transport.
 pub(crate) struct Transport;
 
-/// A value that the code around the mapping reads and writes, because it depends on the location of the mapping or on
-/// another part of the cluster.
+/// Marks a `record!` field that hand-written code reads and writes instead of the macro, because its value depends on
+/// the location of the mapping or on another part of the cluster.
 pub(crate) struct External;
 
 /// Producers, selected by regular expressions or by hostlists of their names.
@@ -96,7 +96,7 @@ impl As<Plain> for RelativeWeight {
 
 impl As<Plain> for bool {
     fn read(field: Field<'_>) -> Option<bool> {
-        field.truth()
+        field.boolean()
     }
 
     fn write(&self, form: Form) -> Option<Value> {
@@ -106,7 +106,7 @@ impl As<Plain> for bool {
 
 impl As<Flag> for bool {
     fn read(field: Field<'_>) -> Option<bool> {
-        field.truth()
+        field.boolean()
     }
 
     fn write(&self, form: Form) -> Option<Value> {
@@ -207,7 +207,8 @@ impl<T: Default> As<External> for T {
     }
 }
 
-/// Marks the kinds of single values, which can be wrapped in an `Option` or a `Vec`.
+/// Implemented by the marker types of this module that describe a single value, which can be wrapped in an `Option` or
+/// a `Vec`.
 pub(crate) trait Single {}
 impl Single for Plain {}
 impl Single for Expression {}

@@ -51,7 +51,8 @@ impl Form {
     }
 }
 
-/// Reads and writes a type as the value of a key of kind `K`.
+/// Reads and writes a type as the value of a YAML key. `K` is a marker type from [`super::kinds`] that selects the
+/// notation.
 #[diagnostic::on_unimplemented(
     message = "a key of the type `{Self}` cannot be read as `{K}`",
     label = "the type of the key",
@@ -70,7 +71,7 @@ pub(crate) trait As<K>: Sized {
     }
 }
 
-/// The declaration of a key, as the manual shows it.
+/// The declaration of a YAML key, as the manual shows it.
 pub(crate) struct Key {
     /// The preferred spelling, followed by its aliases. Empty for a field that has no key.
     pub(crate) words: &'static [&'static str],
@@ -119,7 +120,7 @@ pub(crate) trait Record: Sized {
 
 impl Fields<'_> {
     /// Reads a declared key, using the first of its spellings that is present. A missing key has the value `default`,
-    /// or otherwise the default of its kind.
+    /// or otherwise that of [`As::if_absent`].
     pub(crate) fn value<T: As<K>, K>(&self, words: &'static [&'static str], default: Option<T>) -> Option<T> {
         // Every spelling is queried, so that none is reported as an unknown key.
         let found: Vec<Field<'_>> = words.iter().filter_map(|word| self.field(word)).collect();

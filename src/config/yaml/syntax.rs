@@ -18,7 +18,8 @@ impl SyntaxError {
     }
 }
 
-/// An error after this line gets only a general explanation, because a specific one needs memory for each line.
+/// A syntax error beyond this line number gets only a general explanation, because a specific one needs memory for each
+/// line.
 const MAX_EXPLAINED_LINES: usize = 5_000_000;
 
 /// Returns the likely cause of a parser error. With `may_hold_secrets`, the message quotes no part of the text.
@@ -35,12 +36,12 @@ pub(crate) fn explain(error: &ScanError, text: &str, may_hold_secrets: bool) -> 
         info if info.contains("unknown anchor") => Some(unknown_anchor(position, text)),
         info if info.contains("recursion") => Some(too_deep(position)),
         info if info.contains("quoted") => None,
-        info if info.contains("flow") => unclosed(text, position),
+        info if info.contains("flow") => explain_unclosed_bracket(text, position),
         _ if position.line > MAX_EXPLAINED_LINES => None,
-        _ => tab(&lines, text, position)
-            .or_else(|| unclosed(text, position))
+        _ => explain_tab(&lines, text, position)
+            .or_else(|| explain_unclosed_bracket(text, position))
             .or_else(|| if may_hold_secrets { None } else { missing_colon(&lines, position) })
-            .or_else(|| indentation(&lines, position)),
+            .or_else(|| explain_indentation(&lines, position)),
     };
     syntax_error.unwrap_or_else(|| {
         let is_quote = |c| Artifact::of(c) == Some(Artifact::DoubleQuote);
@@ -84,7 +85,7 @@ fn anchors(line: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Finds a tab near the error. The parser may fail a few lines before or after the tab.
-fn tab(lines: &[&str], text: &str, position: Position) -> Option<SyntaxError> {
+fn explain_tab(lines: &[&str], text: &str, position: Position) -> Option<SyntaxError> {
     let next = text.lines().nth(position.line);
     let nearby = lines.iter().copied().chain(next).enumerate().skip(position.line.saturating_sub(2));
     nearby.into_iter().find_map(|(index, line)| {
@@ -96,7 +97,7 @@ fn tab(lines: &[&str], text: &str, position: Position) -> Option<SyntaxError> {
 }
 
 /// Finds the innermost `[` or `{` before the error that is never closed.
-fn unclosed(text: &str, error: Position) -> Option<SyntaxError> {
+fn explain_unclosed_bracket(text: &str, error: Position) -> Option<SyntaxError> {
     let mut open: Vec<(char, Position)> = Vec::new();
     for (index, line) in text.lines().enumerate() {
         if index >= error.line && open.first().is_none_or(|(_, position)| *position > error) {
@@ -121,7 +122,7 @@ fn unclosed(text: &str, error: Position) -> Option<SyntaxError> {
                     let opening = if c == ']' { '[' } else { '{' };
                     if let Some(depth) = open.iter().rposition(|(bracket, _)| *bracket == opening) {
                         // This closes an outer bracket while an inner one is still open.
-                        if let Some(syntax_error) = never_closed(&open[depth + 1..], error) {
+                        if let Some(syntax_error) = unclosed_bracket_error(&open[depth + 1..], error) {
                             return Some(syntax_error);
                         }
                         open.truncate(depth);
@@ -139,10 +140,10 @@ fn unclosed(text: &str, error: Position) -> Option<SyntaxError> {
             before = c;
         }
     }
-    never_closed(&open, error)
+    unclosed_bracket_error(&open, error)
 }
 
-fn never_closed(open: &[(char, Position)], error: Position) -> Option<SyntaxError> {
+fn unclosed_bracket_error(open: &[(char, Position)], error: Position) -> Option<SyntaxError> {
     let &(opening, position) = open.iter().rfind(|(_, position)| *position <= error)?;
     let closing = if opening == '[' { ']' } else { '}' };
     Some(SyntaxError::new(
@@ -176,7 +177,7 @@ fn missing_colon(lines: &[&str], position: Position) -> Option<SyntaxError> {
 }
 
 /// Explains a line whose indentation matches no enclosing block.
-fn indentation(lines: &[&str], position: Position) -> Option<SyntaxError> {
+fn explain_indentation(lines: &[&str], position: Position) -> Option<SyntaxError> {
     let (here, above) = lines.split_last()?;
     if is_blank(here) {
         return None;

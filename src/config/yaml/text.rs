@@ -10,10 +10,10 @@ use serde_yaml::{Mapping, Value};
 
 use crate::util::hostlist;
 
-/// The tag of a hostlist whose repetitions may be replaced by an alias.
-const NAMES: &str = "!names";
-/// The tag of a word that needs quotes.
-const QUOTED: &str = "!quoted";
+/// The temporary YAML tag of a hostlist whose repetitions may be replaced by an alias.
+const HOSTLIST_TAG: &str = "!names";
+/// The temporary YAML tag of a word that needs quotes.
+const QUOTED_TAG: &str = "!quoted";
 
 /// A mapping that preserves insertion order.
 #[derive(Default)]
@@ -66,7 +66,7 @@ pub(crate) fn scalar(text: impl ToString) -> Value {
     let text = text.to_string();
     match text.parse::<i64>() {
         Ok(number) if number.to_string() == text => Value::from(number),
-        _ if is_ambiguous_in_yaml_1_1(&text) => tagged(QUOTED, &text),
+        _ if is_ambiguous_in_yaml_1_1(&text) => tagged(QUOTED_TAG, &text),
         _ => Value::from(text),
     }
 }
@@ -86,7 +86,7 @@ pub(crate) fn plain(value: Value) -> String {
 pub(crate) fn names(hostlist: impl AsRef<str>) -> Value {
     let hostlist = hostlist.as_ref();
     // A single name is as short as its alias.
-    if hostlist.contains(['[', ',']) { tagged(NAMES, hostlist) } else { scalar(hostlist) }
+    if hostlist.contains(['[', ',']) { tagged(HOSTLIST_TAG, hostlist) } else { scalar(hostlist) }
 }
 
 /// Folds names into a hostlist, and returns it as [`names`] does.
@@ -130,10 +130,10 @@ fn tagged(tag: &str, text: &str) -> Value {
     Value::Tagged(Box::new(TaggedValue { tag: Tag::new(tag), value: Value::from(text) }))
 }
 
-/// Returns the hostlist of a value that is tagged with [`NAMES`].
-fn names_in(value: &Value) -> Option<&str> {
+/// Returns the hostlist of a value that is tagged with [`HOSTLIST_TAG`].
+fn tagged_hostlist(value: &Value) -> Option<&str> {
     match value {
-        Value::Tagged(tagged) if tagged.tag == NAMES => tagged.value.as_str(),
+        Value::Tagged(tagged) if tagged.tag == HOSTLIST_TAG => tagged.value.as_str(),
         _ => None,
     }
 }
@@ -143,7 +143,7 @@ fn count_names(value: &Value, uses: &mut HashMap<String, usize>) {
         Value::Sequence(items) => items.iter().for_each(|item| count_names(item, uses)),
         Value::Mapping(map) => map.values().for_each(|value| count_names(value, uses)),
         _ => {
-            if let Some(names) = names_in(value) {
+            if let Some(names) = tagged_hostlist(value) {
                 *uses.entry(names.to_owned()).or_default() += 1;
             }
         }
@@ -167,7 +167,7 @@ impl Anchors {
             Value::Mapping(map) => return map.values_mut().for_each(|value| self.assign(value)),
             _ => {}
         }
-        let Some(names) = names_in(value).map(str::to_owned) else { return };
+        let Some(names) = tagged_hostlist(value).map(str::to_owned) else { return };
         *value = if let Some(anchor) = self.assigned.get(&names) {
             tagged(&format!("!*{anchor}"), "")
         } else if self.uses.get(&names).is_some_and(|uses| *uses > 1) {

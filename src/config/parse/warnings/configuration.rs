@@ -19,7 +19,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     warn_about_missing_bridges(cluster, relations, report);
 }
 
-/// Warns of a group in which more than one aggregator has no producer. A single one is a useful spare.
+/// Warns of a group in which more than one aggregator has no producer. A single idle aggregator is a useful spare.
 fn warn_about_idle_aggregators(cluster: &Cluster, relations: &Relations, report: &Report) {
     for (name, group) in &cluster.groups {
         let has_advertisers = !group.listeners.is_empty() || relations.advertising_to(name).next().is_some();

@@ -7,9 +7,9 @@ use crate::config::yaml::fields::suggestion;
 use crate::util::Name;
 
 /// Plugins whose metric sets have lists. A list may be empty on some daemons.
-const WITH_LISTS: [&str; 5] = ["coretemp", "curated_metrics", "cxi_sampler", "procnetdev2", "procstat2"];
+const PLUGINS_WITH_LISTS: [&str; 5] = ["coretemp", "curated_metrics", "cxi_sampler", "procnetdev2", "procstat2"];
 /// Options that select the metrics of a metric set.
-const CHOOSING_METRICS: [&str; 4] = ["device", "ifaces", "maxcpu", "metrics"];
+const METRIC_SELECTION_OPTIONS: [&str; 4] = ["device", "ifaces", "maxcpu", "metrics"];
 
 pub(super) struct SampledData {
     pub(super) schemas: BTreeSet<String>,
@@ -49,11 +49,11 @@ impl SampledData {
             [] => vec![plugin.plugin.clone(), plugin.instance.to_string()],
             configured => configured.iter().map(ToString::to_string).collect(),
         };
-        if WITH_LISTS.contains(&plugin.plugin.as_str()) {
+        if PLUGINS_WITH_LISTS.contains(&plugin.plugin.as_str()) {
             self.with_lists.extend(produced.iter().cloned());
         }
         let chosen =
-            plugin.config.iter().flat_map(PluginConfig::others).filter(|(key, _)| CHOOSING_METRICS.contains(key));
+            plugin.config.iter().flat_map(PluginConfig::others).filter(|(key, _)| METRIC_SELECTION_OPTIONS.contains(key));
         let chosen: Vec<String> = chosen.map(|(key, value)| format!("`{key}: {value}`")).collect();
         self.metrics.entry(produced[0].clone()).or_default().insert(chosen);
         if plugin.makes_sets() {

@@ -9,7 +9,7 @@ use crate::config::yaml::places::ClusterPart;
 use crate::util::{Name, hostlist};
 
 /// The commonly used plugins of LDMS 4.5 that support only one instance.
-const SINGLE_INSTANCE: [&str; 15] = [
+const SINGLE_INSTANCE_PLUGINS: [&str; 15] = [
     "clock",
     "coretemp",
     "dstat",
@@ -35,7 +35,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
             instances.entry(&plugin.plugin).or_default().push(&plugin.instance);
         }
         for (library, instances) in instances {
-            let ([first, second, ..], true) = (instances.as_slice(), SINGLE_INSTANCE.contains(&library)) else {
+            let ([first, second, ..], true) = (instances.as_slice(), SINGLE_INSTANCE_PLUGINS.contains(&library)) else {
                 continue;
             };
             let message =

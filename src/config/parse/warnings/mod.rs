@@ -24,7 +24,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     let relations = Relations::of(cluster);
     let data = SampledData::of(cluster);
     let mut resolved = cluster.clone();
-    resolved.resolve_times();
+    resolved.resolve_interval_variables();
     offsets::check(&resolved, report);
     variables::check(&resolved, report);
     instances::check(cluster, &relations, report);

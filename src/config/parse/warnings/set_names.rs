@@ -106,7 +106,8 @@ fn default_set_name(daemon: &Name, plugin: &Plugin) -> String {
     format!("{daemon}/{}", plugin.instance)
 }
 
-/// Returns whether two names can be equal. If a name contains a variable or a hostlist, only its suffix is known.
+/// Returns whether two metric set names can be equal after expansion. If a name contains a variable or a hostlist, only
+/// the text after its last `}` or `]` is compared.
 fn may_be_equal(left: &str, right: &str) -> bool {
     let known_end = |name: &str| name.rfind(['}', ']']).map(|index| name[index + 1..].to_owned());
     match (known_end(left), known_end(right)) {

@@ -28,24 +28,24 @@ static FOREIGN_RANGE: LazyLock<Regex> =
     LazyLock::new(|| expression(r"\{[0-9]+\.\.[0-9]+(?:\.\.[0-9]+)?\}|\[[0-9,-]+\][!&^]"));
 
 pub(in crate::config::parse) fn check(root: &Node, report: &Report) {
-    for daemon in items_at(root, "daemons") {
-        let endpoints = items_at(daemon, "endpoints").flat_map(|endpoint| items_at(endpoint, "names"));
-        for names in items_at(daemon, "names").chain(endpoints) {
+    for daemon in items_under_key(root, "daemons") {
+        let endpoints = items_under_key(daemon, "endpoints").flat_map(|endpoint| items_under_key(endpoint, "names"));
+        for names in items_under_key(daemon, "names").chain(endpoints) {
             check_names(names, report);
         }
-        for value in items_at(daemon, "environment").flat_map(Node::all) {
+        for value in items_under_key(daemon, "environment").flat_map(Node::all) {
             check_range(value, report);
         }
     }
-    for config in root.all().into_iter().flat_map(|node| items_at(node, "config")) {
-        for value in IDENTITY_OPTIONS.iter().flat_map(|option| items_at(config, option)) {
+    for config in root.all().into_iter().flat_map(|node| items_under_key(node, "config")) {
+        for value in IDENTITY_OPTIONS.iter().flat_map(|option| items_under_key(config, option)) {
             check_range(value, report);
         }
     }
 }
 
 /// Returns the items under a key of a mapping. A single value counts as one item.
-fn items_at<'n>(node: &'n Node, key: &'n str) -> impl Iterator<Item = &'n Node> {
+fn items_under_key<'n>(node: &'n Node, key: &'n str) -> impl Iterator<Item = &'n Node> {
     let entries = match node.value() {
         Value::Map(entries) => entries.as_slice(),
         _ => &[],

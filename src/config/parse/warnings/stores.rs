@@ -13,7 +13,7 @@ use crate::util::regex::matches_any;
 use crate::util::{Name, hostlist};
 
 /// Common mount points of shared file systems.
-const SHARED: [&str; 8] = ["/beegfs", "/gpfs", "/home", "/lustre", "/net", "/nfs", "/scratch", "/shared"];
+const SHARED_MOUNT_POINTS: [&str; 8] = ["/beegfs", "/gpfs", "/home", "/lustre", "/net", "/nfs", "/scratch", "/shared"];
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
     for (group_name, group) in &cluster.groups {
@@ -116,7 +116,7 @@ impl PolicyCheck<'_> {
             path.contains("${") || self.policy.container.as_ref().is_some_and(|name| name.contains("${"));
         let daemons = self.group.aggregators.iter().filter_map(|name| self.cluster.daemons.get(name));
         let shares_host = daemons.map(machine_of).collect::<BTreeSet<_>>().len() < count;
-        let shares_file_system = count > 1 && SHARED.iter().any(|directory| path.starts_with(directory));
+        let shares_file_system = count > 1 && SHARED_MOUNT_POINTS.iter().any(|directory| path.starts_with(directory));
         if (shares_host || shares_file_system) && !has_variable {
             self.warn(
                 format!(
@@ -165,7 +165,7 @@ impl PolicyCheck<'_> {
         if samplers.is_empty() {
             return;
         }
-        let exception = match self.policy.decomposition.as_deref().map(names_node) {
+        let exception = match self.policy.decomposition.as_deref().map(has_node_name_column) {
             Some(Some(true)) => return,
             Some(None) => ", unless the decomposition has a `producer` column",
             Some(Some(false)) | None => "",
@@ -224,7 +224,7 @@ impl PolicyCheck<'_> {
             return;
         }
         let stores_schema = |other: &&StoragePolicy| other.schema.as_deref() == Some(schema);
-        let mut upstream = self.relations.all_below(self.group_name).into_iter();
+        let mut upstream = self.relations.all_upstream_groups(self.group_name).into_iter();
         let first =
             upstream.find_map(|name| Some((name, self.cluster.groups.get(name)?.stores.values().find(stores_schema)?)));
         if let Some((group, other)) = first {
@@ -241,7 +241,7 @@ impl PolicyCheck<'_> {
 
 /// Returns whether a decomposition has a column for the name of the producer or the set. Returns `None` if its file
 /// cannot be read here: usually only the aggregators have it.
-fn names_node(decomposition: &str) -> Option<bool> {
+fn has_node_name_column(decomposition: &str) -> Option<bool> {
     let path = Some(Path::new(decomposition)).filter(|path| path.is_file())?;
     let text = read_text(path, SizeLimit::SETTINGS).ok()?;
     Some(

@@ -35,9 +35,9 @@ fn warn_about_missing_subscription(
         let mut usable = subscriptions.filter(|each| plugin.services().iter().any(|service| service.carries(each)));
         usable.any(|each| each.sources().any(|pattern| pattern == source || matches_any(pattern, [source])))
     };
-    let Some(group) = find_gap(relations, storing, &subscribes) else { return };
+    let Some(group) = first_unsubscribed_group(relations, storing, &subscribes) else { return };
     let key = if plugin.services() == [Service::Messages] { "message_tag" } else { "stream" };
-    let consequence = match relations.all_below(group).into_iter().find(|upstream| subscribes(upstream)) {
+    let consequence = match relations.all_upstream_groups(group).into_iter().find(|upstream| subscribes(upstream)) {
         Some(upstream) => format!("it ends at `{upstream}`"),
         None => "nothing from the samplers arrives".to_owned(),
     };
@@ -51,15 +51,15 @@ fn warn_about_missing_subscription(
     );
 }
 
-/// Follows the subscriptions upstream from `group`, and returns the group at which they end before the first level.
-/// One complete path is enough, because only some samplers may publish.
-fn find_gap<'a>(relations: &'a Relations, group: &'a Name, subscribes: &dyn Fn(&Name) -> bool) -> Option<&'a Name> {
+/// Follows the subscriptions upstream from `group`, and returns a group that breaks the path to the samplers because it
+/// does not subscribe. One complete path is enough, because only some samplers may publish.
+fn first_unsubscribed_group<'a>(relations: &'a Relations, group: &'a Name, subscribes: &dyn Fn(&Name) -> bool) -> Option<&'a Name> {
     if !subscribes(group) {
         return Some(group);
     }
     // The comparison of levels ends the search in groups that collect from each other.
     let upstream = relations.groups_below(group).filter(|below| relations.level_of(below) < relations.level_of(group));
-    let gaps: Option<Vec<&Name>> = upstream.map(|below| find_gap(relations, below, subscribes)).collect();
+    let gaps: Option<Vec<&Name>> = upstream.map(|below| first_unsubscribed_group(relations, below, subscribes)).collect();
     gaps?.first().copied()
 }
 

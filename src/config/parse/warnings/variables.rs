@@ -6,7 +6,7 @@ use crate::config::model::{Cluster, UpdaterMode};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 
-/// `cluster` must have its times resolved ([`Cluster::resolve_times`]).
+/// `cluster` must have the variables in its intervals and offsets expanded ([`Cluster::resolve_interval_variables`]).
 pub(super) fn check(cluster: &Cluster, report: &Report) {
     warn_about_authentication(cluster, report);
     let updaters = cluster.groups.values().flat_map(|group| &group.updaters);

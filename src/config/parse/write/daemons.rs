@@ -11,7 +11,7 @@ use crate::config::yaml::text::{Map, folded, names, plain, scalar};
 use crate::util::spread::series;
 use crate::util::{Name, hostlist};
 
-/// Writes the section: samplers first, then the aggregators in the order of their section.
+/// Writes the `daemons` section: samplers first, then the aggregators in the order of their section.
 pub(super) fn section(cluster: &Cluster, aggregators: &[Entry<'_>]) -> Vec<Value> {
     let mut levels = BTreeMap::new();
     for (level, entry) in aggregators.iter().enumerate() {
@@ -27,8 +27,8 @@ pub(super) fn section(cluster: &Cluster, aggregators: &[Entry<'_>]) -> Vec<Value
     entries.into_iter().map(|(group, daemons)| write_entry(group, daemons)).collect()
 }
 
-/// The properties that the daemons of one entry share. Names, hosts and ports may differ, and variables in their
-/// numbers, since a hostlist can hold a value for each daemon.
+/// The properties that the daemons of one entry share. Names, hosts and ports may differ, as may the numbers in the
+/// values of environment variables, since a hostlist can hold a value for each daemon.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Shape<'c> {
     /// The declared keys with their values as text.
@@ -94,10 +94,10 @@ fn write_entry(group: &Name, mut daemons: Vec<&Daemon>) -> Value {
 }
 
 fn write_endpoints(daemons: &[&Daemon]) -> Vec<Value> {
-    let of_daemons: Vec<Vec<&Endpoint>> = daemons.iter().map(|daemon| ordered_endpoints(daemon)).collect();
-    let count = of_daemons.first().map_or(0, Vec::len);
+    let endpoints_per_daemon: Vec<Vec<&Endpoint>> = daemons.iter().map(|daemon| ordered_endpoints(daemon)).collect();
+    let count = endpoints_per_daemon.first().map_or(0, Vec::len);
     let mut entries: Vec<Vec<&Endpoint>> =
-        (0..count).map(|at| of_daemons.iter().filter_map(|endpoints| endpoints.get(at).copied()).collect()).collect();
+        (0..count).map(|at| endpoints_per_daemon.iter().filter_map(|endpoints| endpoints.get(at).copied()).collect()).collect();
     entries.sort_by_key(|endpoints| endpoints.first().map(|endpoint| &endpoint.name));
     entries.iter().filter_map(|endpoints| write_endpoint(endpoints)).collect()
 }
@@ -121,11 +121,11 @@ fn write_endpoint(endpoints: &[&Endpoint]) -> Option<Value> {
 
 /// Writes one host per name, or fewer hosts that each serve an equal block of consecutive names.
 fn write_hosts(hosts: &[&str]) -> Value {
-    folded(in_blocks(hosts))
+    folded(collapse_equal_runs(hosts))
 }
 
 /// Collapses each run of equal values to one value if all runs have the same length. Otherwise, returns all values.
-fn in_blocks<'v>(values: &[&'v str]) -> Vec<&'v str> {
+fn collapse_equal_runs<'v>(values: &[&'v str]) -> Vec<&'v str> {
     let blocks: Vec<&[&str]> = values.chunk_by(|a, b| a == b).collect();
     let is_even = blocks.iter().all(|block| block.len() * blocks.len() == values.len());
     if is_even { blocks.iter().filter_map(|block| block.first().copied()).collect() } else { values.to_vec() }
@@ -134,7 +134,7 @@ fn in_blocks<'v>(values: &[&'v str]) -> Vec<&'v str> {
 /// Writes a variable as one value for all daemons or as one value per daemon. A list needs brackets, or it would be
 /// read as a single value.
 fn write_variable(values: &[&str]) -> Value {
-    let values = in_blocks(values);
+    let values = collapse_equal_runs(values);
     let folded = hostlist::fold(&values);
     match (values.as_slice(), folded.find(|c: char| c.is_ascii_digit())) {
         ([value], _) => scalar(value),

@@ -9,7 +9,7 @@ use crate::config::yaml::record::{Form, Record};
 use crate::config::yaml::text::{Map, scalar};
 use crate::util::Name;
 
-/// Writes the section. Omits plugins whose instance name differs from their key, which are written inline.
+/// Writes the `plugins` section. Omits plugins whose instance name differs from their key, which are written inline.
 pub(super) fn section(plugins: &BTreeMap<Name, Plugin>) -> Map {
     let mut section = Map::default();
     for (key, plugin) in plugins.iter().filter(|(key, plugin)| plugin.instance == **key) {
@@ -21,7 +21,7 @@ pub(super) fn section(plugins: &BTreeMap<Name, Plugin>) -> Map {
     section
 }
 
-/// Writes a use of a plugin: its key, or its inline definition.
+/// Writes a use of a plugin: its key in the `plugins` section, or its inline definition.
 pub(super) fn usage(key: &Name, plugins: &BTreeMap<Name, Plugin>) -> Value {
     let Some(plugin) = plugins.get(key).filter(|plugin| plugin.instance != *key) else { return scalar(key) };
     let mut map = Map::default();

@@ -10,7 +10,7 @@ use crate::config::yaml::record::{Form, Record};
 use crate::config::yaml::text::{Map, folded, names};
 use crate::util::Name;
 
-/// Writes the section. Omits aggregators that only advertise themselves, which appear under `aggregators`.
+/// Writes the `samplers` section. Omits aggregators that only advertise themselves, which appear under `aggregators`.
 pub(super) fn section(cluster: &Cluster) -> Vec<Value> {
     let samplers = cluster.samplers.iter().filter(|(name, _)| advertised_by_aggregators(cluster, name).is_none());
     samplers.map(|(name, group)| entry(cluster, name, group)).collect()

@@ -7,7 +7,8 @@ use crate::config::model::Cluster;
 use crate::config::yaml::record::{Form, Record};
 use crate::config::yaml::text::{Map, names, scalar};
 
-/// Writes the section as a mapping of names. A second policy with the same name, in another group, gets a distinct key.
+/// Writes the `stores` section as a mapping of names. A second policy with the same name, in another group, gets a
+/// distinct key.
 pub(super) fn section(cluster: &Cluster) -> Map {
     let mut section = Map::default();
     let mut taken = BTreeSet::new();

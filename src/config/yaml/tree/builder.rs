@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 
-use super::limits::{MAX_BYTES, MAX_MERGED, MAX_NODES, check_weight, too_large};
+use super::limits::{MAX_BYTES, MAX_MERGED_ENTRIES, MAX_NODES, check_punctuation_weight, too_large};
 use super::node::{Entry, Node, Value};
 use crate::config::yaml::diagnostic::Position;
 use crate::config::yaml::syntax::{MAX_DEPTH, SyntaxError, explain, too_deep};
@@ -17,14 +17,14 @@ pub(super) struct Builder {
     anchors: BTreeMap<usize, Node>,
     /// The interned keys of the document.
     keys: HashSet<Rc<str>>,
-    /// The number of entries that merge keys have examined so far.
+    /// The number of entries that YAML merge keys (`<<`) have examined so far.
     merged: usize,
     /// The number of keys and values read so far.
     nodes: u32,
     root: Option<Node>,
 }
 
-/// A collection whose end has not been read.
+/// A YAML list or mapping whose end has not been read.
 struct Collection {
     position: Position,
     anchor: usize,
@@ -45,7 +45,7 @@ struct Key {
 
 impl Builder {
     pub(super) fn build(mut self, text: &str, may_hold_secrets: bool) -> Result<Node, SyntaxError> {
-        check_weight(text)?;
+        check_punctuation_weight(text)?;
         let mut parser = Parser::new_from_str(text);
         let mut end = Position { line: 1, column: 1 };
         while let Some(next) = parser.next_event() {
@@ -184,8 +184,8 @@ impl Builder {
                     ));
                 };
                 self.merged += merged.len();
-                if self.merged > MAX_MERGED {
-                    let message = format!("merge keys (`<<`) copy more than the limit of {MAX_MERGED} entries");
+                if self.merged > MAX_MERGED_ENTRIES {
+                    let message = format!("merge keys (`<<`) copy more than the limit of {MAX_MERGED_ENTRIES} entries");
                     return Err(SyntaxError::new(
                         source.position,
                         message,

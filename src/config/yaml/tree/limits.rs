@@ -10,18 +10,19 @@ pub(super) const MAX_NODES: u32 = 8_000_000;
 /// tokens of a flow collection before it reports the first value, so [`MAX_NODES`] applies too late.
 const MAX_WEIGHT: usize = 40_000_000;
 
-/// The weights of a comma and a colon, which each stand for a scalar. Other punctuation and a line weigh 1.
+/// What a comma and a colon, which each stand for a scalar, count toward [`MAX_WEIGHT`]. Other punctuation and a line
+/// weigh 1.
 const COMMA_WEIGHT: usize = 6;
 const COLON_WEIGHT: usize = 4;
 
-/// The maximum number of entries that merge keys may copy. Unlike aliases, copies do not share memory.
-pub(super) const MAX_MERGED: usize = 1_000_000;
+/// The maximum number of entries that YAML merge keys (`<<`) may copy. Unlike aliases, copies do not share memory.
+pub(super) const MAX_MERGED_ENTRIES: usize = 1_000_000;
 
 /// The maximum bytes of text in a document with its aliases resolved.
 pub(super) const MAX_BYTES: u32 = 256 << 20;
 
 /// Rejects a text whose punctuation exceeds [`MAX_WEIGHT`], before the parser buffers its tokens.
-pub(super) fn check_weight(text: &str) -> Result<(), SyntaxError> {
+pub(super) fn check_punctuation_weight(text: &str) -> Result<(), SyntaxError> {
     if text.len() <= MAX_WEIGHT / COMMA_WEIGHT {
         return Ok(());
     }

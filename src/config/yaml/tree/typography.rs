@@ -6,7 +6,8 @@ use super::{Node, PRIVATE_PREFIX, Value};
 use crate::config::yaml::diagnostic::{Position, Report};
 use crate::util::typography::Artifact;
 
-/// Warns once for each key and value that has such a character. Private sections count only where an alias uses them.
+/// Warns once for each key and value that has a typographic character, such as a curly quote. `x-` sections count only
+/// where an alias uses them.
 pub(super) fn check(root: &Node, report: &Report) {
     let Value::Map(sections) = root.value() else { return };
     let sections = sections.iter().filter(|section| !section.key.starts_with(PRIVATE_PREFIX));
