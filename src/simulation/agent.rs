@@ -18,7 +18,7 @@ use crate::ldmsd::status::SetInfo;
 use crate::util::time::micros;
 use crate::util::{MonoTime, Shared};
 
-/// The reports that one call produces for the controller.
+/// The reports (at most two) that one call of a [`VirtualAgent`] method produces for the controller.
 pub type Reports = Flatten<array::IntoIter<Option<Report>, 2>>;
 
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub struct VirtualAgent {
     is_up: bool,
     backoff: ReconnectBackoff,
     /// The time of the next scheduled call to [`VirtualAgent::wake`].
-    wakes_us: Option<u64>,
+    scheduled_wake_us: Option<u64>,
 }
 
 impl VirtualAgent {
@@ -41,7 +41,7 @@ impl VirtualAgent {
             session: None,
             is_up: false,
             backoff: ReconnectBackoff::default(),
-            wakes_us: None,
+            scheduled_wake_us: None,
         }
     }
 
@@ -66,7 +66,7 @@ impl VirtualAgent {
             connected,
             MonoTime::from_micros(now_us),
         ));
-        self.wakes_us = None;
+        self.scheduled_wake_us = None;
     }
 
     pub fn on_message(&mut self, message: Message, lease: LeaseCheck, now_us: u64) {
@@ -98,12 +98,12 @@ impl VirtualAgent {
     /// Returns when to call [`VirtualAgent::wake`], unless a call is already scheduled by then.
     pub fn next_wake_us(&mut self) -> Option<u64> {
         let at_us = self.deadline_us()?;
-        let is_earlier = self.wakes_us.is_none_or(|before_us| at_us < before_us);
-        is_earlier.then(|| *self.wakes_us.insert(at_us))
+        let is_earlier = self.scheduled_wake_us.is_none_or(|before_us| at_us < before_us);
+        is_earlier.then(|| *self.scheduled_wake_us.insert(at_us))
     }
 
     pub fn wake(&mut self, now_us: u64) -> Reports {
-        let is_due = self.wakes_us.take_if(|at_us| *at_us <= now_us).is_some();
+        let is_due = self.scheduled_wake_us.take_if(|at_us| *at_us <= now_us).is_some();
         let report = match &mut self.session {
             Some(session) if is_due => session.on_timeout(MonoTime::from_micros(now_us)),
             _ => None,

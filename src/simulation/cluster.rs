@@ -18,14 +18,14 @@ const FIRST_PID: u32 = 10_000;
 
 #[derive(Debug)]
 pub struct SimulatedCluster {
-    pub(crate) slots: BTreeMap<Name, Slot>,
+    pub(crate) slots: BTreeMap<Name, DaemonSlot>,
     pub(crate) journal: Journal,
     next_pid: u32,
 }
 
 /// A daemon's configuration and run state, whether or not it is running.
 #[derive(Debug)]
-pub(crate) struct Slot {
+pub(crate) struct DaemonSlot {
     pub(crate) config: NodeConfig,
     pub(crate) node: Option<Node>,
     pub(crate) paused_us: Option<u64>,
@@ -33,7 +33,7 @@ pub(crate) struct Slot {
     pub(crate) since_us: u64,
 }
 
-impl Slot {
+impl DaemonSlot {
     pub(crate) fn is_up(&self) -> bool {
         self.node.as_ref().is_some_and(Node::is_alive)
     }
@@ -62,7 +62,7 @@ impl SimulatedCluster {
         let mut cluster = SimulatedCluster { slots: BTreeMap::new(), journal: Journal::default(), next_pid: FIRST_PID };
         for config in configs {
             let name = config.name.clone();
-            cluster.slots.insert(name.clone(), Slot { config, node: None, paused_us: None, since_us: 0 });
+            cluster.slots.insert(name.clone(), DaemonSlot { config, node: None, paused_us: None, since_us: 0 });
             cluster.start_one(&name)?;
         }
         Ok(cluster)
@@ -85,11 +85,11 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    fn slot(&mut self, name: &Name) -> anyhow::Result<&mut Slot> {
+    fn slot(&mut self, name: &Name) -> anyhow::Result<&mut DaemonSlot> {
         self.slots.get_mut(name).with_context(|| format!("there is no daemon {name}"))
     }
 
-    /// Expands hostlists into daemon names. Fails if a daemon does not exist.
+    /// Expands hostlists, such as `node-[1-4]`, into daemon names. Fails if a daemon does not exist.
     pub(crate) fn named(&self, hostlists: &[String]) -> anyhow::Result<Vec<Name>> {
         let mut names = Vec::new();
         for text in hostlists {

@@ -15,14 +15,14 @@ pub(crate) struct Journal(Arc<Mutex<Entries>>);
 
 #[derive(Debug, Default)]
 struct Entries {
-    /// The sampling periods of each set instance.
+    /// The periods during which each metric set was sampled, by set instance name.
     sampled: BTreeMap<String, Vec<Period>>,
     /// By daemon and set instance: the times of the samples that it collected.
     collected: BTreeMap<(Name, String), VecDeque<u64>>,
     /// The host and port of each producer that a daemon collected from, by daemon and producer.
     sources: BTreeMap<Name, BTreeMap<String, (String, u16)>>,
     /// By daemon: how many samples it collected since it was started.
-    counts: BTreeMap<Name, u64>,
+    sample_counts: BTreeMap<Name, u64>,
     /// The timestamp of the last sample that each daemon collected.
     latest_us: BTreeMap<Name, u64>,
 }
@@ -38,7 +38,7 @@ struct Period {
     to_us: Option<u64>,
 }
 
-/// The missed and duplicated samples of one set at one level of the cluster.
+/// The missed and duplicated samples of one set at one aggregation level of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub(crate) struct SetGaps {
     pub(crate) sampler: String,
@@ -79,13 +79,13 @@ impl Journal {
         let period = Period { node: node.clone(), interval_us, offset_us, from_us: now_us, to_us: None };
         let mut entries = self.entries();
         let periods = entries.sampled.entry(instance.to_owned()).or_default();
-        close(periods, now_us);
+        end_last_period(periods, now_us);
         periods.push(period);
     }
 
     pub(crate) fn sampling_stopped(&self, instance: &str, now_us: u64) {
         if let Some(periods) = self.entries().sampled.get_mut(instance) {
-            close(periods, now_us);
+            end_last_period(periods, now_us);
         }
     }
 
@@ -108,7 +108,7 @@ impl Journal {
     pub(crate) fn node_stopped(&self, node: &Name, now_us: u64) {
         for periods in self.entries().sampled.values_mut() {
             if periods.last().is_some_and(|period| period.node == *node) {
-                close(periods, now_us);
+                end_last_period(periods, now_us);
             }
         }
     }
@@ -133,7 +133,7 @@ impl Journal {
         sampled_us: u64,
     ) {
         let mut entries = self.entries();
-        *entries.counts.entry(node.clone()).or_default() += 1;
+        *entries.sample_counts.entry(node.clone()).or_default() += 1;
         entries.latest_us.insert(node.clone(), sampled_us);
         if let Some(source) = source {
             entries.sources.entry(node.clone()).or_default().insert(producer.to_owned(), source);
@@ -150,11 +150,11 @@ impl Journal {
         let entries = self.entries();
         let levels = entries.levels(node_at);
         let collection = |node: &Name| Collection {
-            samples: entries.counts.get(node).copied().unwrap_or(0),
+            samples: entries.sample_counts.get(node).copied().unwrap_or(0),
             latest_us: entries.latest_us.get(node).copied(),
             level: levels.get(node).copied().unwrap_or(0),
         };
-        entries.counts.keys().map(|node| (node.clone(), collection(node))).collect()
+        entries.sample_counts.keys().map(|node| (node.clone(), collection(node))).collect()
     }
 
     /// Returns the gaps of each set and level since `since_us`. Samples taken after `until_us` are not counted, because
@@ -209,7 +209,7 @@ impl Journal {
     }
 }
 
-fn close(periods: &mut [Period], now_us: u64) {
+fn end_last_period(periods: &mut [Period], now_us: u64) {
     if let Some(period) = periods.last_mut().filter(|period| period.to_us.is_none()) {
         period.to_us = Some(now_us);
     }
@@ -226,7 +226,7 @@ impl Period {
 }
 
 impl Entries {
-    /// Returns the level of each daemon that collects.
+    /// Returns the aggregation level of each daemon that collects: 1 if it collects from samplers, and so on.
     fn levels(&self, node_at: &dyn Fn(&str, u16) -> Option<Name>) -> BTreeMap<Name, u32> {
         let below = |sources: &BTreeMap<String, (String, u16)>| {
             sources.values().filter_map(|(host, port)| node_at(host, *port)).collect()

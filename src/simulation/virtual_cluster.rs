@@ -1,7 +1,7 @@
 //! Runs simulated daemons deterministically on a virtual clock, so that hours of cluster time pass quickly.
 //!
 //! - `links`: the connections between the daemons, and their subscriptions.
-//! - `mail`: the messages in transit between the daemons.
+//! - `packets`: the messages in transit between the daemons.
 //! - `silence`: hosts that lose network or power, and the effect on their connections.
 
 mod links;
@@ -17,17 +17,17 @@ use super::daemon::{
 use crate::ldmsd::{Attribute, Command, Verb};
 use links::Link;
 use packets::Packet;
-use silence::Silence;
+use silence::Outages;
 
 /// The result code of a `listen` that cannot open its address.
 const LISTEN_FAILED: i32 = 8;
 
 /// How long a fetch can be outstanding on a connection that carries several sets
 /// ([`crate::ldmsd::operations::deadly`]).
-const FETCH_US: u64 = 45_000;
+const FETCH_DURATION_US: u64 = 45_000;
 /// For this long after it resumes, a storing daemon of the development branch crashes if a command stops a producer or
 /// deletes a set.
-const WAKING_US: u64 = 50_000;
+const CRASH_WINDOW_AFTER_RESUME_US: u64 = 50_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Sample {
@@ -48,15 +48,15 @@ pub struct VirtualCluster {
     daemons: BTreeMap<String, Daemon>,
     /// The daemons with a pending timer, ordered by its time. Samplers need none, because their samples are computed on
     /// demand.
-    busy: BTreeSet<(u64, String)>,
+    timers: BTreeSet<(u64, String)>,
     busy_at_us: BTreeMap<String, u64>,
-    /// The conditions of the daemons that do not use the default.
+    /// The options and injected faults, by daemon. Daemons without an entry use the default.
     conditions: BTreeMap<String, Conditions>,
     links: BTreeMap<u64, Link>,
-    /// The connections, by daemon and by the name of its producer or advertiser.
-    links_at: BTreeMap<(String, String), BTreeSet<u64>>,
-    /// The connections over which each daemon is collected from.
-    links_up: BTreeMap<String, BTreeSet<u64>>,
+    /// The connection IDs, by daemon and by the name of its producer or advertiser.
+    links_by_producer: BTreeMap<(String, String), BTreeSet<u64>>,
+    /// The IDs of the connections over which each daemon is collected from.
+    links_by_source: BTreeMap<String, BTreeSet<u64>>,
     next_link: u64,
     /// The messages in transit, by arrival time.
     mail: BTreeMap<(u64, u64), Packet>,
@@ -64,8 +64,8 @@ pub struct VirtualCluster {
     /// The hung daemons, with the messages queued for them.
     hung: BTreeMap<String, Vec<Packet>>,
     /// When each hung daemon last resumed.
-    woken_us: BTreeMap<String, u64>,
-    silence: Silence,
+    resumed_at_us: BTreeMap<String, u64>,
+    outages: Outages,
     /// How often the address of each host has changed.
     address_changes: BTreeMap<String, u32>,
     /// The host's value in `address_changes` when a producer was added, by collector and producer. ldmsd resolves the
@@ -75,7 +75,7 @@ pub struct VirtualCluster {
     pub cached_hosts: BTreeSet<String>,
     /// The name servers do not respond: a daemon that looks up a host hangs.
     pub name_servers_down: bool,
-    /// Hosts whose first address has no listener.
+    /// Hosts that refuse producers' connections, because nothing listens on the first address that they resolve to.
     pub deaf: BTreeSet<String>,
     /// The message tags that remain subscribed, by collector and producer.
     tags: BTreeMap<(String, String), BTreeSet<String>>,
@@ -83,7 +83,7 @@ pub struct VirtualCluster {
     pub taken_ports: BTreeSet<u16>,
     /// All samples that were collected, in the order of their arrival.
     pub samples: Vec<Sample>,
-    /// When each collector last fetched a set, by producer and instance.
+    /// When a metric set was last fetched, by collector, producer and set instance name.
     fetched_us: BTreeMap<(String, String, String), u64>,
     /// Daemons that exited without being killed by the test, with the reason.
     pub ended: Vec<(String, &'static str)>,
@@ -97,17 +97,17 @@ impl VirtualCluster {
             imitation,
             conditions: BTreeMap::new(),
             daemons: names.iter().map(|name| ((*name).to_owned(), Daemon::new(imitation))).collect(),
-            busy: BTreeSet::new(),
+            timers: BTreeSet::new(),
             busy_at_us: BTreeMap::new(),
             links: BTreeMap::new(),
-            links_at: BTreeMap::new(),
-            links_up: BTreeMap::new(),
+            links_by_producer: BTreeMap::new(),
+            links_by_source: BTreeMap::new(),
             next_link: 0,
             mail: BTreeMap::new(),
             next_mail: 0,
             hung: BTreeMap::new(),
-            woken_us: BTreeMap::new(),
-            silence: Silence::default(),
+            resumed_at_us: BTreeMap::new(),
+            outages: Outages::default(),
             address_changes: BTreeMap::new(),
             cached_hosts: BTreeSet::new(),
             name_servers_down: false,
@@ -128,15 +128,15 @@ impl VirtualCluster {
 
     /// Sends a command from maestro to a daemon. Returns `None` if the daemon is down.
     pub fn request(&mut self, name: &str, command: &Command) -> Option<Reply> {
-        self.request_by(name, command, true)
+        self.execute_request(name, command, true)
     }
 
-    /// Sends a command from another client. The checks for crashes that maestro must avoid do not apply.
+    /// Sends a command from a client other than maestro. The checks for crashes that maestro must avoid do not apply.
     pub fn request_by_another(&mut self, name: &str, command: &Command) -> Option<Reply> {
-        self.request_by(name, command, false)
+        self.execute_request(name, command, false)
     }
 
-    fn request_by(&mut self, name: &str, command: &Command, by_command: bool) -> Option<Reply> {
+    fn execute_request(&mut self, name: &str, command: &Command, by_command: bool) -> Option<Reply> {
         let attributes: Vec<_> = command.attributes.iter().map(|(key, value)| (*key, value.as_str())).collect();
         let daemon = self.daemons.get_mut(name)?;
         let mut reply = daemon.request(command.verb, &attributes, self.now_us);
@@ -206,7 +206,7 @@ impl VirtualCluster {
                 self.post(Packet::Refused { caller, producer });
             }
         }
-        for id in self.links_of(name) {
+        for id in self.links_of_daemon(name) {
             self.break_link(id, name);
         }
     }
@@ -217,12 +217,12 @@ impl VirtualCluster {
         self.reschedule(name);
     }
 
-    /// Returns the conditions under which a daemon runs or will be started.
+    /// Returns the options and injected faults with which a daemon runs or will be started.
     pub fn conditions(&self, name: &str) -> Conditions {
         self.conditions.get(name).cloned().unwrap_or_default()
     }
 
-    /// Sets a daemon's conditions, which persist across restarts.
+    /// Sets a daemon's options and injected faults, which persist across restarts.
     pub fn set_conditions(&mut self, name: &str, conditions: Conditions) {
         if let Some(daemon) = self.daemons.get_mut(name) {
             daemon.set_conditions(conditions.clone(), self.now_us);
@@ -254,7 +254,7 @@ impl VirtualCluster {
         for mail in waiting {
             self.deliver(mail);
         }
-        self.woken_us.insert(name.to_owned(), self.now_us);
+        self.resumed_at_us.insert(name.to_owned(), self.now_us);
     }
 
     pub fn next_event_us(&self) -> Option<u64> {
@@ -263,7 +263,7 @@ impl VirtualCluster {
     }
 
     fn next_tick_us(&self) -> Option<u64> {
-        self.busy.iter().find(|(_, name)| !self.hung.contains_key(name)).map(|(at_us, _)| *at_us)
+        self.timers.iter().find(|(_, name)| !self.hung.contains_key(name)).map(|(at_us, _)| *at_us)
     }
 
     /// Updates a daemon's entry in the timer queue.
@@ -273,11 +273,11 @@ impl VirtualCluster {
             return;
         }
         if let Some(before_us) = self.busy_at_us.remove(name) {
-            self.busy.remove(&(before_us, name.to_owned()));
+            self.timers.remove(&(before_us, name.to_owned()));
         }
         if let Some(next_us) = next_us {
             self.busy_at_us.insert(name.to_owned(), next_us);
-            self.busy.insert((next_us, name.to_owned()));
+            self.timers.insert((next_us, name.to_owned()));
         }
     }
 
@@ -302,7 +302,7 @@ impl VirtualCluster {
     }
 
     fn tick(&mut self) {
-        let due = self.busy.iter().take_while(|(at_us, _)| *at_us <= self.now_us).map(|(_, name)| name);
+        let due = self.timers.iter().take_while(|(at_us, _)| *at_us <= self.now_us).map(|(_, name)| name);
         let mut due: Vec<String> = due.filter(|name| !self.hung.contains_key(*name)).cloned().collect();
         due.sort_unstable();
         for name in due {
@@ -322,16 +322,16 @@ impl VirtualCluster {
 
     /// Returns whether deleting the set now would crash the collector. On the development branch, queued store
     /// operations still point to the set.
-    fn is_storing_what_it_fetches(&self, collector: &str, producer: &str, instance: &str) -> bool {
+    fn has_store_in_progress(&self, collector: &str, producer: &str, instance: &str) -> bool {
         let key = (collector.to_owned(), producer.to_owned(), instance.to_owned());
-        let is_fetched = self.fetched_us.get(&key).is_some_and(|fetched_us| self.now_us < fetched_us + FETCH_US);
+        let is_fetched = self.fetched_us.get(&key).is_some_and(|fetched_us| self.now_us < fetched_us + FETCH_DURATION_US);
         self.imitation == LdmsVersion::Main
             && self.daemons.get(collector).is_some_and(Daemon::stores)
-            && (is_fetched || self.has_just_woken(collector))
+            && (is_fetched || self.has_just_resumed(collector))
     }
 
-    fn has_just_woken(&self, name: &str) -> bool {
-        self.woken_us.get(name).is_some_and(|woken_us| self.now_us < woken_us + WAKING_US)
+    fn has_just_resumed(&self, name: &str) -> bool {
+        self.resumed_at_us.get(name).is_some_and(|resumed_at_us| self.now_us < resumed_at_us + CRASH_WINDOW_AFTER_RESUME_US)
     }
 
     fn run_actions(&mut self, name: &str) {
@@ -355,7 +355,7 @@ impl VirtualCluster {
                     self.post(Packet::Connect { caller: name.to_owned(), producer, host, advertise, retries: 0 });
                 }
                 Action::Disconnect { producer } => {
-                    if by_command && self.imitation == LdmsVersion::Main && self.has_just_woken(name) {
+                    if by_command && self.imitation == LdmsVersion::Main && self.has_just_resumed(name) {
                         let stores = self.daemons.get(name).is_some_and(Daemon::stores);
                         if stores {
                             self.ended.push((name.to_owned(), "a producer was stopped as soon as it went on"));
@@ -373,7 +373,7 @@ impl VirtualCluster {
                     }
                 }
                 Action::Announce { set, .. } => {
-                    for link in self.links_from(name) {
+                    for link in self.links_from_source(name) {
                         self.post(Packet::Listing { link, listing: Listing::Update(read(std::slice::from_ref(&set))) });
                     }
                 }
@@ -382,7 +382,7 @@ impl VirtualCluster {
                         self.ended.push((name.to_owned(), "it hangs, since it has deleted too many sets"));
                         return self.kill(name);
                     }
-                    for link in self.links_from(name) {
+                    for link in self.links_from_source(name) {
                         self.post(Packet::SetDeleted { link, instance: instance.clone(), by_command });
                     }
                 }

@@ -20,8 +20,8 @@ use crate::report::{ClusterEvent, EventRecorder};
 /// The timeout for checking whether a process already listens on an aggregator's address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Starts the aggregators of this host, updates that set with each new configuration, and restarts aggregators that
-/// exit. Their log and pid files are in `directory`, an absolute path.
+/// Starts the aggregators of this host, restarts those that exit, and determines them again for each new cluster
+/// configuration. Their log and pid files are in `directory`, an absolute path.
 ///
 /// An aggregator is skipped if a process that maestro did not start already listens on its address. Dropping the future
 /// leaves all aggregators running.

@@ -8,7 +8,7 @@ use crate::util::{ExponentialBackoff, Name};
 const RESTART_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(60) };
 /// The number of consecutive failures at which the failure is reported as persistent.
-const PERSISTENT_FAILURES: u32 = 3;
+const PERSISTENT_FAILURE_COUNT: u32 = 3;
 
 /// The consecutive failures of a daemon since it last ran stably.
 #[derive(Debug, Default)]
@@ -20,7 +20,7 @@ pub(super) struct Failures {
 
 impl Failures {
     /// Records a failure. Returns an event if the daemon exited differently than last time, or if the count has just
-    /// reached [`PERSISTENT_FAILURES`].
+    /// reached [`PERSISTENT_FAILURE_COUNT`].
     pub(super) fn add(
         &mut self,
         daemon: &Name,
@@ -29,7 +29,7 @@ impl Failures {
         log_tail: Vec<String>,
     ) -> Option<LdmsdExited> {
         self.count += 1;
-        if self.last.replace(exit.clone()).as_ref() == Some(&exit) && self.count != PERSISTENT_FAILURES {
+        if self.last.replace(exit.clone()).as_ref() == Some(&exit) && self.count != PERSISTENT_FAILURE_COUNT {
             return None;
         }
         Some(LdmsdExited {
@@ -37,7 +37,7 @@ impl Failures {
             exit,
             uptime,
             failures: self.count,
-            is_persistent: self.count >= PERSISTENT_FAILURES,
+            is_persistent: self.count >= PERSISTENT_FAILURE_COUNT,
             restart_delay: self.restart_delay(),
             log_tail,
         })

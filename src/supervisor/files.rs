@@ -15,17 +15,17 @@ const MAX_LINE_CHARACTERS: usize = 300;
 
 /// The paths of a daemon's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Paths {
+pub(super) struct DaemonPaths {
     pub(super) conf: PathBuf,
     pub(super) log: PathBuf,
     pub(super) pid: PathBuf,
 }
 
-impl Paths {
-    pub(super) fn of(directory: &Path, daemon: &Name) -> Paths {
+impl DaemonPaths {
+    pub(super) fn of(directory: &Path, daemon: &Name) -> DaemonPaths {
         let stem = daemon.file_stem();
         let path = |extension: &str| directory.join(format!("{stem}.{extension}"));
-        Paths { conf: path("conf"), log: path("log"), pid: path("pid") }
+        DaemonPaths { conf: path("conf"), log: path("log"), pid: path("pid") }
     }
 }
 
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn every_daemon_has_files_of_its_own() {
-        let conf = |name: &str| Paths::of(Path::new("/d"), &name.into()).conf;
+        let conf = |name: &str| DaemonPaths::of(Path::new("/d"), &name.into()).conf;
         assert_eq!(conf("node-1"), Path::new("/d/node-1.conf"));
         assert_eq!(conf("node-1/rdma"), Path::new("/d/node-1%2Frdma.conf"));
         assert_ne!(conf("a/b"), conf("a%2Fb"));

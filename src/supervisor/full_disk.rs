@@ -46,7 +46,7 @@ pub(super) enum DiskFault {
 
 /// The current fault and the recent readings of a disk.
 #[derive(Debug, Default)]
-pub(super) struct Disk {
+pub(super) struct DiskState {
     fault: Option<DiskFault>,
     last: Option<DiskReading>,
     readings_with_space: u32,
@@ -54,7 +54,7 @@ pub(super) struct Disk {
     history: VecDeque<(Duration, u64)>,
 }
 
-impl Disk {
+impl DiskState {
     /// Records a reading that was taken at the monotonic time `at`. Returns the disk's current fault.
     pub(super) fn record(&mut self, at: Duration, reading: DiskReading) -> Option<DiskFault> {
         let previous = self.last.replace(reading);
@@ -84,7 +84,7 @@ impl Disk {
         self.fault
     }
 
-    /// Records the free space, and returns whether it is less than the disk has used up within [`FORECAST_PERIOD`], or
+    /// Records the free space, and returns whether it is less than the growth in usage within [`FORECAST_PERIOD`], or
     /// since the first reading if that is more recent. A disk that fills at a steady rate is thus reported in time,
     /// however briefly it has been monitored.
     fn record_and_forecast(&mut self, at: Duration, free: u64) -> bool {
@@ -136,7 +136,7 @@ mod tests {
 
     /// Returns the fault after each reading. The readings are an hour apart.
     fn hourly(readings: impl IntoIterator<Item = DiskReading>) -> Vec<Option<DiskFault>> {
-        let mut disk = Disk::default();
+        let mut disk = DiskState::default();
         (0..).zip(readings).map(|(hour, reading)| disk.record(Duration::from_hours(hour), reading)).collect()
     }
 

@@ -25,14 +25,14 @@ pub(crate) struct Launch {
 }
 
 impl Launch {
-    /// Returns the launch of a daemon that reads its whole configuration from a file, including its options and
+    /// Describes how to start a daemon that reads its whole configuration from a file, including its options and
     /// listening addresses. These are not repeated on the command line, because ldmsd rejects duplicate settings.
     pub(crate) fn with_file(program: &Path, daemon: &Daemon, conf: &Path, log: &Path) -> Launch {
         let arguments = ["-F".into(), "-c".into(), conf.into(), "-l".into(), log.into()];
         Launch { program: program.into(), arguments: arguments.into(), environment: environment(daemon) }
     }
 
-    /// Returns the launch of a daemon that only listens on its control endpoint, over which maestro configures it.
+    /// Describes how to start a daemon that only listens on its control endpoint, over which maestro configures it.
     /// Returns `None` if the daemon has no such endpoint.
     pub(crate) fn bare(program: &Path, daemon: &Daemon, log: &Path) -> Option<Launch> {
         let endpoint = daemon.control_endpoint()?;
@@ -54,16 +54,16 @@ impl Launch {
         Some(Launch { program: program.into(), arguments, environment: environment(daemon) })
     }
 
-    /// Sets a variable for the daemon, unless the configuration sets it.
+    /// Sets an environment variable for the daemon, unless the cluster configuration sets it.
     pub(crate) fn with_default(mut self, variable: &str, value: &str) -> Launch {
         self.environment.entry(variable.to_owned()).or_insert_with(|| value.to_owned());
         self
     }
 }
 
-/// Variables that make the dynamic loader inject code into a program. They are never passed on from the configuration,
-/// because the daemon often runs as root. `LD_LIBRARY_PATH` is allowed: an LDMS that is installed outside the system
-/// directories needs it to find its own libraries.
+/// Environment variables that make the dynamic loader inject code into a program. They are never passed on from the
+/// configuration, because the daemon often runs as root. `LD_LIBRARY_PATH` is allowed: an LDMS that is installed
+/// outside the system directories needs it to find its own libraries.
 const CODE_INJECTION_VARIABLES: [&str; 2] = ["LD_AUDIT", "LD_PRELOAD"];
 
 /// Returns the configured variables that the process needs at startup, for libraries and options that read the

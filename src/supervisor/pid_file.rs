@@ -29,7 +29,7 @@ pub(super) struct PidFile {
 }
 
 impl PidFile {
-    /// Opens and locks the file, and reads the pid that an earlier run has left in it.
+    /// Opens and locks the file, and reads the pid that an earlier run of maestro has left in it.
     ///
     /// # Errors
     /// Fails if the file cannot be opened, or if another maestro instance supervises the daemon.
@@ -61,7 +61,7 @@ impl PidFile {
         }
     }
 
-    /// Returns the pid that an earlier run left in the file, without locking the file.
+    /// Returns the pid that an earlier run of maestro left in the file, without locking the file.
     pub(super) fn read(path: &Path) -> Option<u32> {
         read_pid(&private_file::open(path, OpenOptions::new().read(true)).ok()?)
     }

@@ -1,5 +1,5 @@
-//! Starts daemon processes, adopts those of an earlier run, signals them, and waits for them to exit. Adoption relies
-//! on `/proc`.
+//! Starts daemon processes, adopts those of an earlier run of maestro, signals them, and waits for them to exit.
+//! Adoption relies on `/proc`.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -39,13 +39,13 @@ pub(super) fn raise_open_file_limit() {
 pub(super) struct Process {
     pub(super) pid: u32,
     kind: Kind,
-    /// The process was started by an earlier run, with a different configuration or command line.
+    /// The process was started by an earlier run of maestro, with a different configuration or command line.
     pub(super) is_outdated: bool,
 }
 
 enum Kind {
     Child(Box<Child>),
-    /// A process of an earlier run, with its command line.
+    /// A process that an earlier run of maestro started, with its command line.
     Adopted(Vec<u8>),
 }
 

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Launch;
 use super::failures::Failures;
-use super::files::{Paths, last_lines, rotate_log};
+use super::files::{DaemonPaths, last_lines, rotate_log};
 use super::pid_file::PidFile;
 use super::private_file::{self, replace_private};
 use super::process::{Process, raise_open_file_limit};
@@ -42,8 +42,8 @@ const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct LocalDaemon {
     name: Name,
     launch: Launch,
-    paths: Paths,
-    /// The text of its configuration file, if it starts with one.
+    paths: DaemonPaths,
+    /// The contents of the daemon's configuration file, or `None` if it starts without one.
     conf: Option<String>,
 }
 
@@ -58,7 +58,7 @@ impl LocalDaemon {
         host_name: Option<&str>,
         conf: String,
     ) -> LocalDaemon {
-        let paths = Paths::of(directory, &daemon.name);
+        let paths = DaemonPaths::of(directory, &daemon.name);
         let launch = Launch::with_file(program, daemon, &paths.conf, &paths.log);
         LocalDaemon::new(daemon, launch, paths, host_name, Some(conf))
     }
@@ -71,7 +71,7 @@ impl LocalDaemon {
         daemon: &Daemon,
         host_name: Option<&str>,
     ) -> Option<LocalDaemon> {
-        let paths = Paths::of(directory, &daemon.name);
+        let paths = DaemonPaths::of(directory, &daemon.name);
         let launch = Launch::bare(program, daemon, &paths.log)?;
         Some(LocalDaemon::new(daemon, launch, paths, host_name, None))
     }
@@ -86,14 +86,15 @@ impl LocalDaemon {
     fn new(
         daemon: &Daemon,
         mut launch: Launch,
-        paths: Paths,
+        paths: DaemonPaths,
         host_name: Option<&str>,
         conf: Option<String>,
     ) -> LocalDaemon {
         if let Some(host_name) = host_name {
             launch = launch.with_default("HOSTNAME", host_name);
         }
-        // The size is passed in the environment. Changing the command line or the file would restart a running daemon.
+        // The set memory size is passed in the environment. Changing the command line or the configuration file would
+        // restart a running daemon.
         if let Some((variable, size)) = default_memory_variable(daemon)
             && env::var_os(variable).is_none()
         {
@@ -103,9 +104,9 @@ impl LocalDaemon {
     }
 }
 
-/// Starts the daemons and restarts those that exit. `stops` counts the operator's stop requests: the first stops the
-/// daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns. `started` is
-/// called after each daemon has been started once.
+/// Starts the daemons and restarts those that exit. `stop_requests` counts the operator's stop requests: the first
+/// stops the daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns.
+/// `started` is called after each daemon has been started once.
 ///
 /// If maestro is killed or the future is dropped, the daemons keep running. The next run finds them by their pid files,
 /// adopts those whose configuration is unchanged, and replaces the others.
@@ -115,7 +116,7 @@ impl LocalDaemon {
 /// started in that case.
 pub(crate) async fn supervise(
     daemons: Vec<LocalDaemon>,
-    stops: watch::Receiver<u32>,
+    stop_requests: watch::Receiver<u32>,
     recorder: &EventRecorder,
     started: impl FnOnce(),
 ) -> anyhow::Result<()> {
@@ -125,10 +126,10 @@ pub(crate) async fn supervise(
         supervisors.push(Supervisor {
             daemon,
             pid_file,
-            stops: &stops,
+            stop_requests: &stop_requests,
             recorder,
             failures: Failures::default(),
-            log_start: 0,
+            log_start_offset: 0,
         });
     }
     raise_open_file_limit();
@@ -138,7 +139,7 @@ pub(crate) async fn supervise(
     }));
     started();
     let stopping = async {
-        stop_requested(&stops, 1).await;
+        stop_requested(&stop_requests, 1).await;
         recorder.emit(SupervisionStopping { daemons: daemons.len() });
     };
     tokio::select! {
@@ -149,8 +150,8 @@ pub(crate) async fn supervise(
 }
 
 /// Waits until the operator has made `count` stop requests.
-async fn stop_requested(stops: &watch::Receiver<u32>, count: u32) {
-    if stops.clone().wait_for(|requests| *requests >= count).await.is_err() {
+async fn stop_requested(stop_requests: &watch::Receiver<u32>, count: u32) {
+    if stop_requests.clone().wait_for(|requests| *requests >= count).await.is_err() {
         std::future::pending::<()>().await;
     }
 }
@@ -173,35 +174,35 @@ async fn rotate_logs(daemons: &[LocalDaemon]) {
 struct Supervisor<'a> {
     daemon: &'a LocalDaemon,
     pid_file: PidFile,
-    stops: &'a watch::Receiver<u32>,
+    stop_requests: &'a watch::Receiver<u32>,
     recorder: &'a EventRecorder,
     failures: Failures,
     /// The size of the log in bytes when the process was started or adopted.
-    log_start: u64,
+    log_start_offset: u64,
 }
 
 impl Supervisor<'_> {
     async fn run(mut self, mut process: anyhow::Result<Process>) {
-        let stops = self.stops;
+        let stop_requests = self.stop_requests;
         loop {
             let restart_delay = match process {
                 Ok(mut process) => tokio::select! {
                     restart_delay = self.watch(&mut process) => restart_delay,
-                    () = stop_requested(stops, 1) => return self.terminate(&mut process).await,
+                    () = stop_requested(stop_requests, 1) => return self.terminate(&mut process).await,
                 },
                 Err(error) => self.record_failure(Exit::NotStarted(error.to_string()), None),
             };
-            if timeout(restart_delay, stop_requested(stops, 1)).await.is_ok() {
+            if timeout(restart_delay, stop_requested(stop_requests, 1)).await.is_ok() {
                 return;
             }
             process = self.start();
         }
     }
 
-    /// Adopts the process of an earlier run, if there is one.
+    /// Adopts the daemon's process if an earlier run of maestro started it and it is still running.
     fn adopt(&mut self) -> Option<Process> {
         let process = self.daemon.adoptable_process()?;
-        self.log_start = fs::metadata(&self.daemon.paths.log).map_or(0, |metadata| metadata.len());
+        self.log_start_offset = fs::metadata(&self.daemon.paths.log).map_or(0, |metadata| metadata.len());
         self.recorder.emit(LdmsdAdopted { daemon: self.name(), pid: process.pid, is_outdated: process.is_outdated });
         Some(process)
     }
@@ -215,7 +216,7 @@ impl Supervisor<'_> {
         }
         let log = private_file::open(&paths.log, OpenOptions::new().append(true).create(true));
         let log = log.map_err(|error| cannot("write", &paths.log, error))?;
-        self.log_start = log.metadata().map_or(0, |metadata| metadata.len());
+        self.log_start_offset = log.metadata().map_or(0, |metadata| metadata.len());
         let process = Process::start(launch, log).map_err(|error| cannot("run", &launch.program, error))?;
         self.write_pid(Some(process.pid));
         // While a daemon fails repeatedly, its starts are not reported.
@@ -250,7 +251,7 @@ impl Supervisor<'_> {
         self.write_pid(None);
         // After a long uptime, the tail of the log does not explain the exit.
         let log_tail = if uptime.is_some_and(|uptime| uptime < STABLE_UPTIME) {
-            last_lines(&paths.log, self.log_start)
+            last_lines(&paths.log, self.log_start_offset)
         } else {
             Vec::new()
         };
@@ -265,7 +266,7 @@ impl Supervisor<'_> {
         process.signal(Signal::SIGTERM);
         tokio::select! {
             _ = process.wait() => {}
-            () = stop_requested(self.stops, 2) => {}
+            () = stop_requested(self.stop_requests, 2) => {}
             () = sleep(STOP_TIMEOUT) => self.recorder.emit(SigtermIgnored { daemon: self.name(), waited: STOP_TIMEOUT }),
         }
         process.signal(Signal::SIGKILL);

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::full_disk::{Disk, DiskFault, DiskReading};
+use super::full_disk::{DiskState, DiskFault, DiskReading};
 use super::{ThisHost, local_hosts};
 use crate::config::model::{Cluster, StoreProperty};
 use crate::report::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
@@ -25,8 +25,8 @@ use crate::util::{Name, NameSet};
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// A disk counts as unresponsive if a poll takes longer than this.
 const POLL_TIMEOUT: Duration = Duration::from_secs(30);
-/// The largest number of files whose sizes are summed.
-const MAX_FILES: usize = 10_000;
+/// The largest number of stored files whose sizes are summed to detect whether a full disk still accepts data.
+const MAX_SUMMED_FILES: usize = 10_000;
 /// The number of blocks that ext4 reserves even from root.
 const RESERVED_BLOCKS: u64 = 4096;
 
@@ -38,7 +38,7 @@ const DISK_CODES: [Code; 5] =
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct StoreDirectory {
     aggregators: NameSet,
-    /// The directories of the files, as far as their names are known.
+    /// The container subdirectories that hold the stored files, except those whose names contain variables.
     containers: BTreeSet<PathBuf>,
     /// Whether a store needs the directory to exist.
     must_exist: bool,
@@ -46,8 +46,8 @@ struct StoreDirectory {
     may_lock: bool,
 }
 
-/// Monitors the disks that local aggregators store to, and updates that set with each new configuration. Returns when
-/// the sender of `clusters` is dropped.
+/// Monitors the disks that local aggregators store to, and determines them again for each new cluster configuration.
+/// Returns when the sender of `clusters` is dropped.
 ///
 /// Each poll runs on its own thread, so a hung disk does not delay the polls of other disks.
 pub(crate) async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, recorder: EventRecorder) {
@@ -56,7 +56,7 @@ pub(crate) async fn watch_disks(mut clusters: watch::Receiver<Arc<Cluster>>, rec
     let mut watching = JoinSet::new();
     loop {
         let cluster = Arc::clone(&clusters.borrow_and_update());
-        let directories = directories(&cluster, &local_hosts(storing_hosts(&cluster), &machine).await);
+        let directories = store_directories(&cluster, &local_hosts(storing_hosts(&cluster), &machine).await);
         if watched.as_ref() != Some(&directories) {
             watching.shutdown().await;
             for condition in recorder.conditions().iter().filter(|condition| DISK_CODES.contains(&condition.code)) {
@@ -87,7 +87,7 @@ fn storing_hosts(cluster: &Cluster) -> BTreeSet<&str> {
 
 /// Returns the directories that the store plugins on `hosts` write to. Skips relative paths and paths with variables
 /// that `environment` does not define, because only ldmsd can resolve those.
-fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf, StoreDirectory> {
+fn store_directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf, StoreDirectory> {
     let mut directories: BTreeMap<PathBuf, StoreDirectory> = BTreeMap::new();
     for group in cluster.groups.values() {
         let is_local = |name: &&Name| cluster.daemons.get(*name).is_some_and(|daemon| hosts.contains(&daemon.host));
@@ -116,7 +116,7 @@ fn directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<PathBuf,
 async fn watch_disk(path: PathBuf, store: StoreDirectory, recorder: EventRecorder) {
     let condition = |fault: DiskFault| fault.condition(&store.aggregators, &path, store.may_lock);
     let start = Instant::now();
-    let mut disk = Disk::default();
+    let mut disk = DiskState::default();
     let mut reported = None;
     let mut report = |reading: DiskReading| {
         let fault = disk.record(start.elapsed(), reading);
@@ -178,7 +178,7 @@ fn size_of_files(directories: &BTreeSet<PathBuf>) -> Option<u64> {
     for directory in directories {
         for file in fs::read_dir(directory).ok()? {
             sizes.push(file.ok()?.metadata().ok()?.len());
-            if sizes.len() > MAX_FILES {
+            if sizes.len() > MAX_SUMMED_FILES {
                 return None;
             }
         }
@@ -219,7 +219,7 @@ mod tests {
                 yaml.replace("/nowhere", path).replace("container: all, schema: l", "container: \"${C}\", schema: l");
             let cluster = crate::config::parse::parse_valid(&yaml);
             assert_eq!(storing_hosts(&cluster), BTreeSet::from(["10.0.0.31"]));
-            directories(&cluster, &BTreeSet::from([host.to_owned()]))
+            store_directories(&cluster, &BTreeSet::from([host.to_owned()]))
         };
         let store = StoreDirectory {
             aggregators: [Name::from("top")].into_iter().collect(),
@@ -258,7 +258,7 @@ mod tests {
             let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");
             let yaml = yaml.replace("/nowhere", &path.to_string_lossy()).replace("store_csv", library);
             let directories =
-                directories(&crate::config::parse::parse_valid(&yaml), &BTreeSet::from(["10.0.0.31".to_owned()]));
+                store_directories(&crate::config::parse::parse_valid(&yaml), &BTreeSet::from(["10.0.0.31".to_owned()]));
             directories.get(&path).map(|store| poll_disk(&path, store))
         };
         assert_eq!(

@@ -24,7 +24,7 @@ pub(super) struct ClassifiedHosts<'a> {
     pub(super) local: Vec<&'a str>,
     /// The few names that probably belong to this machine, such as `node-17-ib` on `node-17`.
     pub(super) likely: Vec<&'a str>,
-    /// All other names. There may be as many as the cluster has nodes.
+    /// All other host names, which only a lookup can classify. There may be as many as the cluster has nodes.
     pub(super) others: Vec<&'a str>,
 }
 
@@ -106,7 +106,7 @@ pub(crate) async fn local_daemons<'c>(daemons: Vec<&'c Daemon>, machine: &ThisHo
 
 /// Returns the `hosts` that are this machine, using the same method as [`local_daemons`].
 pub(crate) async fn local_hosts(hosts: BTreeSet<&str>, machine: &ThisHost) -> BTreeSet<String> {
-    local_hosts_with(hosts, machine, LOOKUP_TIMEOUT, resolve_host).await
+    local_hosts_with_resolver(hosts, machine, LOOKUP_TIMEOUT, resolve_host).await
 }
 
 /// Returns the addresses of a host, or an empty list if the lookup fails.
@@ -115,7 +115,7 @@ async fn resolve_host(host: String) -> Vec<IpAddr> {
     addresses.map_or_else(|_| Vec::new(), |addresses| addresses.map(|address| address.ip()).collect())
 }
 
-async fn local_hosts_with<F>(
+async fn local_hosts_with_resolver<F>(
     hosts: BTreeSet<&str>,
     machine: &ThisHost,
     timeout: Duration,
@@ -266,7 +266,7 @@ mod tests {
         let counter = lookups.clone();
         let hosts = hostlist::expand(hosts).unwrap();
         let local =
-            local_hosts_with(hosts.iter().map(String::as_str).collect(), machine, LOOKUP_TIMEOUT, move |host| {
+            local_hosts_with_resolver(hosts.iter().map(String::as_str).collect(), machine, LOOKUP_TIMEOUT, move |host| {
                 counter.fetch_add(1, Ordering::Relaxed);
                 async move {
                     let last = if known.contains(&host.as_str()) { 17 } else { 18 };
@@ -290,7 +290,7 @@ mod tests {
         let hosts = hostlist::expand("node-[1-30]").unwrap();
         let machine = machine("admin");
         let hosts = hosts.iter().map(String::as_str).collect();
-        let local = local_hosts_with(hosts, &machine, Duration::from_millis(100), |host| async move {
+        let local = local_hosts_with_resolver(hosts, &machine, Duration::from_millis(100), |host| async move {
             if host != "node-2" {
                 std::future::pending::<()>().await;
             }

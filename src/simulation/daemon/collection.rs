@@ -89,7 +89,7 @@ impl Daemon {
         let is_known =
             |set: &MetricSet| producer.sets.get(&set.instance).is_some_and(|kept| kept.source_hint == set.hint);
         if !sets.iter().all(is_known) && self.updaters.values().any(Updater::follows_hints) {
-            // A new hint may add a schedule.
+            // A set with a new update hint may add a schedule to an updater.
             self.next_tick_us = self.next_tick_us.min(now_us);
         }
         if answered > 0 {
@@ -101,11 +101,11 @@ impl Daemon {
             }
         }
         for set in sets {
-            self.set_listed(producer_name, set, answered, now_us);
+            self.on_set_listed(producer_name, set, answered, now_us);
         }
     }
 
-    fn set_listed(&mut self, producer_name: &str, listed: MetricSet, answered: u64, now_us: u64) {
+    fn on_set_listed(&mut self, producer_name: &str, listed: MetricSet, answered: u64, now_us: u64) {
         let Some(producer) = self.producers.get_mut(producer_name) else { return };
         let Some(set) = producer.sets.get_mut(&listed.instance) else {
             let hint = listed.hint.clone();
@@ -162,7 +162,8 @@ impl Daemon {
         }
     }
 
-    /// Permanently stops the updates of a valid copy, which happens when another producer drops a set of the same name.
+    /// Permanently stops the updates of this daemon's valid copy of a metric set, which happens when another producer
+    /// drops a set of the same name.
     ///
     /// On 4.4 this always happens (observed even without a prior failure), and restarting the copy's own producer fixes
     /// it. On later versions it happens if both sets were looked up at the same time, and there is no fix.

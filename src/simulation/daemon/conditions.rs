@@ -23,7 +23,7 @@ pub struct Conditions {
     /// Running plugins that fail now, and then at each sample until they are reloaded. A failed sample is consistent
     /// and has a new timestamp.
     pub plugins_failing_until_reload: BTreeSet<String>,
-    /// How long a sample takes, by library. Other plugins take no time.
+    /// How long a sample takes, by plugin library name. Other plugins take no time.
     pub sample_durations_us: BTreeMap<String, u64>,
     /// The daemon runs as a different user than its producers, so it sees only their world-readable metric sets.
     pub is_other_user: bool,
@@ -58,7 +58,7 @@ impl Daemon {
     }
 
     /// Returns how many of a producer's metric sets the daemon has looked up.
-    pub(in crate::simulation) fn copies_of(&self, producer: &str) -> usize {
+    pub(in crate::simulation) fn copy_count(&self, producer: &str) -> usize {
         self.looked_up.values().filter(|of| *of == producer).count()
     }
 

@@ -23,7 +23,7 @@ pub(super) struct Listener {
     disable_start: bool,
     quota_bytes: i64,
     rx_rate_bytes: i64,
-    /// The part of the status that only a listener of type active has.
+    /// The fields of the `prdcr_listen_status` reply that only a listener of type `active` has.
     active: Option<String>,
     /// The producers that this listener has created.
     producers: Vec<String>,
@@ -215,7 +215,7 @@ impl Daemon {
         }
         let is_new = !self.producers.contains_key(&name);
         let producer = self.producers.entry(name.clone()).or_insert_with(|| {
-            // The recorded reconnect interval of an advertised producer.
+            // A real daemon reports this reconnect interval for an advertised producer.
             Producer::new(ProducerKind::AdvertisedPassive, host, port, "sock", i32::MAX.unsigned_abs().into())
         });
         match producer.state {

@@ -10,7 +10,7 @@ pub(crate) enum PluginKind {
 pub(crate) struct Library {
     pub(crate) name: &'static str,
     pub(crate) kind: PluginKind,
-    /// Whether one library may be configured in several instances (`[M]` in plugn_status, else `[S]`).
+    /// Whether one library may be configured in several plugin instances (`[M]` in plugn_status, else `[S]`).
     pub(crate) multiple: bool,
     pub(crate) metrics: u32,
     /// The size of a set's data section in bytes, which is what each update transfers.

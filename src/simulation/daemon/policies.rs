@@ -26,12 +26,12 @@ pub(super) struct Policy {
     producers: Vec<String>,
     metrics: Vec<String>,
     /// The number of metrics in the first set that was stored.
-    first_metrics: Option<u32>,
-    /// How many samples have been stored of each metric set.
+    first_metric_count: Option<u32>,
+    /// How many samples have been stored, by set instance name.
     rows: BTreeMap<String, u64>,
-    /// The number of rows sent to a broker.
+    /// The number of rows sent to a Kafka broker.
     sent_rows: u64,
-    /// When a row last refreshed the sender's statistics, in seconds, and the number of sent rows at that time.
+    /// When a row last refreshed librdkafka's statistics, in seconds, and the number of sent rows at that time.
     sender_stats: Option<(u64, u64)>,
 }
 
@@ -111,7 +111,7 @@ impl Daemon {
             has_leaked_reference: false,
             producers: Vec::new(),
             metrics: Vec::new(),
-            first_metrics: None,
+            first_metric_count: None,
             rows: BTreeMap::new(),
             sent_rows: 0,
             sender_stats: None,
@@ -281,7 +281,7 @@ impl Daemon {
                 policy.metrics = ["component_id", "job_id", "app_id"].map(str::to_owned).to_vec();
                 policy.metrics.extend((3..set.metrics).map(|number| format!("metric_{number}")));
             }
-            let first = *policy.first_metrics.get_or_insert(set.metrics);
+            let first = *policy.first_metric_count.get_or_insert(set.metrics);
             if policy.decomposition.is_some() || first == set.metrics {
                 *policy.rows.entry(set.instance.clone()).or_default() += 1;
             }

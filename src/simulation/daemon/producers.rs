@@ -85,7 +85,7 @@ pub(super) struct Producer {
     /// The next connection attempt. Attempts recur at the reconnect interval from the first, regardless of what happens
     /// in between.
     pub(super) next_attempt_us: Option<u64>,
-    /// When the pending stop completes.
+    /// When a producer that is being stopped reaches STOPPED.
     stopped_at_us: Option<u64>,
     pub(super) sets: BTreeMap<String, ProducerSet>,
 }
@@ -104,7 +104,7 @@ pub(super) struct ProducerSet {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum SetState {
-    /// Listed in the directory, and waiting for an updater.
+    /// Listed in the producer's directory, and waiting for an updater to look it up.
     Start,
     Lookup {
         ticket: u64,
@@ -189,7 +189,7 @@ impl Producer {
         self.state = ProducerState::Disconnected;
         self.started_us = now_us;
         let connects = matches!(self.kind, ProducerKind::Active | ProducerKind::Bridge | ProducerKind::Advertiser);
-        self.next_attempt_us = connects.then_some(now_us + scatter(name, now_us) % SECOND_US);
+        self.next_attempt_us = connects.then_some(now_us + pseudo_random(name, now_us) % SECOND_US);
     }
 
     /// Returns whether the producer was stopped while connecting and is still waiting for the host to respond.
@@ -215,11 +215,11 @@ pub(crate) struct ProducerView {
     pub(crate) name: String,
     /// The state as `prdcr_status` reports it.
     pub(crate) state: &'static str,
-    /// When it was started, in microseconds since 1970.
+    /// When the producer was started, in microseconds since 1970.
     pub(crate) started_us: u64,
-    /// The number of its sets of which this daemon has a copy.
+    /// The number of the producer's sets of which this daemon has a copy.
     pub(crate) ready_sets: usize,
-    /// When the latest of these copies was made; 0 without any.
+    /// When this daemon last created a copy of one of the producer's sets, or 0 if it has no copies.
     pub(crate) ready_us: u64,
 }
 
@@ -247,7 +247,7 @@ impl Daemon {
     }
 
     /// Returns the number of producers that sets can be collected from, including stopped ones.
-    pub(crate) fn collected_producers(&self) -> usize {
+    pub(crate) fn collectable_producer_count(&self) -> usize {
         self.producers.values().filter(|producer| producer.is_collected()).count()
     }
 
@@ -533,7 +533,7 @@ fn listed_names(text: &str) -> Option<impl Iterator<Item = &str>> {
 }
 
 /// Returns a deterministic pseudo-random number for a name and a time (FNV-1a).
-fn scatter(name: &str, now_us: u64) -> u64 {
+fn pseudo_random(name: &str, now_us: u64) -> u64 {
     let bytes = name.bytes().chain(now_us.to_be_bytes());
     let hash =
         bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));

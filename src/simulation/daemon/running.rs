@@ -6,14 +6,14 @@ use std::collections::{BTreeSet, BinaryHeap};
 
 /// The producers that are not STOPPED.
 #[derive(Debug, Default)]
-pub(super) struct Running {
+pub(super) struct ActiveProducers {
     names: BTreeSet<String>,
     /// The timers with their producers, earliest first. Timers are never canceled, so the caller must check whether an
     /// expired timer still applies.
     timers: BinaryHeap<Reverse<(u64, String)>>,
 }
 
-impl Running {
+impl ActiveProducers {
     /// Records that a producer was started, with its first timer at `due_us`.
     pub(super) fn start(&mut self, producer: &str, due_us: Option<u64>) {
         self.names.insert(producer.to_owned());

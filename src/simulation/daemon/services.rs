@@ -18,7 +18,7 @@ pub(super) struct Services {
     messages: bool,
     /// Whether the daemon has ever failed to listen on an endpoint.
     listen_failed: bool,
-    /// The kinds of subscription that producers were given, in order.
+    /// Whether each subscription that producers were given is to a stream or to messages, oldest first.
     pub(super) subscriptions: Vec<SubscriptionKind>,
     pub(super) subscribed_streams: BTreeSet<String>,
 }

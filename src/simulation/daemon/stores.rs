@@ -12,11 +12,11 @@ const KAFKA: &str = "store_kafka";
 /// What store plugins leave behind in the process, even after they are unloaded.
 #[derive(Debug, Default)]
 pub(super) struct StoreResidue {
-    /// The loaded instances that a policy has used.
+    /// The names of the loaded plugin instances that a storage policy has used.
     used: BTreeSet<String>,
-    /// The names of the instances that were unloaded after a policy had used them.
+    /// The names of the plugin instances that were unloaded after a storage policy had used them.
     undestroyed: BTreeSet<String>,
-    /// `store_kafka` has its settings, which all its instances share. A failed `config` leaves the defaults.
+    /// `store_kafka` has its settings, which all its plugin instances share. A failed `config` leaves the defaults.
     has_kafka_settings: bool,
 }
 

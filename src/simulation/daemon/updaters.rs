@@ -15,7 +15,7 @@ use super::{Daemon, LdmsVersion};
 use crate::ldmsd::Attribute;
 use crate::util::UpdaterMode;
 
-/// How long after the hint's offset an updater with `auto_interval` ticks (measured).
+/// How long after the offset in a set's update hint an updater with `auto_interval` ticks (measured).
 const AUTO_DELAY_US: i64 = 100_000;
 
 #[derive(Debug, Clone)]
@@ -45,12 +45,13 @@ pub(super) struct Updater {
     matches: Vec<SetMatch>,
 }
 
-/// A series of ticks.
+/// The periodic times (ticks) at which an updater looks up and updates metric sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Schedule {
     interval_us: u64,
     offset_us: i64,
-    /// Whether the ticks are full multiples of the interval plus the offset; else they count from `started_us`.
+    /// Whether the ticks are full multiples of the interval plus the offset. Otherwise they count from
+    /// `started_us`.
     synchronous: bool,
     started_us: u64,
 }
@@ -103,7 +104,7 @@ impl Updater {
     }
 
     /// Returns the schedule on which a set is updated. In auto and push modes, the set's hint determines it.
-    fn schedule_of(&self, set: &ProducerSet) -> Schedule {
+    fn schedule_for_set(&self, set: &ProducerSet) -> Schedule {
         let hint = set.source_hint.as_deref().and_then(hint_us);
         let of_hint = |delay_us: i64| {
             hint.map(|(interval_us, offset_us)| Schedule {

@@ -14,7 +14,8 @@ use crate::ldmsd::codec::transport::Rail;
 use crate::ldmsd::codec::{ConnectMessage, FrameBody, LdmsMessage};
 use crate::simulation::daemon::LdmsVersion;
 
-/// The rails of a daemon's live connections: client address, process id, rail number, index.
+/// The rails (LDMS's bundles of parallel connections) that clients have open to a daemon. Each connection is identified
+/// by client address, process id, rail number and index within the rail.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rails(Arc<Mutex<BTreeSet<RailKey>>>);
 
@@ -42,7 +43,7 @@ impl Drop for RailGuard {
 
 /// The properties that the server presents to clients.
 #[derive(Debug, Clone)]
-pub(super) struct Host {
+pub(super) struct ServerProperties {
     pub(super) imitation: LdmsVersion,
     pub(super) pid: u32,
     pub(super) auth: AuthMethod,
@@ -58,7 +59,7 @@ pub(super) struct Accepted {
 
 /// Performs the server's side of the connect and authentication handshakes. A failure closes the connection, after a
 /// REJECTED message if ldmsd would send one.
-pub(super) async fn accept(stream: TcpStream, host: &Host) -> io::Result<Accepted> {
+pub(super) async fn accept(stream: TcpStream, host: &ServerProperties) -> io::Result<Accepted> {
     let address = stream.peer_addr()?.ip();
     let mut wire = Wire::new(stream)?;
     let Some(FrameBody::Connect(data)) = wire.frame().await? else {
@@ -68,7 +69,7 @@ pub(super) async fn accept(stream: TcpStream, host: &Host) -> io::Result<Accepte
         Ok(client) => client,
         Err(error) => return reject(wire, &error.to_string()).await,
     };
-    // A 4.4 daemon ignores what follows the first 20 bytes.
+    // A 4.4 daemon ignores what follows the first 20 bytes of the connect message.
     let client_rail = if host.imitation == LdmsVersion::V44 { None } else { client.rail };
     let mut rail_guard = None;
     let mut rail = None;

@@ -82,8 +82,8 @@ impl Faults {
         faults.iter().filter(concerns).map(|fault| fault.kind.clone()).collect()
     }
 
-    /// Returns the maximum number of sets in a directory message.
-    pub(super) fn directory_sets(&self) -> usize {
+    /// Returns the limit that [`FaultKind::SplitDirectory`] puts on the sets in a directory message, or `usize::MAX`.
+    pub(super) fn max_directory_sets(&self) -> usize {
         let split = self.of(None).into_iter().find_map(|kind| match kind {
             FaultKind::SplitDirectory { sets } => Some(sets.max(1)),
             _ => None,

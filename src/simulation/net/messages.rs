@@ -68,7 +68,7 @@ pub(crate) struct Overview {
 /// A command from the daemon to one of its connections.
 #[derive(Debug)]
 pub(super) enum PeerCommand {
-    /// Request the peer's directory with this ticket, and subscribe to its updates.
+    /// Request the peer's set directory, and subscribe to its updates. `ticket` matches the response to the request.
     ReadDirectory { ticket: u64 },
     /// Notify the peer of a new (2) or changed (3) set, if it subscribes to the directory.
     Announce { kind: u32, set: String },

@@ -26,7 +26,8 @@ const FOLLOW: u32 = 1;
 /// aggregator, and determines which peers are notified of deleted sets ([`crate::ldmsd::protocol::messages`]).
 const LOOKS_UP: u32 = 1 << 31;
 
-/// The maximum number of sets in a directory message. This stays below the size at which a real daemon splits.
+/// The maximum number of sets in a directory message. This stays below the size at which a real daemon
+/// splits a directory into several messages.
 const DIRECTORY_SETS_MAX: usize = 1500;
 
 /// The buffer limit for incomplete messages on a connection.
@@ -48,11 +49,11 @@ pub(super) struct Peer {
 #[derive(Debug)]
 struct PeerState {
     records: RecordAssembler,
-    /// The xid of the peer's directory subscription, and whether the peer looks up sets.
+    /// The transaction ID (xid) of the peer's directory subscription, and whether the peer looks up sets.
     follower: Option<(u64, bool)>,
     /// The sets received so far of an incomplete directory.
     partial: Vec<MetricSet>,
-    /// A response that is held back until after the next one.
+    /// A response that [`FaultKind::Swap`] delays until the next response has been sent.
     held_back: Option<Response>,
     next_delete_xid: u64,
 }
@@ -176,7 +177,7 @@ impl Peer {
         let (answer, elements) = oneshot::channel();
         self.notify(NodeEvent::ListSets { connection: self.id, follows, answer }).await?;
         let elements = elements.await.map_err(io_error)?;
-        let sets_per_message = self.faults.directory_sets().min(DIRECTORY_SETS_MAX);
+        let sets_per_message = self.faults.max_directory_sets().min(DIRECTORY_SETS_MAX);
         let mut parts: Vec<&[String]> = elements.chunks(sets_per_message).collect();
         if parts.is_empty() {
             parts.push(&[]);

@@ -62,7 +62,7 @@ impl LoopbackNetwork {
     }
 }
 
-/// Locks a name. Returns `None` if another test holds the lock.
+/// Takes the file lock that reserves the port or network `name`. Returns `None` if another test holds the lock.
 fn reserve(name: &str) -> Option<File> {
     let reservations = std::env::temp_dir().join("maestro-test-ports");
     std::fs::create_dir_all(&reservations).expect("a directory for the reservations");

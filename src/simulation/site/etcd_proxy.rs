@@ -16,11 +16,11 @@ use super::FreePort;
 use super::proxy::NETWORK;
 
 /// The rejected methods, such as `Maintenance/Status`, with their gRPC status code and message.
-type Refused = Arc<Mutex<BTreeMap<&'static str, (u16, &'static str)>>>;
+type RefusedMethods = Arc<Mutex<BTreeMap<&'static str, (u16, &'static str)>>>;
 
 pub struct EtcdProxy {
     port: FreePort,
-    refused: Refused,
+    refused: RefusedMethods,
     running: JoinHandle<()>,
 }
 
@@ -28,7 +28,7 @@ impl EtcdProxy {
     /// Starts a proxy for the etcd at `target` (`host:port`). Initially it forwards all calls.
     pub async fn of(target: String) -> EtcdProxy {
         let port = FreePort::reserve();
-        let refused = Refused::default();
+        let refused = RefusedMethods::default();
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port.number()));
         let listener = NETWORK.spawn(TcpListener::bind(address)).await.unwrap().expect("the port is reserved");
         let known = Arc::clone(&refused);
@@ -63,7 +63,7 @@ impl Drop for EtcdProxy {
     }
 }
 
-async fn serve(client: TcpStream, target: String, refused: Refused) {
+async fn serve(client: TcpStream, target: String, refused: RefusedMethods) {
     let Ok(server) = TcpStream::connect(target).await else { return };
     let opened = hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(server)).await;
     let Ok((etcd, connection)) = opened else { return };

@@ -12,7 +12,7 @@ pub(super) struct Link {
     /// The collector's name for the producer.
     pub(super) producer: String,
     pub(super) source: String,
-    /// The advertiser by which the source made the connection.
+    /// The name of the advertiser, if the source (the daemon that is collected from) opened the connection.
     pub(super) advertiser: Option<String>,
     /// Streams were enabled on the source when the connection was made, so stream subscriptions are active.
     pub(super) with_streams: bool,
@@ -20,12 +20,13 @@ pub(super) struct Link {
     pub(super) with_messages: bool,
     /// The end that has dropped the connection, if the connection is half-open.
     pub(super) forgotten_by: Option<End>,
-    /// The number of excess releases of the source's reference to the connection.
+    /// How often the source has released a reference to the connection that it did not hold, which is a defect of the
+    /// development branch of ldmsd.
     pub(super) excess_releases: usize,
 }
 
 impl Link {
-    pub(super) fn end_of(&self, name: &str) -> End {
+    pub(super) fn end_at_daemon(&self, name: &str) -> End {
         if self.collector == name { End::Collector } else { End::Source }
     }
 
@@ -36,16 +37,17 @@ impl Link {
     }
 
     /// Returns whether a daemon holds this connection for the named producer or advertiser.
-    pub(super) fn is_of(&self, daemon: &str, producer: &str) -> bool {
+    pub(super) fn belongs_to_producer(&self, daemon: &str, producer: &str) -> bool {
         let is_named = (self.collector == daemon && self.producer == producer)
             || (self.source == daemon && self.advertiser.as_deref() == Some(producer));
-        is_named && self.forgotten_by != Some(self.end_of(daemon))
+        is_named && self.forgotten_by != Some(self.end_at_daemon(daemon))
     }
 }
 
 impl VirtualCluster {
-    /// Records a command's effect on subscribed tags. A subscription is lost if the connection was made without
-    /// messages ([`crate::ldmsd::operations::subscriptions`]). A producer that is added later has no subscriptions.
+    /// Records a command's effect on subscribed message tags. A subscription is lost if the connection was made while
+    /// the message service was disabled ([`crate::ldmsd::operations::subscriptions`]). A producer that is added later
+    /// has no subscriptions.
     pub(super) fn record_tags(&mut self, collector: &str, command: &Command) {
         let (name, tag) = (command.get(Attribute::Name), command.get(Attribute::MessageTag));
         match (command.verb, name, tag) {
@@ -80,20 +82,20 @@ impl VirtualCluster {
         if connected { tags.cloned().unwrap_or_default() } else { BTreeSet::new() }
     }
 
-    /// Returns the connection of a producer or advertiser.
+    /// Returns the connection ID of a producer or advertiser.
     pub(super) fn link(&self, daemon: &str, producer: &str) -> Option<u64> {
-        let candidates = self.links_at.get(&(daemon.to_owned(), producer.to_owned()))?;
-        candidates.iter().copied().find(|id| self.links[id].is_of(daemon, producer))
+        let candidates = self.links_by_producer.get(&(daemon.to_owned(), producer.to_owned()))?;
+        candidates.iter().copied().find(|id| self.links[id].belongs_to_producer(daemon, producer))
     }
 
-    pub(super) fn links_from(&self, source: &str) -> Vec<u64> {
-        let links = self.links_up.get(source).into_iter().flatten().copied();
+    pub(super) fn links_from_source(&self, source: &str) -> Vec<u64> {
+        let links = self.links_by_source.get(source).into_iter().flatten().copied();
         links.filter(|id| self.links[id].forgotten_by != Some(End::Source)).collect()
     }
 
     /// Returns all connections of a daemon, including half-open ones that it has dropped.
-    pub(super) fn links_of(&self, name: &str) -> Vec<u64> {
-        let from = self.links_at.range((name.to_owned(), String::new())..);
+    pub(super) fn links_of_daemon(&self, name: &str) -> Vec<u64> {
+        let from = self.links_by_producer.range((name.to_owned(), String::new())..);
         let mut links: Vec<u64> =
             from.take_while(|((daemon, _), _)| daemon == name).flat_map(|(_, links)| links.iter().copied()).collect();
         links.sort_unstable();

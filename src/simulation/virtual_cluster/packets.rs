@@ -102,7 +102,7 @@ impl VirtualCluster {
             }
             Packet::SetDeleted { link, instance, by_command } => {
                 let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
-                if by_command && self.is_storing_what_it_fetches(&collector, &producer, &instance) {
+                if by_command && self.has_store_in_progress(&collector, &producer, &instance) {
                     self.ended.push((collector.clone(), "a set was deleted while it was fetched to be stored"));
                     return self.kill(&collector);
                 }
@@ -152,9 +152,9 @@ impl VirtualCluster {
         let id = self.next_link;
         self.next_link += 1;
         for end in link.ends() {
-            self.links_at.entry(end).or_default().insert(id);
+            self.links_by_producer.entry(end).or_default().insert(id);
         }
-        self.links_up.entry(link.source.clone()).or_default().insert(id);
+        self.links_by_source.entry(link.source.clone()).or_default().insert(id);
         self.links.insert(id, link);
         self.post(Packet::Connected { link: id });
         if advertise {
@@ -165,7 +165,7 @@ impl VirtualCluster {
     /// Closes a connection at the daemon `by`. The other end is notified if it is reachable.
     pub(super) fn break_link(&mut self, id: u64, by: &str) {
         let Some(link) = self.links.get(&id) else { return };
-        let end = link.end_of(by);
+        let end = link.end_at_daemon(by);
         if link.forgotten_by.is_some() || !self.is_open(id) {
             return self.close_end(id, end);
         }
@@ -173,7 +173,8 @@ impl VirtualCluster {
         self.remove_link(id);
     }
 
-    /// Notifies one end that the connection is closed. A source is affected only if it advertised over it.
+    /// Notifies one end that the connection is closed. The source (the daemon that is collected from) is affected only
+    /// if it advertised itself over the connection.
     pub(super) fn notify_closed(&mut self, id: u64, end: End) {
         let Some(link) = self.links.get(&id).cloned() else { return };
         match (end, link.advertiser) {
@@ -187,11 +188,11 @@ impl VirtualCluster {
     /// many references to one of their connections. Returns whether that connection has no references left.
     pub(super) fn over_release(&mut self, name: &str, instance: &str) -> bool {
         let copies =
-            |link: &Link| self.daemons.get(&link.collector).map_or(0, |daemon| daemon.copies_of(&link.producer));
+            |link: &Link| self.daemons.get(&link.collector).map_or(0, |daemon| daemon.copy_count(&link.producer));
         let has_copy = |link: &Link| {
             self.daemons.get(&link.collector).is_some_and(|daemon| daemon.has_copy(&link.producer, instance))
         };
-        let looked_up: Vec<u64> = self.links_from(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
+        let looked_up: Vec<u64> = self.links_from_source(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
         if looked_up.len() <= 1 || self.imitation != LdmsVersion::Main {
             return false;
         }

@@ -10,7 +10,7 @@ const FIRST_RETRY_US: u64 = 200_000;
 const LONGEST_RETRY_US: u64 = 120_000_000;
 /// TCP drops a connection after this long without an acknowledgment (measured: 933 to 959 s).
 const RETRANSMISSION_LIMIT_US: u64 = 940_000_000;
-/// The keepalive timeout of an idle end. No keepalive probes are sent while data is unacknowledged.
+/// The keepalive timeout of an idle connection. No keepalive probes are sent while data is unacknowledged.
 const KEEPALIVE_US: u64 = 14_000_000;
 /// The initial timeout of a connection attempt, which doubles with each retry. The attempt fails after 127 s.
 const INITIAL_CONNECT_TIMEOUT_US: u64 = 1_000_000;
@@ -34,7 +34,7 @@ impl End {
 
 /// The unreachable hosts, and the messages that await retransmission.
 #[derive(Debug, Default)]
-pub(super) struct Silence {
+pub(super) struct Outages {
     hosts: BTreeMap<String, Outage>,
     /// The messages that an end of a connection has not acknowledged.
     backlogs: BTreeMap<(u64, End), Backlog>,
@@ -57,18 +57,18 @@ impl VirtualCluster {
     /// Disconnects a host from the network. Its daemon keeps running.
     pub fn cut_off(&mut self, name: &str) {
         if !self.is_silent(name) {
-            self.fall_silent(name, true);
+            self.begin_outage(name, true);
         }
     }
 
     /// Powers off a host, which becomes unreachable and loses all state.
     pub fn power_off(&mut self, name: &str) {
-        self.fall_silent(name, false);
+        self.begin_outage(name, false);
         self.daemons.remove(name);
         self.reschedule(name);
         self.forget(name);
-        for id in self.links_of(name) {
-            self.close_end(id, self.links[&id].end_of(name));
+        for id in self.links_of_daemon(name) {
+            self.close_end(id, self.links[&id].end_at_daemon(name));
         }
         for mail in self.hung.remove(name).unwrap_or_default() {
             // The kernel had already accepted the connection, so the caller waits for the keepalive timeout.
@@ -81,30 +81,30 @@ impl VirtualCluster {
     /// Reconnects a host to the network. Each connection resumes at its next TCP retransmission.
     pub fn rejoin(&mut self, name: &str) {
         if !self.is_powerless(name) {
-            self.silence.hosts.remove(name);
+            self.outages.hosts.remove(name);
         }
     }
 
     /// Powers on a host that was powered off, and starts an unconfigured daemon.
     pub fn power_on(&mut self, name: &str) {
         if self.is_powerless(name) {
-            self.silence.hosts.remove(name);
+            self.outages.hosts.remove(name);
             self.start(name);
         }
     }
 
     /// Returns whether a host has lost network or power.
     pub fn is_silent(&self, name: &str) -> bool {
-        self.silence.hosts.contains_key(name)
+        self.outages.hosts.contains_key(name)
     }
 
     pub fn is_powerless(&self, name: &str) -> bool {
-        self.silence.hosts.get(name).is_some_and(|outage| !outage.has_power)
+        self.outages.hosts.get(name).is_some_and(|outage| !outage.has_power)
     }
 
-    fn fall_silent(&mut self, name: &str, has_power: bool) {
-        self.silence.hosts.insert(name.to_owned(), Outage { since_us: self.now_us, has_power });
-        for link in self.links_of(name) {
+    fn begin_outage(&mut self, name: &str, has_power: bool) {
+        self.outages.hosts.insert(name.to_owned(), Outage { since_us: self.now_us, has_power });
+        for link in self.links_of_daemon(name) {
             for end in [End::Collector, End::Source] {
                 self.post_at(self.now_us + KEEPALIVE_US, Packet::KeepAlive { link, end });
             }
@@ -123,14 +123,14 @@ impl VirtualCluster {
             let arrives = !self.is_silent(caller) && !self.is_silent(host);
             return if arrives { Some(mail) } else { self.retry_connect(mail) };
         }
-        let Some((id, end)) = self.addressed(&mail) else { return Some(mail) };
-        if let Some(backlog) = self.silence.backlogs.get_mut(&(id, end)) {
+        let Some((id, end)) = self.destination(&mail) else { return Some(mail) };
+        if let Some(backlog) = self.outages.backlogs.get_mut(&(id, end)) {
             backlog.mail.push(mail);
             return None;
         }
         if !self.is_open(id) {
             let backlog = Backlog { since_us: self.now_us, wait_us: FIRST_RETRY_US, mail: vec![mail] };
-            self.silence.backlogs.insert((id, end), backlog);
+            self.outages.backlogs.insert((id, end), backlog);
             self.post_at(self.now_us + FIRST_RETRY_US, Packet::Retry { link: id, end });
             return None;
         }
@@ -142,7 +142,7 @@ impl VirtualCluster {
     }
 
     /// Returns the connection that carries a message, and the receiving end.
-    fn addressed(&self, mail: &Packet) -> Option<(u64, End)> {
+    fn destination(&self, mail: &Packet) -> Option<(u64, End)> {
         let (id, end) = match mail {
             Packet::ReadDirectory { link, .. } => (*link, End::Source),
             Packet::Listing { link, .. } | Packet::SetDeleted { link, .. } => (*link, End::Collector),
@@ -165,11 +165,11 @@ impl VirtualCluster {
         None
     }
 
-    /// Retransmits the messages that an end has not acknowledged.
+    /// Retransmits the messages that one end of a connection has not acknowledged.
     pub(super) fn retry(&mut self, id: u64, end: End) {
         let is_open = self.is_open(id);
         let now_us = self.now_us;
-        let Some(mut backlog) = self.silence.backlogs.remove(&(id, end)) else { return };
+        let Some(mut backlog) = self.outages.backlogs.remove(&(id, end)) else { return };
         if is_open {
             backlog.mail.into_iter().for_each(|mail| self.deliver(mail));
         } else if now_us >= backlog.since_us + RETRANSMISSION_LIMIT_US {
@@ -177,17 +177,17 @@ impl VirtualCluster {
         } else if self.links.contains_key(&id) {
             backlog.wait_us = (backlog.wait_us * 2).min(LONGEST_RETRY_US);
             self.post_at(now_us + backlog.wait_us, Packet::Retry { link: id, end });
-            self.silence.backlogs.insert((id, end), backlog);
+            self.outages.backlogs.insert((id, end), backlog);
         }
     }
 
-    /// Handles the keepalive timer of an end, unless that end is waiting for an acknowledgment.
+    /// Handles the keepalive timer at one end of a connection, unless that end is waiting for an acknowledgment.
     pub(super) fn keep_alive(&mut self, id: u64, end: End) {
         let Some(link) = self.links.get(&id) else { return };
-        if link.forgotten_by == Some(end) || self.silence.backlogs.contains_key(&(id, end.other())) {
+        if link.forgotten_by == Some(end) || self.outages.backlogs.contains_key(&(id, end.other())) {
             return;
         }
-        let outages = [&link.collector, &link.source].map(|host| self.silence.hosts.get(host));
+        let outages = [&link.collector, &link.source].map(|host| self.outages.hosts.get(host));
         let is_long = outages.into_iter().flatten().any(|outage| outage.since_us + KEEPALIVE_US <= self.now_us);
         if is_long {
             self.time_out(id, end);
@@ -219,19 +219,19 @@ impl VirtualCluster {
 
     pub(super) fn remove_link(&mut self, id: u64) {
         let Some(link) = self.links.remove(&id) else { return };
-        if let Some(links) = self.links_up.get_mut(&link.source) {
+        if let Some(links) = self.links_by_source.get_mut(&link.source) {
             links.remove(&id);
         }
         for end in link.ends() {
-            if let Some(links) = self.links_at.get_mut(&end) {
+            if let Some(links) = self.links_by_producer.get_mut(&end) {
                 links.remove(&id);
                 if links.is_empty() {
-                    self.links_at.remove(&end);
+                    self.links_by_producer.remove(&end);
                 }
             }
         }
         for end in [End::Collector, End::Source] {
-            self.silence.backlogs.remove(&(id, end));
+            self.outages.backlogs.remove(&(id, end));
         }
     }
 }

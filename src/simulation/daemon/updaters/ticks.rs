@@ -7,7 +7,7 @@ use crate::simulation::daemon::producers::{ProducerSet, ProducerState, SetState}
 use crate::simulation::daemon::{Action, Daemon, LdmsVersion, SECOND_US};
 use crate::util::UpdaterMode;
 
-/// A set is not updated during its first second (measured: a constant on all versions).
+/// A set is not updated during the first second after its lookup (measured: a constant on all versions).
 const SETTLING_US: u64 = SECOND_US;
 
 impl Daemon {
@@ -23,12 +23,12 @@ impl Daemon {
             .filter(|(_, instance, set)| updater.selects(instance, &set.copy.schema))
     }
 
-    /// Returns an updater's schedules: its own first, then those of the hints that it follows.
+    /// Returns an updater's schedules: its own first, then those of the update hints that it follows.
     pub(super) fn schedules(&self, updater: &Updater) -> Vec<Schedule> {
         let mut schedules = vec![updater.schedule];
         if updater.follows_hints() {
             let of_hints: BTreeSet<Schedule> =
-                self.selected_sets(updater).map(|(_, _, set)| updater.schedule_of(set)).collect();
+                self.selected_sets(updater).map(|(_, _, set)| updater.schedule_for_set(set)).collect();
             schedules.extend(of_hints.into_iter().filter(|schedule| *schedule != updater.schedule));
         }
         schedules
@@ -54,10 +54,10 @@ impl Daemon {
             if due.is_empty() {
                 continue;
             }
-            let work: Vec<Work> = self
+            let work: Vec<PendingFetch> = self
                 .selected_sets(updater)
                 .filter_map(|(producer, instance, set)| {
-                    let schedule = updater.schedule_of(set);
+                    let schedule = updater.schedule_for_set(set);
                     let update = match set.state {
                         SetState::Start if due.contains(&updater.schedule) => None,
                         SetState::Ready { since_us } if due.contains(&schedule) && is_settled(since_us, now_us) => {
@@ -65,7 +65,7 @@ impl Daemon {
                         }
                         _ => return None,
                     };
-                    Some(Work { producer: producer.to_owned(), instance: instance.to_owned(), update })
+                    Some(PendingFetch { producer: producer.to_owned(), instance: instance.to_owned(), update })
                 })
                 .collect();
             let pushed = matches!(updater.mode, UpdaterMode::Push | UpdaterMode::OnChange);
@@ -79,7 +79,7 @@ impl Daemon {
     }
 
     /// Begins a lookup or an update of one set.
-    fn fetch(&mut self, updater: &str, work: Work, pushed: bool, tickets: &mut BTreeMap<String, u64>) {
+    fn fetch(&mut self, updater: &str, work: PendingFetch, pushed: bool, tickets: &mut BTreeMap<String, u64>) {
         if work.update.is_none() && self.holds_set(&work.instance) {
             // Another producer's copy has this name. The lookup fails and is retried at the next tick.
             self.record_lookup_race(&work);
@@ -114,7 +114,7 @@ impl Daemon {
     }
 
     /// Marks a set whose lookup collides with an outstanding lookup of another producer's set of the same name.
-    fn record_lookup_race(&mut self, work: &Work) {
+    fn record_lookup_race(&mut self, work: &PendingFetch) {
         let first =
             self.looked_up.get(&work.instance).and_then(|first| self.producers.get(first)?.sets.get(&work.instance));
         let lost_lookup_race = first.is_some_and(|first| matches!(first.state, SetState::Lookup { .. }));
@@ -123,11 +123,11 @@ impl Daemon {
     }
 }
 
-/// The work of an updater's tick for one set.
-struct Work {
+/// The lookup or update of one metric set that is due at an updater's tick.
+struct PendingFetch {
     producer: String,
     instance: String,
-    /// The hint that an update leaves on the copy; `None` is a lookup.
+    /// For an update, the update hint that the aggregator's copy of the set gets. `None` for a lookup.
     update: Option<String>,
 }
 
