@@ -19,7 +19,8 @@ pub(super) fn disconnected_from(state: &ClusterState, aggregator: &Name) -> Name
     }
 }
 
-/// Returns the daemons of this instance that an aggregator now reports as disconnected, and did not report `before`.
+/// Returns the daemons of this maestro instance that an aggregator now reports as disconnected advertisers, except
+/// those in `before`, its previous report.
 pub(super) fn newly_disconnected<'a>(
     state: &'a ClusterState,
     aggregator: &Name,

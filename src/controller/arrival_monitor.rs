@@ -28,31 +28,33 @@ use crate::report::{ClusterEvent, Condition, ConditionId};
 use crate::util::time::times;
 use crate::util::{MonoTime, Name, Now};
 
-/// The time between two surveys, for each metric set in the cluster. Listing 3,000 sets takes an aggregator 5 ms.
+/// The time between two surveys (listings of all sets), for each metric set in the cluster. Listing 3,000 sets takes an
+/// aggregator 5 ms.
 const INTERVAL_PER_SET: Duration = Duration::from_millis(2);
 const MIN_INTERVAL: Duration = Duration::from_secs(5);
-/// Replaces [`MIN_INTERVAL`] at startup, and while a set is missing or suspect.
+/// Replaces [`MIN_INTERVAL`] at startup, and while a set is missing or suspected to be.
 const URGENT_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
-/// The number of surveys that count as startup.
+/// The number of initial surveys that run at [`URGENT_INTERVAL`].
 const STARTUP_SURVEYS: u32 = 5;
 /// The time between two queries of an aggregator's store statistics, for each of its sets. A query takes 0.1 ms per
 /// set.
 const STORE_QUERY_INTERVAL_PER_SET: Duration = Duration::from_millis(100);
 
-/// Schedules surveys, and keeps an alert for each cause of missing metric sets.
+/// Schedules surveys (listings of all metric sets on all aggregators), and keeps an alert for each cause of missing
+/// metric sets.
 #[derive(Debug, Default)]
 pub(super) struct ArrivalMonitor {
     /// When [`Self::poll`] next checks whether a survey is due.
     next_check: MonoTime,
     /// The start of the last survey or, before the first survey, the time of the first poll.
-    last_survey: Option<MonoTime>,
+    last_survey_at: Option<MonoTime>,
     surveys_started: u32,
     /// The aggregators that have not yet responded to the current survey.
     pending: BTreeSet<Name>,
     /// When each aggregator was last queried for its store statistics.
-    last_store_query: BTreeMap<Name, MonoTime>,
-    last_evaluation: MonoTime,
+    stores_queried_at: BTreeMap<Name, MonoTime>,
+    last_evaluated_at: MonoTime,
     /// The sets that the last survey found missing for a cause that a second survey has to confirm.
     suspects: BTreeSet<(Cause, Arc<str>)>,
     hidden_sets: HiddenSets,
@@ -69,8 +71,8 @@ struct Alert {
     group: Option<Name>,
     /// The samples lost from those sets of the alert that have since recovered.
     lost: GapEstimate,
-    /// A takeover counts the samples that were lost up to this time.
-    counted_until: MonoTime,
+    /// The samples lost up to this time are counted by the event of a takeover, and not again by this alert.
+    loss_counted_until: MonoTime,
 }
 
 /// What [`ArrivalMonitor::poll`] has started or finished.
@@ -121,13 +123,13 @@ impl ArrivalMonitor {
             })
             .collect();
         // The first survey also waits for one interval, because a starting cluster has more urgent work.
-        let last_survey = *self.last_survey.get_or_insert(now.mono);
-        self.next_check = last_survey + self.survey_interval(&aggregators);
+        let last_survey_at = *self.last_survey_at.get_or_insert(now.mono);
+        self.next_check = last_survey_at + self.survey_interval(&aggregators);
         if now.mono < self.next_check {
             return None;
         }
 
-        self.last_survey = Some(now.mono);
+        self.last_survey_at = Some(now.mono);
         self.surveys_started = self.surveys_started.saturating_add(1);
         self.next_check = now.mono + URGENT_INTERVAL;
         self.pending = aggregators.iter().map(|(name, _)| (*name).clone()).collect();
@@ -147,7 +149,8 @@ impl ArrivalMonitor {
         state.daemons.manages_any().then_some(self.next_check)
     }
 
-    /// Records that an aggregator has listed all its sets. Returns the evaluation if it was the last to respond.
+    /// Records that an aggregator has listed all its sets. Returns the evaluation if the aggregator was the last of the
+    /// survey to respond.
     #[must_use]
     pub(super) fn on_response(&mut self, state: &ClusterState, aggregator: &Name, now: Now) -> Option<Evaluation> {
         let was_pending = self.pending.remove(aggregator);
@@ -159,11 +162,12 @@ impl ArrivalMonitor {
         self.alerts.values().map(|alert| &alert.problem.condition)
     }
 
-    /// Leaves the samples lost so far to be counted by a takeover, in the alerts about a set that it is waiting for.
+    /// Keeps the alerts about `set` from counting the samples lost so far, because a takeover that is waiting for the
+    /// set counts them.
     pub(super) fn skip_loss_count(&mut self, set: &str, now: MonoTime) {
         for alert in self.alerts.values_mut() {
             if alert.problem.sets.iter().any(|missing| *missing.set == *set) {
-                alert.counted_until = now;
+                alert.loss_counted_until = now;
             }
         }
     }
@@ -196,7 +200,7 @@ impl ArrivalMonitor {
         if observed.policies.is_empty() || sets == 0 || sets > MAX_SETS_FOR_STORE_QUERY {
             return false;
         }
-        let last_query = self.last_store_query.entry(aggregator.clone()).or_insert(MonoTime::ORIGIN);
+        let last_query = self.stores_queried_at.entry(aggregator.clone()).or_insert(MonoTime::ORIGIN);
         let is_due = now >= *last_query + times(STORE_QUERY_INTERVAL_PER_SET, sets);
         if is_due {
             *last_query = now;
@@ -234,18 +238,23 @@ impl ArrivalMonitor {
                     problem,
                     group: Some(group.clone()),
                     lost: GapEstimate::default(),
-                    counted_until: MonoTime::ORIGIN,
+                    loss_counted_until: MonoTime::ORIGIN,
                 });
             }
         }
         for problem in group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]) {
-            alerts.push(Alert { problem, group: None, lost: GapEstimate::default(), counted_until: MonoTime::ORIGIN });
+            alerts.push(Alert {
+                problem,
+                group: None,
+                lost: GapEstimate::default(),
+                loss_counted_until: MonoTime::ORIGIN,
+            });
         }
 
         let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
         let resolved = self.replace_alerts(state, alerts, now);
         let groups_to_replan = self.replace_limits(state, limits);
-        self.last_evaluation = now.mono;
+        self.last_evaluated_at = now.mono;
         Evaluation { alerts_changed, resolved, stuck, groups_to_replan, changed_columns }
     }
 
@@ -278,15 +287,15 @@ impl ArrivalMonitor {
         let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets);
         let still_missing: HashSet<Arc<str>> = missing.map(|missing| Arc::clone(&missing.set)).collect();
         // The sets recovered at some time between the last two surveys.
-        let estimated_recovery = self.last_evaluation.midpoint(now.mono);
+        let estimated_recovery = self.last_evaluated_at.midpoint(now.mono);
         let mut resolved = Vec::new();
         for (id, mut previous) in previous_alerts {
-            let idle_plugin = plugin_without_new_samples(state, &previous.problem.sets, self.last_evaluation);
+            let idle_plugin = plugin_without_new_samples(state, &previous.problem.sets, self.last_evaluated_at);
             previous.problem.sets.retain(|missing| !still_missing.contains(&missing.set));
             previous.count_lost_samples(state, estimated_recovery, now);
             if let Some(ongoing) = self.alerts.get_mut(&id) {
                 ongoing.lost = previous.lost;
-                ongoing.counted_until = previous.counted_until;
+                ongoing.loss_counted_until = previous.loss_counted_until;
                 continue;
             }
             let gap = previous.lost.gap();
@@ -322,13 +331,14 @@ impl Alert {
         for set in &self.problem.sets {
             if let Some(sample_ticks) = set.sampled {
                 let recovered_at = plugin_resumed_at(state, set).unwrap_or(estimated_recovery);
-                let interruption = now.wall_at(set.since.max(self.counted_until))..now.wall_at(recovered_at);
+                let interruption = now.wall_at(set.since.max(self.loss_counted_until))..now.wall_at(recovered_at);
                 self.lost.add(&set.sampler, sample_ticks, fetch_ticks, interruption);
             }
         }
     }
 
-    /// Returns the fetch schedule of the alert's group or, without one, of the first group that collects its first set.
+    /// Returns the fetch schedule of the alert's group or, if the alert has no group, of the first group that collects
+    /// the first missing set.
     fn fetch_ticks(&self, state: &ClusterState) -> Option<Ticks> {
         let group = match &self.group {
             Some(group) => group,

@@ -16,24 +16,25 @@ use crate::report::Moving;
 use crate::util::Name;
 
 /// The schemas of some metric sets, by set name.
-type Sets = BTreeMap<String, String>;
+type SchemasBySet = BTreeMap<String, String>;
 
+/// A request for a boost: a temporary fast updater on one aggregator.
 #[derive(Debug)]
 pub(super) struct BoostRequest {
     pub(super) aggregator: Name,
     pub(super) producers: BTreeSet<Name>,
     /// The sets to fetch; empty for all sets of the producers.
-    pub(super) sets: Arc<Sets>,
+    pub(super) sets: Arc<SchemasBySet>,
     /// How many sets the producers offer; `None` for new producers, which no aggregator has collected yet.
     pub(super) offered: Option<usize>,
 }
 
-/// Returns the boosts for one move, in the direction of the data flow.
+/// Returns the boosts (temporary fast updaters) for one move of producers, ordered from upstream to downstream.
 pub(super) fn for_move(state: &ClusterState, phase: MovePhase, moving: &Moving) -> Vec<BoostRequest> {
     let Some(group) = state.site.group_of(&moving.to) else { return Vec::new() };
     let mut requests = Vec::new();
-    // A share that stays on the aggregator of its whole producer can be fetched only once the whole producer has
-    // stopped.
+    // A share (part of a split sampler) that stays on the aggregator of its whole producer can be fetched only once the
+    // whole producer has stopped.
     if phase != MovePhase::TakenOver || moving.from == moving.to {
         requests.extend(for_new_owner(state, group, phase, moving));
     }
@@ -43,7 +44,8 @@ pub(super) fn for_move(state: &ClusterState, phase: MovePhase, moving: &Moving) 
     requests
 }
 
-/// Returns the boosts for the aggregators that reconnect to a daemon after a deliberate disconnection.
+/// Returns the boosts (temporary fast updaters) for the aggregators that reconnect to a daemon after a deliberate
+/// disconnection.
 pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     for (group, producer) in state.site.relations.collected_by(daemon) {
@@ -78,7 +80,7 @@ pub(super) fn downstream_connections(state: &ClusterState, aggregator: &Name) ->
     connections
 }
 
-/// Returns the boosts that test the connections to an unresponsive aggregator.
+/// Returns the boosts (temporary fast updaters) that test the connections to an unresponsive aggregator.
 ///
 /// Only a fetch that hangs shows that the aggregator has failed, and a slow updater may not fetch for a long time. The
 /// boosts fetch just the sets that are probed.
@@ -90,7 +92,7 @@ pub(super) fn for_suspect(state: &ClusterState, suspect: &Name) -> Vec<BoostRequ
         let is_slow = state.site.group_of(aggregator).and_then(fetch_interval) > Some(MAX_FAST_INTERVAL);
         if is_slow && matches!(view.state(), CollectionState::Fresh | CollectionState::Late) {
             let watched = reconciler.watched_sets(producer);
-            let mut sets = sets_on(state, aggregator, [producer].into_iter());
+            let mut sets = observed_sets(state, aggregator, [producer].into_iter());
             sets.retain(|set, _| watched.contains(set));
             if sets.is_empty() {
                 continue;
@@ -106,8 +108,9 @@ pub(super) fn for_suspect(state: &ClusterState, suspect: &Name) -> Vec<BoostRequ
     requests
 }
 
-/// Returns the boosts for the sets that `aggregator` releases by stopping `producer`, if that stands for one of the
-/// `replaced` aggregators. The new owners' copies can be looked up only now, and the failover's boosts may be over.
+/// Returns the boosts (temporary fast updaters) for the sets that `aggregator` releases by stopping `producer`, if that
+/// producer is one of the `replaced` aggregators. The new owners' copies can be looked up only now, and the failover's
+/// boosts may be over.
 pub(super) fn for_released_sets(
     state: &ClusterState,
     replaced: &BTreeSet<Name>,
@@ -120,7 +123,7 @@ pub(super) fn for_released_sets(
     if !replaced.contains(&config.daemon) || !state.schedule.is_fetched_slowly(&state.site.relations, &config.daemon) {
         return Vec::new();
     }
-    let sets = Arc::new(sets_on(state, aggregator, [producer].into_iter()));
+    let sets = Arc::new(observed_sets(state, aggregator, [producer].into_iter()));
     if sets.is_empty() {
         return Vec::new();
     }
@@ -140,7 +143,7 @@ fn for_new_owner(
     let mut requests = Vec::new();
     for producer in producers {
         // Each share has its own boost, because only the sets of the share may be fetched.
-        if let Some(sets) = share_sets(group, producer) {
+        if let Some(sets) = sets_of_share(group, producer) {
             let producers = [producer.clone()].into();
             requests.push(BoostRequest {
                 aggregator: to.clone(),
@@ -153,7 +156,7 @@ fn for_new_owner(
         }
     }
     if !whole.is_empty() {
-        let offered = match sets_on(state, from, producers.iter()).len() {
+        let offered = match observed_sets(state, from, producers.iter()).len() {
             0 if phase == MovePhase::Starting && from == to => None,
             0 => Some(producers.len() * ASSUMED_SETS_PER_PRODUCER),
             known => Some(known),
@@ -163,8 +166,8 @@ fn for_new_owner(
     requests
 }
 
-/// Returns a boost of `sets` for each aggregator on the way from `aggregator` to the stores.
-fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<Sets>) -> Vec<BoostRequest> {
+/// Returns a boost (temporary fast updater) of `sets` for each aggregator on the path from `aggregator` to the stores.
+fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<SchemasBySet>) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     let mut to_visit = vec![aggregator];
     let mut visited = BTreeSet::from([aggregator]);
@@ -187,24 +190,29 @@ fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<Sets>) -> 
     requests
 }
 
-/// Returns the metric sets that move: those that the previous owner has reported, and those of the shares.
-fn moved_sets(state: &ClusterState, group: &AggregatorGroup, moving: &Moving) -> Sets {
-    let whole = moving.producers.iter().filter(|producer| share_sets(group, producer).is_none());
-    let mut sets = sets_on(state, &moving.from, whole);
-    for share in moving.producers.iter().filter_map(|producer| share_sets(group, producer)) {
-        sets.extend(Sets::clone(share));
+/// Returns the metric sets that move: those that the previous owner has reported, and those of the moving shares of
+/// split samplers.
+fn moved_sets(state: &ClusterState, group: &AggregatorGroup, moving: &Moving) -> SchemasBySet {
+    let whole = moving.producers.iter().filter(|producer| sets_of_share(group, producer).is_none());
+    let mut sets = observed_sets(state, &moving.from, whole);
+    for share in moving.producers.iter().filter_map(|producer| sets_of_share(group, producer)) {
+        sets.extend(SchemasBySet::clone(share));
     }
     sets
 }
 
-fn sets_on<'a>(state: &ClusterState, aggregator: &Name, producers: impl Iterator<Item = &'a Name>) -> Sets {
-    let Some(observed) = state.daemons.observed(aggregator) else { return Sets::new() };
+fn observed_sets<'a>(
+    state: &ClusterState,
+    aggregator: &Name,
+    producers: impl Iterator<Item = &'a Name>,
+) -> SchemasBySet {
+    let Some(observed) = state.daemons.observed(aggregator) else { return SchemasBySet::new() };
     let sets = producers.filter_map(|producer| observed.producers.get(producer)).flat_map(|producer| &producer.sets);
     sets.map(|set| (set.instance.clone(), set.schema.to_string())).collect()
 }
 
 /// Returns the sets of a producer that is a share of a split sampler; `None` for a whole producer.
-fn share_sets<'a>(group: &'a AggregatorGroup, producer: &Name) -> Option<&'a Arc<Sets>> {
+fn sets_of_share<'a>(group: &'a AggregatorGroup, producer: &Name) -> Option<&'a Arc<SchemasBySet>> {
     Some(&group.producers.get(producer)?.share.as_ref()?.sets)
 }
 

@@ -1,5 +1,5 @@
-//! Records what the next instance needs to know: what each daemon was sent, which objects maestro created on it, and
-//! the preferred aggregator (the *home*) of each producer.
+//! Records what the next maestro instance needs to know: what each daemon was sent, which objects maestro created on
+//! it, and the preferred aggregator (the *home*) of each producer.
 //!
 //! The checkpoint holds only what a daemon does not report. A lost entry costs little: settings that cannot be observed
 //! are sent again, and objects that left the configuration meanwhile stay on their daemons.
@@ -26,11 +26,12 @@ use crate::config::model::{Cluster, Daemon};
 use crate::desired::{DaemonRecord, IndexedCluster, Inventory};
 use crate::util::{Name, Shared, WallTime};
 
-/// Keeps one part of a group's list below 1 MiB, even with names of the maximum length.
+/// Keeps one part of a group's producer list below 1 MiB, even with names of the maximum length.
 const MAX_NAMES_PER_PART: usize = 4_096;
 /// The range of consecutive part numbers that is reserved for each aggregator.
 const PARTS_PER_AGGREGATOR: u16 = 16;
-/// The number of the first part with retired producers.
+/// The number of the first part with retired producers: removed from the configuration, but possibly still on an
+/// aggregator.
 const FIRST_RETIRED_PART: u16 = u16::MAX - 255;
 
 /// The producers of one group, by part number.
@@ -48,11 +49,11 @@ pub(super) struct Checkpoint {
     last_inventory: Shared<Inventory>,
 }
 
-/// The daemons of this instance that have left the configuration.
+/// The daemons of this maestro instance that have left the configuration.
 #[derive(Debug, Default)]
 pub(super) struct RemovedDaemons {
     pub(super) names: BTreeSet<Name>,
-    /// What to call them: the name, or the address if another daemon now has that name.
+    /// How events refer to each daemon: the name, or the address if another daemon now has that name.
     pub(super) labels: BTreeSet<Name>,
 }
 
@@ -62,8 +63,8 @@ impl Checkpoint {
         self.pending_writes.drain(..)
     }
 
-    /// Loads the entries of the previous run, or of the instance that managed some daemons before. The entries of this
-    /// instance's own daemons and groups are skipped, because it has newer information.
+    /// Loads the entries of the previous run, or of the maestro instance that managed some daemons before. The entries
+    /// of this instance's own daemons and groups are skipped, because it has newer information.
     pub(super) fn restore(
         &mut self,
         mut entries: CheckpointEntries,
@@ -113,7 +114,7 @@ impl Checkpoint {
         };
     }
 
-    /// Writes even an empty entry, because only an entry replaces what other instances have read earlier.
+    /// Writes even an empty entry, because only an entry replaces what other maestro instances have read earlier.
     fn write_daemon(&mut self, daemon: &Name) {
         let record = self.daemons.get(daemon).cloned().unwrap_or_default();
         let entry =
@@ -130,7 +131,7 @@ impl Checkpoint {
         self.daemons.get(daemon)
     }
 
-    /// Returns the home of each producer of a group.
+    /// Returns the home (preferred aggregator) of each producer of a group.
     pub(super) fn homes(&self, group: &Name) -> BTreeMap<Name, Name> {
         let parts = self.parts(group).filter_map(|part| Some((part.home.as_ref()?, &part.names)));
         parts.flat_map(|(home, names)| names.iter().map(|name| (name.clone(), home.clone()))).collect()
@@ -162,7 +163,7 @@ impl Checkpoint {
         leftovers
     }
 
-    /// Forgets what a daemon was sent and whether it is down, because another instance manages it from now on.
+    /// Forgets what a daemon was sent and whether it is down, because another maestro instance manages it from now on.
     pub(super) fn release(&mut self, daemon: &Name) {
         self.departures.remove(daemon);
         self.outages.remove(daemon);
@@ -172,7 +173,7 @@ impl Checkpoint {
     }
 
     /// Deletes the records of the daemons that `cluster` no longer has, except for the inventories of aggregators.
-    /// Returns the daemons for which `is_own` holds, unless they have only been renamed.
+    /// Returns the removed daemons for which `is_own` holds, unless they have only been renamed.
     pub(super) fn forget_removed(
         &mut self,
         previous: &IndexedCluster,
@@ -227,7 +228,8 @@ impl Checkpoint {
         let previous = self.daemons.get(name);
         let mut groups = record.groups.clone();
         groups.extend(previous.into_iter().flat_map(|previous| &previous.groups).cloned());
-        // An aggregator that is back in its desired state has lost the producers that its departure lists.
+        // An aggregator that is back in its desired state has lost the producers that were recorded when it left the
+        // configuration.
         let has_returned = reconciler.view().in_sync && self.departures.remove(name).is_some();
         if has_returned || previous.is_none_or(|previous| is_worth_writing(previous, &record, activity)) {
             self.daemons.insert(name.clone(), record);
@@ -342,8 +344,8 @@ fn is_worth_writing(previous: &DaemonRecord, current: &DaemonRecord, activity: A
     *previous != DaemonRecord { cfg_cntr: previous.cfg_cntr, ..current.clone() }
 }
 
-/// Returns whether an aggregator may have a producer that its current group does not. Only one that is up can show
-/// otherwise.
+/// Returns whether an aggregator may have a producer that its current group does not. Only an aggregator that is up can
+/// show that the producer is gone.
 fn may_have_leftover(site: &IndexedCluster, daemons: &Daemons, aggregator: &Name, producer: &Name) -> bool {
     if site.group_of(aggregator).is_some_and(|group| group.producers.contains_key(producer)) {
         return false;

@@ -15,11 +15,11 @@ use crate::report::{Condition, ConditionId};
 use crate::util::time::earlier;
 use crate::util::{MonoTime, Name, Now};
 
-/// How long a finding must last before it is reported. By then all similar daemons have been checked, so one condition
-/// covers them all.
+/// How long a [`Finding`] must last before it is reported. By then all similar daemons have been checked, so one
+/// condition covers them all.
 const REPORT_DELAY: Duration = Duration::from_secs(10);
 
-/// Where a finding was made.
+/// The daemon or group in which a problem ([`Finding`]) was found.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Location {
     Daemon(Name),
@@ -29,7 +29,7 @@ pub(super) enum Location {
 #[derive(Debug, Default)]
 pub(super) struct Conditions {
     findings: BTreeMap<Location, Vec<Entry>>,
-    /// The key of each reported condition. A key stays the same while the affected locations change.
+    /// The [`Condition::key`] of each reported condition. A key stays the same while the affected locations change.
     keys: BTreeMap<ConditionId, String>,
     /// When the conditions must be published again.
     deadline: Option<MonoTime>,
@@ -64,7 +64,8 @@ impl Conditions {
         }
     }
 
-    /// Ends a conflict with another writer, which cannot be observed while the daemon is down.
+    /// Removes the finding that another program is configuring the daemon, which cannot be observed while the daemon is
+    /// down.
     pub(super) fn on_daemon_down(&mut self, daemon: &Name) {
         self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code == ConflictingWriter::CODE);
     }
@@ -75,7 +76,7 @@ impl Conditions {
         self.invalidate();
     }
 
-    /// Removes all findings at a location that this instance no longer manages.
+    /// Removes all findings at a location that this maestro instance no longer manages.
     pub(super) fn forget(&mut self, location: &Location) {
         self.remove_if(location, |_| true);
     }
@@ -130,7 +131,8 @@ impl Conditions {
         }
     }
 
-    /// Returns one condition for each ID whose findings have lasted long enough, and sets the deadline for the others.
+    /// Returns one condition for each ID whose findings have lasted long enough, and sets `deadline` to when the next
+    /// younger finding is due.
     fn merge_findings(&mut self, now: Now) -> Vec<Condition> {
         let mut by_id: BTreeMap<&ConditionId, Vec<(&Location, &Entry)>> = BTreeMap::new();
         for (location, entries) in &self.findings {

@@ -17,7 +17,7 @@ pub(super) struct Configuration {
     received_at: MonoTime,
 }
 
-/// The extent of a new configuration. `event` reports to operators that the configuration has been applied.
+/// How much a new configuration changes. `event` reports to operators that the configuration has been applied.
 #[derive(Debug)]
 pub(super) enum ConfigChange {
     /// Only the intervals or options of plugins have changed. Only these daemons need reconciling, so that thousands of

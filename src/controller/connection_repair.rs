@@ -14,7 +14,7 @@ use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::StuckSetsReconnect;
 use crate::util::{ExponentialBackoff, MonoTime, Name};
 
-/// How long the connections of a daemon are probed after the daemon returns.
+/// How long the connections of a daemon are probed after the daemon responds again.
 const PROBE_WINDOW: Duration = Duration::from_secs(10);
 /// The time between two probes. A healthy fetch takes a few milliseconds.
 const PROBE_INTERVAL: Duration = Duration::from_millis(150);
@@ -26,15 +26,15 @@ const STUCK_BACKOFF: ExponentialBackoff =
 /// Tracks the connections that may be dead, and decides which of them to restart.
 #[derive(Debug, Default)]
 pub(super) struct ConnectionRepair {
-    /// The connections that may be dead, each with the time at which one of its ends returned.
+    /// The connections that may be dead, each with the time at which the daemon at one of its ends responded again.
     suspects: BTreeMap<Connection, MonoTime>,
-    last_probe: MonoTime,
+    last_probe_at: MonoTime,
     /// The connections that have been restarted because of stuck metric sets.
-    retries: BTreeMap<Connection, Retry>,
+    retries: BTreeMap<Connection, RestartBackoff>,
 }
 
 #[derive(Debug, Default)]
-struct Retry {
+struct RestartBackoff {
     attempts: u32,
     not_before: MonoTime,
 }
@@ -69,7 +69,8 @@ impl ConnectionRepair {
         now: MonoTime,
     ) -> Vec<Repair> {
         let mut connections = state.connections_to(daemon);
-        // A replaced aggregator is about to stop its producers, so its own connections do not matter.
+        // An aggregator whose producers have been taken over is about to stop its producers, so its own connections do
+        // not matter.
         if let Some(reconciler) = state.daemons.get(daemon)
             && !replaced.contains(daemon)
         {
@@ -122,7 +123,7 @@ impl ConnectionRepair {
         if self.next_deadline().is_none_or(|deadline| now < deadline) {
             return Vec::new();
         }
-        self.last_probe = now;
+        self.last_probe_at = now;
 
         let mut dead: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
         let mut undecided: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
@@ -130,13 +131,13 @@ impl ConnectionRepair {
             let Connection { aggregator, producer } = connection;
             let verdict = diagnose(state, connection, *since, now);
             match verdict {
-                Verdict::Cleared => {}
-                Verdict::Dead => {
+                Liveness::Cleared => {}
+                Liveness::Dead => {
                     dead.entry(aggregator.clone()).or_default().insert(producer.clone());
                 }
-                Verdict::Undecided => undecided.entry(aggregator.clone()).or_default().push(producer.clone()),
+                Liveness::Undecided => undecided.entry(aggregator.clone()).or_default().push(producer.clone()),
             }
-            verdict == Verdict::Undecided
+            verdict == Liveness::Undecided
         });
 
         let reconnects = dead.into_iter().map(|(aggregator, producers)| reconnect(state, aggregator, producers));
@@ -148,12 +149,12 @@ impl ConnectionRepair {
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        if self.suspects.is_empty() { None } else { Some(self.last_probe + PROBE_INTERVAL) }
+        if self.suspects.is_empty() { None } else { Some(self.last_probe_at + PROBE_INTERVAL) }
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum Liveness {
     /// The connection works, no longer exists, or has been probed for the whole [`PROBE_WINDOW`].
     Cleared,
     Dead,
@@ -161,17 +162,17 @@ enum Verdict {
 }
 
 /// Judges a connection by the fetches observed since it became suspect.
-fn diagnose(state: &ClusterState, connection: &Connection, since: MonoTime, now: MonoTime) -> Verdict {
+fn diagnose(state: &ClusterState, connection: &Connection, since: MonoTime, now: MonoTime) -> Liveness {
     let Some(producer) = state.daemons.running(&connection.aggregator, &connection.producer) else {
-        return Verdict::Cleared;
+        return Liveness::Cleared;
     };
     let has_fetched = producer.flow.fetched_after.is_some_and(|time| time >= since);
     if !producer.is_connected || has_fetched || now > since + PROBE_WINDOW {
-        Verdict::Cleared
+        Liveness::Cleared
     } else if producer.state() == (CollectionState::Stuck { is_confirmed: true }) {
-        Verdict::Dead
+        Liveness::Dead
     } else {
-        Verdict::Undecided
+        Liveness::Undecided
     }
 }
 

@@ -19,7 +19,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// A crash within this time of the first command counts as caused by the configuration. Most updaters tick within it.
 const CRASH_WINDOW: Duration = Duration::from_secs(10);
-/// A few consecutive crashes are free, because they may be restarts by an operator.
+/// A few consecutive crashes cause no backoff, because they may be restarts by an operator.
 const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(10), max: Duration::from_secs(300) };
 /// The maximum backoff while no other member of the group is up, because the producers are not collected meanwhile.
@@ -27,14 +27,14 @@ const MAX_BACKOFF_OF_LAST_MEMBER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct CrashLoopBackoff {
-    histories: BTreeMap<Name, History>,
+    histories: BTreeMap<Name, CrashHistory>,
     /// The daemons that are in backoff, and when each backoff ends.
     backoff_until: BTreeMap<Name, MonoTime>,
 }
 
 #[derive(Debug, Default)]
-struct History {
-    /// When the current process got its first command.
+struct CrashHistory {
+    /// When the daemon's current process got its first command.
     first_command_at: Option<MonoTime>,
     /// The last command within [`CRASH_WINDOW`]. To save memory, it is kept only for a daemon that has crashed before.
     last_command: Option<Box<Command>>,

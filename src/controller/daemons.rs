@@ -1,4 +1,4 @@
-//! The table of all known daemons: those that this instance manages, and those that other instances publish.
+//! The table of all known daemons: those that this maestro instance manages, and those that other instances publish.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,12 +12,12 @@ use crate::util::Name;
 pub(super) struct Daemons {
     /// Boxed, because a `BTreeMap` leaves about half of its slots empty.
     managed: BTreeMap<Name, Box<Reconciler>>,
-    /// The daemons of other instances, as these instances publish them.
+    /// The daemons of other maestro instances, as these instances publish them.
     remote: BTreeMap<Name, DaemonView>,
 }
 
 impl Daemons {
-    /// Returns the state of a daemon, if this instance manages it.
+    /// Returns the state of a daemon, if this maestro instance manages it.
     pub(super) fn get(&self, name: &Name) -> Option<&Reconciler> {
         self.managed.get(name).map(Box::as_ref)
     }
@@ -34,12 +34,12 @@ impl Daemons {
         !self.managed.is_empty()
     }
 
-    /// Returns the daemons that this instance manages, ordered by name.
+    /// Returns the daemons that this maestro instance manages, ordered by name.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Name, &Reconciler)> {
         self.managed.iter().map(|(name, daemon)| (name, daemon.as_ref()))
     }
 
-    /// Returns the names of the daemons that this instance manages, in order.
+    /// Returns the names of the daemons that this maestro instance manages, in order.
     pub(super) fn names(&self) -> impl Iterator<Item = &Name> {
         self.managed.keys()
     }
@@ -48,8 +48,8 @@ impl Daemons {
         self.managed.insert(name, Box::new(daemon));
     }
 
-    /// Stops managing a daemon. If `site` still has the daemon, its last state stands in until another instance
-    /// publishes.
+    /// Stops managing a daemon. If `site` still has the daemon, its last view is kept until another maestro instance
+    /// publishes one.
     pub(super) fn release(&mut self, name: &Name, site: &IndexedCluster) {
         if let Some(daemon) = self.managed.remove(name)
             && site.cluster.daemons.contains_key(name)
@@ -88,12 +88,12 @@ impl Daemons {
         reconciler.disconnected_producers().filter(is_up).cloned().collect()
     }
 
-    /// Returns what another instance has last published about a daemon.
+    /// Returns what another maestro instance has last published about a daemon.
     pub(super) fn remote(&self, name: &Name) -> Option<&SourceView> {
         self.remote.get(name).map(|view| &view.source)
     }
 
-    /// Stores what another instance has published about a daemon. Returns the previous publication.
+    /// Stores what another maestro instance has published about a daemon. Returns the previous publication.
     pub(super) fn set_remote(&mut self, name: &Name, source: SourceView) -> Option<SourceView> {
         let health = if source.down.is_some() { Health::Down } else { Health::Up };
         let view = DaemonView { health, source, ..DaemonView::default() };
@@ -126,12 +126,13 @@ pub(super) fn collectors<'a>(
     })
 }
 
-/// The daemons that this instance connects to and configures, and whether it may act.
+/// The daemons that this maestro instance connects to and configures, and whether it may send commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Shard {
-    /// `None` means all daemons, as for a single instance.
+    /// `None` means all daemons, as for a single maestro instance.
     pub daemons: Option<BTreeSet<Name>>,
-    /// Without quorum or without etcd, an instance cannot know what the others do. It observes, and sends no commands.
+    /// Without quorum or without etcd, a maestro instance cannot know what the others do. It observes, and sends no
+    /// commands.
     pub is_suspended: bool,
 }
 

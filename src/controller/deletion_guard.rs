@@ -26,7 +26,7 @@ use crate::ldmsd::observation::ProducerState;
 use crate::report::catalog::daemon_settings::SetDeletionDeferred;
 use crate::util::{MonoTime, Name, Now};
 
-/// The first build of 4.5.1 with the defect.
+/// The first build of 4.5.1 that drops connection references when it deletes sets.
 const FIRST_AFFECTED_BUILD: u32 = 176;
 /// The references that a new connection has in addition to one for each of its sets.
 const SPARE_REFERENCES: usize = 3;
@@ -34,7 +34,8 @@ const SPARE_REFERENCES: usize = 3;
 const PHASE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How late an aggregator may report a new connection.
 const REPORTING_DELAY: Duration = Duration::from_secs(5);
-/// The time from the last deletion until worn connections are renewed, because more sets may disappear or return.
+/// The time from the last deletion until connections with a half-used reference count are renewed, because more sets
+/// may disappear or return.
 const RENEWAL_DELAY: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
@@ -42,7 +43,7 @@ pub(super) struct DeletionGuard {
     lost_references: BTreeMap<Name, LostReferences>,
     /// The daemons from which all aggregators must currently stay disconnected.
     disconnections: BTreeMap<Name, Disconnection>,
-    /// The daemons whose connections are half used up, and when to renew them.
+    /// The daemons whose connections have lost half of their references, and when to reconnect their aggregators.
     renewals: BTreeMap<Name, MonoTime>,
 }
 
@@ -85,7 +86,7 @@ impl LostReferences {
 /// How far the reference counts of the connections to a daemon have run down.
 struct RefcountLoss {
     connections: usize,
-    /// The number of references that the weakest connection started with.
+    /// The number of references that the connection with the fewest ready sets started with.
     capacity: usize,
     /// The number of references that the oldest connection has lost.
     used: usize,
@@ -97,7 +98,7 @@ impl DeletionGuard {
     }
 
     /// Removes from `outcome` the deletions that could deadlock `daemon` or a downstream aggregator, and starts
-    /// disconnecting the endangered daemons. The deletions pass once that is complete.
+    /// disconnecting the endangered daemons. The deletions are let through once the disconnection is complete.
     #[must_use]
     pub(super) fn filter(
         &mut self,
@@ -111,10 +112,10 @@ impl DeletionGuard {
         if deleted == 0 {
             return Vec::new();
         }
-        let at_stake = deleted + sets_of_down_producers(state, daemon);
+        let sets_at_stake = deleted + sets_of_down_producers(state, daemon);
         let holders = holders_of_sets(state, daemon);
         let endangered: Vec<&Name> =
-            holders.iter().filter(|holder| self.is_endangered(state, holder, at_stake)).collect();
+            holders.iter().filter(|holder| self.is_endangered(state, holder, sets_at_stake)).collect();
         if endangered.is_empty() {
             for holder in &holders {
                 self.record_deletion(state, holder, deleted, now.mono);
@@ -160,7 +161,7 @@ impl DeletionGuard {
         if outcome.sets_deleted > 0 {
             for holder in holders_of_sets(state, daemon) {
                 self.record_deletion(state, &holder, outcome.sets_deleted, now);
-                if self.is_worn(state, &holder) {
+                if self.is_half_used(state, &holder) {
                     self.renewals.insert(holder, now + RENEWAL_DELAY);
                 }
             }
@@ -205,7 +206,7 @@ impl DeletionGuard {
         let due: Vec<Name> = self.renewals.extract_if(.., |_, time| *time <= now).map(|(daemon, _)| daemon).collect();
         let mut transitions = Vec::new();
         for daemon in due {
-            if !self.is_worn(state, &daemon) || has_remote_collectors(state, &daemon) {
+            if !self.is_half_used(state, &daemon) || has_remote_collectors(state, &daemon) {
                 continue;
             }
             if has_handovers_nearby(state, &daemon) {
@@ -233,36 +234,37 @@ impl DeletionGuard {
         })
     }
 
-    fn is_worn(&self, state: &ClusterState, daemon: &Name) -> bool {
+    fn is_half_used(&self, state: &ClusterState, daemon: &Name) -> bool {
         self.refcount_loss(state, daemon).is_some_and(|refcount_loss| refcount_loss.used > refcount_loss.capacity / 2)
     }
 
     /// Returns `None` if any number of sets can safely be deleted on `daemon`.
     fn refcount_loss(&self, state: &ClusterState, daemon: &Name) -> Option<RefcountLoss> {
-        if !is_affected(&state.daemons.get(daemon)?.observed().version) {
+        if !has_refcount_bug(&state.daemons.get(daemon)?.observed().version) {
             return None;
         }
-        let fetchers = fetchers(state, daemon);
-        let connections = fetchers.len() + usize::from(has_remote_collectors(state, daemon));
+        let fetching_aggregators = fetching_aggregators(state, daemon);
+        let connections = fetching_aggregators.len() + usize::from(has_remote_collectors(state, daemon));
         if connections < 2 {
             return None;
         }
-        let capacity = SPARE_REFERENCES + fetchers.iter().map(|(_, sets)| *sets).min()?;
+        let capacity = SPARE_REFERENCES + fetching_aggregators.iter().map(|(_, sets)| *sets).min()?;
         let lost = self.lost_references.get(daemon);
         let total = lost.map_or(0, |lost| lost.total);
         let used_by = |aggregator: &Name| match lost.and_then(|lost| lost.total_at_connect.get(aggregator)) {
             Some(total_at_connect) => total - total_at_connect,
-            // The connection is older than this maestro, so assume that a quarter is already used up.
+            // The connection is older than this process, so assume that a quarter of its references are already used
+            // up.
             None => total + capacity / 4,
         };
-        let used = fetchers.iter().map(|(aggregator, _)| used_by(aggregator)).max()?;
+        let used = fetching_aggregators.iter().map(|(aggregator, _)| used_by(aggregator)).max()?;
         Some(RefcountLoss { connections, capacity, used })
     }
 }
 
-/// Returns whether an ldmsd of this version has the defect. A build that was not made from a repository reports
-/// `UNKNOWN`.
-fn is_affected(version: &str) -> bool {
+/// Returns whether an ldmsd of this version drops connection references when it deletes sets. A build that was not made
+/// from a repository reports `UNKNOWN`.
+fn has_refcount_bug(version: &str) -> bool {
     let Some(build) = version.strip_prefix("4.5.1.") else { return version.eq_ignore_ascii_case("unknown") };
     let number = build.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u32>().ok());
     number.is_some_and(|number| number >= FIRST_AFFECTED_BUILD)
@@ -275,7 +277,7 @@ fn deletions_withheld() -> Finding {
 /// Returns the aggregators that fetch from a daemon, each with the number of ready sets that it has reported.
 ///
 /// An aggregator that was still connecting counts too, because it may have looked up sets since its last report.
-fn fetchers<'a>(state: &'a ClusterState, daemon: &Name) -> Vec<(&'a Name, usize)> {
+fn fetching_aggregators<'a>(state: &'a ClusterState, daemon: &Name) -> Vec<(&'a Name, usize)> {
     collectors(&state.site, daemon)
         .filter_map(|(aggregator, producer)| Some((aggregator, state.daemons.running(aggregator, producer)?)))
         .filter(|(_, producer)| producer.state() != CollectionState::StandsBy)
@@ -289,7 +291,7 @@ fn holders_of_sets(state: &ClusterState, daemon: &Name) -> BTreeSet<Name> {
     let mut to_visit = vec![daemon];
     while let Some(holder) = to_visit.pop() {
         if holders.insert(holder.clone()) {
-            to_visit.extend(fetchers(state, holder).into_iter().map(|(aggregator, _)| aggregator));
+            to_visit.extend(fetching_aggregators(state, holder).into_iter().map(|(aggregator, _)| aggregator));
         }
     }
     holders
@@ -305,7 +307,7 @@ fn sets_of_down_producers(state: &ClusterState, aggregator: &Name) -> usize {
     view.producers.iter().filter(|(name, _)| is_down(name)).map(|(_, producer)| producer.ready).sum()
 }
 
-/// Returns whether aggregators of other instances collect from a daemon. This instance cannot disconnect those.
+/// Returns whether aggregators of other maestro instances collect from a daemon. This instance cannot disconnect those.
 fn has_remote_collectors(state: &ClusterState, daemon: &Name) -> bool {
     state.site.relations.collected_by(daemon).iter().any(|(group, _)| !state.planners.contains_key(group))
 }
@@ -316,7 +318,7 @@ fn has_handovers_nearby(state: &ClusterState, daemon: &Name) -> bool {
     !groups.filter_map(|group| state.planners.get(group)).all(GroupPlanner::is_at_rest)
 }
 
-/// Returns whether no aggregator of this instance fetches from a daemon.
+/// Returns whether no aggregator of this maestro instance fetches from a daemon.
 fn is_disconnected(state: &ClusterState, daemon: &Name) -> bool {
     collectors(&state.site, daemon).all(|(aggregator, producer)| {
         let observed = state.daemons.observed(aggregator).and_then(|observed| observed.producers.get(producer));
@@ -393,7 +395,7 @@ mod tests {
             ("4.5.3.2-348a8", false),
             ("", false),
         ] {
-            assert_eq!(is_affected(version), has_defect, "{version}");
+            assert_eq!(has_refcount_bug(version), has_defect, "{version}");
         }
     }
 }

@@ -33,7 +33,7 @@ pub(super) struct Drain {
 pub(super) struct Drains {
     /// The aggregators that the configuration drains or no longer has.
     configured: BTreeMap<Name, Drain>,
-    /// The drains and pauses by command, including those of daemons that the configuration does not have.
+    /// The drains and pauses set with `maestro_ctrl`, including those of daemons that the configuration does not have.
     commanded: Exemptions,
     /// The aggregators that cannot store, and since when they are drained.
     store_failures: BTreeMap<Name, WallTime>,
@@ -61,7 +61,7 @@ impl Drains {
         self.store_failures.contains_key(aggregator)
     }
 
-    /// Returns the drain of a daemon by command, even if the configuration drains it too.
+    /// Returns the drain that `maestro_ctrl drain` has set on a daemon, even if the configuration drains it too.
     pub(super) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
         self.commanded.drained.get(daemon)
     }
@@ -80,7 +80,7 @@ impl Drains {
         self.configured.iter().filter(|(_, drain)| drain.cause == DrainCause::Removal).map(|(name, _)| name)
     }
 
-    /// Replaces the drains that follow from the configuration. `previous` is the cluster before.
+    /// Replaces the drains that follow from the configuration. `previous` is the cluster that `cluster` replaces.
     pub(super) fn set_configured(
         &mut self,
         previous: &Cluster,

@@ -20,8 +20,8 @@ pub(super) struct EffectiveCluster {
     pub(super) removed: BTreeSet<Name>,
 }
 
-/// Returns the cluster that follows `previous` under the `configured` cluster. A removed aggregator stays while it has
-/// work.
+/// Returns the new cluster in effect: `configured`, plus the removed aggregators of `previous` that still have
+/// producers to hand over.
 pub(super) fn effective_cluster(
     configured: &Arc<Cluster>,
     previous: &IndexedCluster,

@@ -14,18 +14,18 @@ use crate::util::{Name, NameSet, Shared};
 #[derive(Debug, Clone)]
 pub enum Event {
     /// The checkpoint has been read. Before the first configuration, it holds the records of the previous run. Later,
-    /// it holds another instance's records of the daemons that this instance is about to take over.
+    /// it holds another maestro instance's records of the daemons that this instance is about to take over.
     CheckpointRead(CheckpointEntries),
     /// The first configuration, or a changed one.
     Configured(Arc<Cluster>),
     /// A report from the agent of a daemon.
     Daemon { daemon: Name, event: Report },
-    /// The daemons of this instance, or its permission to act, have changed. Until the first such event, the instance
-    /// manages all daemons.
+    /// The daemons of this maestro instance, or its permission to send commands, have changed. Until the first such
+    /// event, the instance manages all daemons.
     ///
     /// [`Event::CheckpointRead`] precedes this event if daemons come from another instance.
     Sharded(Shard),
-    /// Another instance has published its view of a daemon.
+    /// Another maestro instance has published its view of a daemon.
     PeerReport { daemon: Name, source: SourceView },
     /// All drains and pauses that operators have commanded. Sent on each change, and before the first configuration so
     /// that a restart of maestro assigns nothing to drained aggregators.
@@ -48,8 +48,8 @@ pub enum Action {
     WriteCheckpoint(CheckpointWrite),
     /// Report a one-time event to operators.
     Emit(ClusterEvent),
-    /// Replace all current conditions, by key. New conditions are reported to operators.
+    /// Replace all current conditions, by ID. New conditions are reported to operators.
     SetConditions(BTreeMap<ConditionId, Condition>),
-    /// Publish the state of a daemon for the other instances. `None` withdraws the publication.
+    /// Publish the state of a daemon for the other maestro instances. `None` withdraws the publication.
     Publish { daemon: Name, source: Option<SourceView> },
 }

@@ -1,4 +1,5 @@
-//! Rules for the drains and pauses that operators command: their effects, their end, and how they are reported.
+//! Rules for *exemptions*, the drains and pauses that operators command: their effects, their end, and how they are
+//! reported.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ use crate::report::status::Exempted;
 use crate::report::status::exempted::terms_as_sentences;
 use crate::util::{Name, NameSet, WallTime};
 
-/// Returns the shard on which this instance acts. A pause of all daemons suspends the instance.
+/// Returns the shard (set of daemons) on which this maestro instance acts. A pause of all daemons suspends the
+/// instance.
 pub(super) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
     let is_paused = state.drains.commanded().pause_of_all().is_some();
     Shard { daemons: assigned.daemons.clone(), is_suspended: assigned.is_suspended || is_paused }
@@ -22,7 +24,8 @@ pub(super) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
 
 /// Returns whether a sampler that has just come up ends its `--until-up` drain.
 ///
-/// A sampler that was up when it was drained must have restarted since. A new connection alone does not count.
+/// A sampler that was up when it was drained must have restarted since the drain began. A new connection alone does not
+/// count.
 pub(super) fn ends_drain(
     state: &ClusterState,
     daemon: &Name,
@@ -37,13 +40,13 @@ pub(super) fn ends_drain(
     drain.until_up && (has_restarted || was_down_when_drained)
 }
 
-/// Returns the drained samplers, grouped by the terms of their drain.
+/// Returns the drained samplers, grouped by identical terms ([`Exemption`]) of their drain.
 pub(super) fn drained_samplers(state: &ClusterState) -> Vec<Exempted> {
     let drained = state.drains.commanded().drained.iter();
     group_by_terms(drained.filter(|(daemon, _)| !state.is_aggregator(daemon) && is_configured(state, daemon)))
 }
 
-/// Returns the paused daemons, grouped by the terms of their pause.
+/// Returns the paused daemons, grouped by identical terms ([`Exemption`]) of their pause.
 pub(super) fn paused_daemons(state: &ClusterState) -> Vec<Exempted> {
     group_by_terms(state.drains.commanded().paused.iter().filter(|(daemon, _)| is_configured(state, daemon)))
 }
@@ -61,7 +64,7 @@ pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime)
     let describe = |verb: &str, terms: &Exemption| terms_as_sentences(verb, terms, now.as_millis());
     let mut events = Vec::new();
 
-    let drains = Difference::between(&previous.drained, &current.drained, is_managed_sampler);
+    let drains = ExemptionChanges::between(&previous.drained, &current.drained, is_managed_sampler);
     for Exempted { daemons, terms } in drains.started {
         events.push(SamplerDrainStarted { samplers: daemons, terms: describe("Drained", &terms) }.into());
     }
@@ -69,7 +72,7 @@ pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime)
         events.push(SamplerDrainEnded { samplers: drains.ended }.into());
     }
 
-    let pauses = Difference::between(&previous.paused, &current.paused, is_managed);
+    let pauses = ExemptionChanges::between(&previous.paused, &current.paused, is_managed);
     for Exempted { daemons, terms } in pauses.started {
         events.push(DaemonPauseStarted { daemons, terms: describe("Paused", &terms) }.into());
     }
@@ -88,21 +91,21 @@ pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime)
 }
 
 /// The drains or pauses that have started, changed or ended.
-struct Difference {
+struct ExemptionChanges {
     started: Vec<Exempted>,
     ended: NameSet,
 }
 
-impl Difference {
+impl ExemptionChanges {
     fn between(
         previous: &BTreeMap<Name, Exemption>,
         current: &BTreeMap<Name, Exemption>,
         is_reported: impl Fn(&Name) -> bool,
-    ) -> Difference {
+    ) -> ExemptionChanges {
         let started =
             current.iter().filter(|(daemon, terms)| previous.get(*daemon) != Some(terms) && is_reported(daemon));
         let ended = previous.keys().filter(|daemon| !current.contains_key(*daemon) && is_reported(daemon));
-        Difference { started: group_by_terms(started), ended: ended.cloned().collect() }
+        ExemptionChanges { started: group_by_terms(started), ended: ended.cloned().collect() }
     }
 }
 

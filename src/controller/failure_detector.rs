@@ -1,7 +1,7 @@
 //! Decides whether an unresponsive aggregator has failed, or is only slow or cut off from maestro.
 //!
-//! The downstream aggregator is the witness, because it fetches samples from the suspect all the time. It is probed as
-//! soon as a reply is late:
+//! The downstream aggregator provides the evidence, because it fetches samples from the suspect all the time. It is
+//! probed as soon as a reply is late:
 //!
 //! | Evidence from downstream | Verdict |
 //! |---|---|
@@ -36,14 +36,15 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(150);
 /// How long probing continues after a failure. The downstream aggregator disconnects only once its fetch certainly
 /// hangs.
 const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
-/// How long a suspect is probed that has timed out without evidence. A boost has made a fetch by then.
+/// How long to keep probing downstream for an unresponsive aggregator that has timed out without evidence. A temporary
+/// fast updater ([`super::boosting`]) has made a fetch by then.
 const PROBING_AFTER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long after it is due a sample has been seen downstream, by the routine probe of each second.
-const SAMPLE_SEEN_WITHIN: Duration = Duration::from_secs(2);
+/// The longest time from when a sample is due until the routine probe, which runs every second, sees it downstream.
+const MAX_SAMPLE_DETECTION_DELAY: Duration = Duration::from_secs(2);
 /// Aggregators that become unresponsive within this window probably have a common cause.
 const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
-/// How long a failover is delayed if maestro may be cut off. It counts from the timeout or, after a proof of life, from
-/// when the next sample is due.
+/// How long a failover is delayed if maestro may be cut off. It counts from the timeout or, after a [`ProofOfLife`],
+/// from when the next sample is due.
 const PARTITION_GRACE: Duration = Duration::from_secs(30);
 /// When one member of a completely unresponsive group returns, the others get this long to return too.
 const GROUP_RETURN_GRACE: Duration = Duration::from_secs(5);
@@ -73,9 +74,10 @@ pub(super) struct Verdicts {
     pub(super) failures: Vec<Failure>,
     /// Warnings about unresponsive aggregators that keep their producers.
     pub(super) warnings: Vec<ClusterEvent>,
-    /// The suspects about which to probe the downstream aggregators, and since when each has been unresponsive.
+    /// The unresponsive aggregators whose downstream aggregators must be probed, and since when each has been
+    /// unresponsive.
     pub(super) to_probe: Vec<(Name, MonoTime)>,
-    /// Those of them that are probed for the first time.
+    /// The aggregators in `to_probe` that are probed for the first time.
     pub(super) new_suspects: Vec<Name>,
 }
 
@@ -95,35 +97,35 @@ struct Suspect {
     /// No other member of the group responds, so no aggregator could take over.
     is_group_unresponsive: bool,
     proof: Option<ProofOfLife>,
-    last_probe: MonoTime,
+    last_probe_at: MonoTime,
 }
 
-/// The newest sample that the downstream aggregator has fetched from a suspect. With long intervals, it may be older
-/// than the unanswered request.
+/// The newest sample that the downstream aggregator has fetched from an unresponsive aggregator. With long intervals,
+/// it may be older than the unanswered request.
 #[derive(Debug, Clone, Copy)]
 struct ProofOfLife {
     fetched_after: MonoTime,
-    /// When the suspect has failed, unless another sample arrives.
+    /// When the aggregator counts as failed, unless another sample arrives.
     expires_at: MonoTime,
 }
 
 #[derive(Debug)]
 enum Phase {
-    /// A reply is late, but the agent has not timed out.
+    /// A reply has been outstanding for [`LATE_REPLY_AGE`], but the agent has not timed out.
     Late,
     /// The agent has timed out. Without further evidence, the suspect has failed at `deadline`.
     TimedOut {
         error: AgentError,
         deadline: MonoTime,
         /// The aggregator's group, once a warning has been reported.
-        reported_in: Option<Name>,
+        warned_group: Option<Name>,
     },
     Failed {
         at: MonoTime,
     },
 }
 
-/// What the downstream aggregators show about a suspect.
+/// What the downstream aggregators show about an unresponsive aggregator.
 enum Evidence {
     Alive {
         fetched_after: MonoTime,
@@ -133,8 +135,8 @@ enum Evidence {
 }
 
 impl FailureDetector {
-    /// Handles a late reply, a timeout or a belated response on a connection that is still open. Returns the event from
-    /// [`Self::on_response`].
+    /// Handles a change in responsiveness on an open connection: a reply is still pending, has timed out, or has
+    /// finally arrived. Returns the event from [`Self::on_response`].
     #[must_use]
     pub(super) fn on_silence(
         &mut self,
@@ -147,7 +149,7 @@ impl FailureDetector {
         match silence {
             Silence::Recovered => return self.on_response(daemon),
             Silence::Late | Silence::Overdue(_) if !is_aggregator_up(site, views, daemon) => {}
-            Silence::Late => self.on_late_reply(daemon, now),
+            Silence::Late => self.on_reply_still_pending(daemon, now),
             Silence::Overdue(reason) => {
                 let error = AgentError { reason, kind: FailureKind::Other, is_connected: true };
                 self.on_timeout(site, views, daemon, error, now);
@@ -156,7 +158,8 @@ impl FailureDetector {
         None
     }
 
-    /// Handles the loss of a connection, or a failed attempt to connect. Returns a failure unless it needs a verdict.
+    /// Handles the loss of a connection, or a failed attempt to connect. Returns a failure, unless the daemon is an
+    /// aggregator that may still be working, which [`Self::poll`] then judges.
     #[must_use]
     pub(super) fn on_disconnected(
         &mut self,
@@ -174,14 +177,14 @@ impl FailureDetector {
         Some(Failure { daemon: daemon.clone(), error, since: now })
     }
 
-    /// Makes an aggregator a suspect, so that the next [`Self::poll`] starts probing downstream.
-    fn on_late_reply(&mut self, aggregator: &Name, now: MonoTime) {
+    /// Records an aggregator as unresponsive, so that the next [`Self::poll`] starts probing downstream.
+    fn on_reply_still_pending(&mut self, aggregator: &Name, now: MonoTime) {
         self.suspects.entry(aggregator.clone()).or_insert(Suspect {
             since: now - LATE_REPLY_AGE,
             phase: Phase::Late,
             is_group_unresponsive: false,
             proof: None,
-            last_probe: MonoTime::ORIGIN,
+            last_probe_at: MonoTime::ORIGIN,
         });
     }
 
@@ -194,12 +197,12 @@ impl FailureDetector {
         error: AgentError,
         now: MonoTime,
     ) {
-        self.on_late_reply(aggregator, now);
+        self.on_reply_still_pending(aggregator, now);
         let deadline = if self.may_be_cut_off(site, views, aggregator, now) { now + PARTITION_GRACE } else { now };
         let Some(suspect) = self.suspects.get_mut(aggregator) else { return };
         match &mut suspect.phase {
             Phase::Late => {
-                suspect.phase = Phase::TimedOut { error, deadline, reported_in: None };
+                suspect.phase = Phase::TimedOut { error, deadline, warned_group: None };
                 suspect.proof = suspect.proof.or_else(|| unexpired_sample(site, views, aggregator, now));
             }
             Phase::TimedOut { error: previous, .. } => *previous = error,
@@ -207,10 +210,10 @@ impl FailureDetector {
         }
     }
 
-    /// Clears an aggregator that has responded. Returns an event if [`Self::poll`] had warned about it.
+    /// Stops suspecting an aggregator that has responded. Returns an event if [`Self::poll`] had warned about it.
     #[must_use]
     pub(super) fn on_response(&mut self, aggregator: &Name) -> Option<ClusterEvent> {
-        let Phase::TimedOut { reported_in: Some(group), .. } = self.suspects.remove(aggregator)?.phase else {
+        let Phase::TimedOut { warned_group: Some(group), .. } = self.suspects.remove(aggregator)?.phase else {
             return None;
         };
         Some(AggregatorResponding { group, aggregator: aggregator.clone() }.into())
@@ -244,10 +247,10 @@ impl FailureDetector {
                 verdicts.warnings.extend(suspect.warn(site, aggregator));
             }
             if suspect.next_probe().is_some_and(|deadline| deadline <= now) {
-                if suspect.last_probe == MonoTime::ORIGIN {
+                if suspect.last_probe_at == MonoTime::ORIGIN {
                     verdicts.new_suspects.push(aggregator.clone());
                 }
-                suspect.last_probe = now;
+                suspect.last_probe_at = now;
                 verdicts.to_probe.push((aggregator.clone(), suspect.since));
             }
         }
@@ -264,12 +267,12 @@ impl FailureDetector {
     /// been unresponsive. Returns `None` until the warning has been reported.
     pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
         let suspect = self.suspects.get(aggregator)?;
-        let Phase::TimedOut { error, reported_in: Some(_), .. } = &suspect.phase else { return None };
+        let Phase::TimedOut { error, warned_group: Some(_), .. } = &suspect.phase else { return None };
         Some((explain_unresponsive(&error.reason.to_string(), suspect.proof.is_some()), suspect.since))
     }
 
-    /// Returns since when an aggregator has been unresponsive, if it has timed out and there is neither a proof of life
-    /// nor a verdict.
+    /// Returns since when an aggregator has been unresponsive, if it has timed out and has neither a [`ProofOfLife`]
+    /// nor been declared failed.
     pub(super) fn unproven_since(&self, aggregator: &Name) -> Option<MonoTime> {
         match self.suspects.get(aggregator)? {
             Suspect { phase: Phase::TimedOut { .. }, proof: None, since, .. } => Some(*since),
@@ -336,10 +339,10 @@ impl Suspect {
     }
 
     fn warn(&mut self, site: &IndexedCluster, aggregator: &Name) -> Option<ClusterEvent> {
-        let Phase::TimedOut { error, reported_in, .. } = &mut self.phase else { return None };
+        let Phase::TimedOut { error, warned_group, .. } = &mut self.phase else { return None };
         // A new configuration may have removed the suspect from its group.
         let group = site.relations.group_of(aggregator).unwrap_or(aggregator);
-        *reported_in = Some(group.clone());
+        *warned_group = Some(group.clone());
         let warning = AggregatorUnresponsive {
             group: group.clone(),
             aggregator: aggregator.clone(),
@@ -350,7 +353,7 @@ impl Suspect {
         Some(warning.into())
     }
 
-    /// Returns when the suspect has failed if no evidence arrives.
+    /// Returns when the aggregator counts as failed if no evidence arrives.
     fn failure_deadline(&self) -> Option<MonoTime> {
         match self.phase {
             Phase::TimedOut { deadline, .. } if !self.is_group_unresponsive => {
@@ -362,8 +365,8 @@ impl Suspect {
 
     fn warning_deadline(&self) -> Option<MonoTime> {
         match self.phase {
-            Phase::TimedOut { reported_in: None, .. } if self.proof.is_some() => Some(self.since + WARNING_DELAY),
-            Phase::TimedOut { reported_in: None, .. } => Some(MonoTime::ORIGIN),
+            Phase::TimedOut { warned_group: None, .. } if self.proof.is_some() => Some(self.since + WARNING_DELAY),
+            Phase::TimedOut { warned_group: None, .. } => Some(MonoTime::ORIGIN),
             _ => None,
         }
     }
@@ -375,7 +378,7 @@ impl Suspect {
 
     /// Returns the time of the next urgent probe, or `None` if the routine probes are enough.
     fn next_probe(&self) -> Option<MonoTime> {
-        let next = self.last_probe + PROBE_INTERVAL;
+        let next = self.last_probe_at + PROBE_INTERVAL;
         match self.phase {
             Phase::Late if self.proof.is_none() => Some(next),
             Phase::TimedOut { .. } if self.has_only_old_sample() && next < self.since + PROBING_AFTER_TIMEOUT => {
@@ -402,7 +405,7 @@ fn unexpired_sample(
     let proofs = collectors(site, suspect).filter_map(|(downstream, producer)| {
         let view = views.running(downstream, producer).filter(|view| view.state() == CollectionState::Fresh)?;
         let interval = fetch_interval(site.group_of(downstream)?)?.max(longest_sampling_interval(site));
-        let expires_at = view.flow.since + interval + SAMPLE_SEEN_WITHIN;
+        let expires_at = view.flow.since + interval + MAX_SAMPLE_DETECTION_DELAY;
         let fetched_after = view.flow.fetched_after.unwrap_or_default();
         (interval > MAX_FAST_INTERVAL && now < expires_at).then_some(ProofOfLife { fetched_after, expires_at })
     });
@@ -464,7 +467,7 @@ mod tests {
     fn late_aggregator_fails_before_its_timeout_if_the_downstream_fetch_hangs() {
         let mut state = collecting();
         let mut detector = FailureDetector::default();
-        detector.on_late_reply(&name("a-1"), at(10).mono);
+        detector.on_reply_still_pending(&name("a-1"), at(10).mono);
         let verdicts = detector.poll(&state.site, &state.daemons, at(10).mono);
         assert!(verdicts.failures.is_empty());
         assert_eq!(verdicts.to_probe, [(name("a-1"), at(9).mono)]);

@@ -26,7 +26,7 @@ pub(super) struct FindingTotals {
 }
 
 impl Finding {
-    /// Creates a finding from a function that returns the catalog entry for any extent.
+    /// Creates a finding from a function that returns the catalog entry for any [`FindingTotals`].
     pub(super) fn new<C: Into<Condition>>(entry: impl Fn(FindingTotals) -> C + Send + Sync + 'static) -> Finding {
         let describe = Box::new(move |extent| entry(extent).into());
         Finding { id: describe(FindingTotals::default()).id(), objects: NameSet::default(), unstored_sets: 0, describe }

@@ -69,7 +69,7 @@ impl GapTracker {
 }
 
 impl Outage {
-    /// Returns the metric sets of which the aggregator had a sample.
+    /// Returns the metric sets that were ready on the aggregator, and held a sample, when it failed.
     pub(super) fn sampled_sets(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
         self.copies.all().filter(|(_, copy)| copy.is_ready && copy.sampled_at.is_some())
     }
@@ -131,8 +131,8 @@ fn observed_delivery(state: &ClusterState, aggregator: &Name, schedules: &[Ticks
         .max()
 }
 
-/// Returns when the newest sample of a copy was taken, or `None` if maestro has not seen a sample arrive. The sampler's
-/// clock may be wrong, so the timestamp is limited to what the time of the arrival allows.
+/// Returns when the newest sample in an aggregator's copy of a set was taken, or `None` if maestro has not seen a
+/// sample arrive. The sampler's clock may be wrong, so the timestamp is limited to what the time of the arrival allows.
 fn newest_sample_time(copy: &SetCopy, schedules: &[Ticks], now: Now) -> Option<WallTime> {
     let earliest = newest_arrived(schedules, now.wall_at(copy.fetched_after?));
     let latest = now.wall_at(copy.since);
@@ -163,7 +163,7 @@ fn samplers_by_set(state: &ClusterState) -> HashMap<&str, &Name> {
     samplers
 }
 
-/// Maps each configured producer of a group, and each advertised producer that has been identified, to its daemon.
+/// Maps each configured producer of a group, and each advertised producer whose daemon is known, to that daemon.
 fn daemons_by_producer<'a>(state: &'a ClusterState, group: &Name) -> HashMap<&'a Name, &'a Name> {
     let configured = state.group(group).into_iter().flat_map(|group| &group.producers);
     let planner = state.planners.get(group).into_iter();

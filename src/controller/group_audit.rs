@@ -28,13 +28,13 @@ const AUDIT_DELAY: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_secs(20);
 /// The name prefixes of plugins that create no metric sets.
 const PLUGINS_WITHOUT_SETS: [&str; 4] = ["store_", "blob_", "stream_", "hello_"];
-/// Policies and updaters are checked only if at most this share of the producers delivers no metric sets.
+/// Policies and updaters are checked only if at most this percentage of the producers delivers no metric sets.
 const MAX_MISSING_PERCENT: usize = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct GroupAudit {
     queue: DelayQueue,
-    /// The updaters whose configured offsets are too close to the upstream level.
+    /// The updaters whose configured offsets are too close to the upstream level's ticks.
     collisions: Vec<Collision>,
 }
 

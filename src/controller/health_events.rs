@@ -104,7 +104,7 @@ fn reconfiguration(state: &ClusterState, daemon: &Name) -> Reconfiguration {
 }
 
 /// Once a group has a plan, its planner reports the health of its aggregators, together with the effect on the
-/// producers. Planners do not run while this instance is suspended.
+/// producers. Planners do not run while this maestro instance is suspended.
 fn is_reported_by_planner(state: &ClusterState, daemon: &Name) -> bool {
     !state.shard.is_suspended && state.planner_of(daemon).is_some_and(GroupPlanner::is_placed)
 }

@@ -68,7 +68,7 @@ impl<'a> PlanContext<'a> {
     /// Returns the paused aggregators, on any level, through which the samples of an aggregator flow. They would lose
     /// samples in a handover, because maestro cannot give them a temporary updater.
     pub(super) fn paused_downstream(self, aggregator: &Name) -> NameSet {
-        // This instance does not know the producers of another instance's aggregator.
+        // This instance does not know the producers of another maestro instance's aggregator.
         let may_collect = |downstream: &Name, producer: &Name| match self.views.observed(downstream) {
             Some(_) => self.views.running(downstream, producer).is_some_and(|view| !view.is_idle),
             None => self.views.is_up(downstream),
@@ -102,7 +102,7 @@ impl<'a> PlanContext<'a> {
         daemon.is_some_and(Daemon::uses_munge)
     }
 
-    /// Returns the share of a split sampler that a producer stands for; `None` for a whole producer.
+    /// Returns the subset of a split sampler's sets that a producer collects; `None` for a whole producer.
     pub(super) fn share(self, producer: &Name) -> Option<&'a Share> {
         self.group.producers.get(producer)?.share.as_ref()
     }
@@ -144,7 +144,8 @@ pub(super) struct CompletedTakeover {
     pub(super) ready_at: BTreeMap<Name, MonoTime>,
 }
 
-/// The progress of a move, which decides where its metric sets need a boost ([`super::boosting`]).
+/// The progress of a move, which decides where its metric sets need a boost, a temporary fast updater
+/// ([`super::boosting`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MovePhase {
     /// The previous aggregator has failed. The new aggregator and the downstream levels need a boost.

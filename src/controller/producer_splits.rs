@@ -1,4 +1,4 @@
-//! Splits samplers that are too heavy for one aggregator into shares.
+//! Splits samplers that are too heavy for one aggregator into *shares*: subsets of the sampler's metric sets.
 //!
 //! On the daemons, a share is a producer of its own (`node-7~1`), with an updater that fetches only the sets of the
 //! share. The rest of the controller treats it like any other producer. A sampler is split only once: weights
@@ -20,16 +20,16 @@ use crate::util::Name;
 use crate::util::alternation::names_in;
 
 /// The schemas of some metric sets, by set name.
-type Sets = BTreeMap<String, String>;
+type SchemasBySet = BTreeMap<String, String>;
 /// The sets of each share of one producer, by share number.
-type Shares = BTreeMap<usize, Sets>;
+type Shares = BTreeMap<usize, SchemasBySet>;
 
 #[derive(Debug, Default)]
 pub(super) struct ProducerSplits {
-    /// The shares of each split producer, by group and producer.
+    /// The shares (subsets of its sets) of each split producer, by group and producer.
     groups: BTreeMap<Name, BTreeMap<Name, Shares>>,
     /// The groups in which sets or weights have changed since the last search for heavy samplers.
-    reweighed: BTreeSet<Name>,
+    reweighed_groups: BTreeSet<Name>,
 }
 
 impl ProducerSplits {
@@ -74,13 +74,13 @@ impl ProducerSplits {
         }
     }
 
-    /// Has all groups searched for heavy samplers at their next plan.
+    /// Marks all groups to be searched for heavy samplers at their next plan.
     pub(super) fn on_configured(&mut self, state: &ClusterState) {
-        self.reweighed = state.planners.keys().cloned().collect();
+        self.reweighed_groups = state.planners.keys().cloned().collect();
     }
 
     pub(super) fn on_weights_changed(&mut self, group: &Name) {
-        self.reweighed.insert(group.clone());
+        self.reweighed_groups.insert(group.clone());
     }
 
     /// Updates the splits of a group that is about to be planned. Returns whether they have changed.
@@ -94,7 +94,7 @@ impl ProducerSplits {
         if has_restored || has_new_sets {
             return true;
         }
-        planner.is_at_rest() && self.reweighed.remove(context.name) && self.split_heavy(context)
+        planner.is_at_rest() && self.reweighed_groups.remove(context.name) && self.split_heavy(context)
     }
 
     /// Reads back the splits of a previous run from the updaters of the group's aggregators. The checkpoint adds the
@@ -128,13 +128,14 @@ impl ProducerSplits {
         has_found
     }
 
-    /// Adds each new set of a split producer to its lightest share. Returns whether there was a new set.
+    /// Adds each new set of a split producer to its lightest share (subset of its sets). Returns whether there was a
+    /// new set.
     fn assign_new_sets(&mut self, context: PlanContext<'_>) -> bool {
         let mut has_new_sets = false;
         for (whole, shares) in self.groups.get_mut(context.name).into_iter().flatten() {
             // The shares stand for the same daemon as the whole producer.
             let producer = context.group.producers.get(whole).or_else(|| shares_of(context.group, whole).next());
-            let Some(sets) = producer.and_then(|producer| sets_of(context, producer)) else { continue };
+            let Some(sets) = producer.and_then(|producer| sampler_sets(context, producer)) else { continue };
             for (set, (schema, _)) in &sets.each {
                 if shares.values().any(|share| share.contains_key(set)) {
                     continue;
@@ -171,7 +172,7 @@ impl ProducerSplits {
         let splits = cut(&set_weights, &totals, &aggregators, context.settings.band);
         for (index, share_of_each_set) in &splits {
             let producer = producers[*index];
-            let Some(sets) = sets_of(context, producer) else { continue };
+            let Some(sets) = sampler_sets(context, producer) else { continue };
             let mut shares = Shares::new();
             for ((set, (schema, _)), number) in sets.each.iter().zip(share_of_each_set) {
                 shares.entry(usize::from(*number) + 1).or_default().insert(set.clone(), schema.clone());
@@ -189,14 +190,14 @@ fn can_split(group: &AggregatorGroup) -> bool {
 
 /// Returns the weight of each set of a producer, or `None` if the producer cannot be split.
 fn splittable_weights(context: PlanContext<'_>, producer: &Producer) -> Option<Vec<Weight>> {
-    let sets = sets_of(context, producer)?;
+    let sets = sampler_sets(context, producer)?;
     if producer.share.is_some() || producer.kind != ProducerKind::Active || sets.each.len() < 2 {
         return None;
     }
     Some(sets.each.values().map(|(_, weight)| *weight).collect())
 }
 
-fn sets_of<'a>(context: PlanContext<'a>, producer: &Producer) -> Option<&'a SetsView> {
+fn sampler_sets<'a>(context: PlanContext<'a>, producer: &Producer) -> Option<&'a SetsView> {
     context.views.of(&producer.daemon)?.source.sets.as_ref()
 }
 
@@ -210,7 +211,7 @@ mod tests {
     /// Returns the producers after a search for heavy samplers, if `s-1` has this many sets and the others have one.
     fn producers_with(sets_of_first: usize) -> Vec<Name> {
         let mut state = collecting();
-        state.settings.rebalance = Rebalance::Sets;
+        state.settings.rebalance = Rebalance::SchemasBySet;
         for (sampler, count) in [("s-1", sets_of_first), ("s-2", 1), ("s-3", 1), ("s-4", 1)] {
             let weight = Weight::of(1_000, 1_000_000);
             let each: BTreeMap<_, _> = (0..count).map(|set| (format!("set-{set}"), (String::new(), weight))).collect();

@@ -1,5 +1,6 @@
 //! Derives from an aggregator's metric sets whether samples still flow from each producer, and chooses the producers to
-//! probe between two surveys. The history is kept in each aggregator's [`SetCopies`](crate::controller::data_health::SetCopies).
+//! probe between two surveys (listings of all sets). The history is kept in each aggregator's
+//! [`SetCopies`](crate::controller::data_health::SetCopies).
 //!
 //! A producer can be connected, with all sets ready, and still deliver nothing because a plugin or the sampler hangs.
 //! Only the timestamp of the newest sample shows that. The clocks of other hosts may be wrong, so a sample counts as
@@ -18,8 +19,9 @@ use crate::util::{MonoTime, Name, Now};
 
 /// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
 const FETCH_MARGIN: Duration = Duration::from_millis(300);
-/// Until a fetch is overdue, this number of polls that see it in progress are ignored.
-const FREE_POLLS: u32 = 3;
+/// How many polls may see a fetch in progress without counting towards [`Flow::stuck_polls`], until the fetch is
+/// overdue.
+const IGNORED_PENDING_POLLS: u32 = 3;
 
 /// The maximum number of producers in one probe. An urgent order may have to wait behind that many commands anyway.
 const MAX_PRODUCERS_PER_PROBE: usize = 250;
@@ -30,11 +32,11 @@ const MAX_PRODUCERS_PER_PROBE: usize = 250;
 const MAX_SCANNED_PER_PROBE: usize = 100_000;
 
 /// The maximum number of schemas from which [`witness_sets`] chooses sets.
-const MAX_WITNESS_SCHEMAS: usize = 32;
+const MAX_EVIDENCE_SCHEMAS: usize = 32;
 
 /// How often a metric set is sampled, and how often it reaches a given group.
 #[derive(Debug, Clone, Copy)]
-struct Timing {
+struct SetTiming {
     sampling_interval: Duration,
     /// The longest time between two arrivals: the sampling interval plus the fetch interval of each level on the way.
     arrival_interval: Duration,
@@ -114,10 +116,10 @@ pub(super) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec
 
 /// Returns the metric sets to probe for evidence about a producer that has been unresponsive since `since`.
 ///
-/// The watched sets are enough to show that fetches hang. To show that the producer works, a set needs a new sample,
-/// which the watched sets may not get in time. So once they have been fetched without hanging, the first and the last
-/// set of each schema are added. They are not probed from the start, because they would look freshly updated and delay
-/// the verdict on a hung producer.
+/// The watched sets (the one or two that routine probes query) are enough to show that fetches hang. To show that the
+/// producer works, a set needs a new sample, which the watched sets may not get in time. So once they have been fetched
+/// without hanging, the first and the last set of each schema are added. They are not probed from the start, because
+/// they would look freshly updated and delay the verdict on a hung producer.
 pub(super) fn witness_sets(state: &ClusterState, connection: &Connection, since: MonoTime) -> Vec<String> {
     let Connection { aggregator, producer } = connection;
     let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
@@ -132,7 +134,7 @@ pub(super) fn witness_sets(state: &ClusterState, connection: &Connection, since:
         let [_, last] = by_schema.entry(&copy.schema).or_insert([set, set]);
         *last = set;
     }
-    sets.extend(by_schema.into_values().take(MAX_WITNESS_SCHEMAS).flatten().map(str::to_owned));
+    sets.extend(by_schema.into_values().take(MAX_EVIDENCE_SCHEMAS).flatten().map(str::to_owned));
     sets.sort();
     sets.dedup();
     sets
@@ -169,7 +171,7 @@ fn shortest_fetch_interval(group: &AggregatorGroup) -> Duration {
 }
 
 /// Returns the daemon from which an aggregator of `group` fetches `copy`.
-fn source_of<'a>(state: &'a ClusterState, group: &Name, copy: &'a SetCopy) -> &'a Name {
+fn source_daemon<'a>(state: &'a ClusterState, group: &Name, copy: &'a SetCopy) -> &'a Name {
     let configured = state.group(group).and_then(|group| group.producers.get(&copy.producer));
     configured.map_or(&copy.producer, |producer| &producer.daemon)
 }
@@ -177,16 +179,16 @@ fn source_of<'a>(state: &'a ClusterState, group: &Name, copy: &'a SetCopy) -> &'
 /// Returns `false` if the source of `copy` is an aggregator that has no newer sample itself. Such an aggregator is not
 /// at fault when a sampler hangs.
 fn source_may_have_newer(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> bool {
-    match state.aggregator(source_of(state, group, copy)) {
+    match state.aggregator(source_daemon(state, group, copy)) {
         Some(source) => source.copies().newest(set).is_some_and(|newest| newest.sampled_at > copy.sampled_at),
         None => true,
     }
 }
 
 /// Returns the timing of a set at `group` by following the set upstream to its sampler, or `None` if it is unknown.
-fn timing(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> Option<Timing> {
+fn timing(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> Option<SetTiming> {
     let relations = &state.site.relations;
-    let source = source_of(state, group, copy);
+    let source = source_daemon(state, group, copy);
     let at_source = if let Some(source_group) = relations.group_of(source)
         && relations.level_of(source_group) < relations.level_of(group)
     {
@@ -196,13 +198,13 @@ fn timing(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> Opti
         return None;
     } else {
         let sampling_interval = state.sampling_interval(source, set, &copy.schema)?;
-        Timing { sampling_interval, arrival_interval: sampling_interval }
+        SetTiming { sampling_interval, arrival_interval: sampling_interval }
     };
     let fetch_interval = fetch_interval(state.group(group)?)?;
-    Some(Timing { arrival_interval: at_source.arrival_interval + fetch_interval, ..at_source })
+    Some(SetTiming { arrival_interval: at_source.arrival_interval + fetch_interval, ..at_source })
 }
 
-/// Advances the flow of one producer by one response.
+/// Returns the [`Flow`] of one producer after one more response from its aggregator.
 ///
 /// At least one `watched` set is fetched in each `fetch_interval`, which is `None` if sets are pushed only when they
 /// change. `last_survey` is when the aggregator last listed all its sets.
@@ -224,7 +226,7 @@ fn next_flow(
     let pending_polls = watched.iter().filter(is_fetch_expected).map(|set| set.copy.pending_polls).min().unwrap_or(0);
     let stuck_polls = match fetch_interval {
         Some(interval) if unchanged_for >= interval + FETCH_MARGIN => pending_polls,
-        Some(_) => pending_polls.saturating_sub(FREE_POLLS),
+        Some(_) => pending_polls.saturating_sub(IGNORED_PENDING_POLLS),
         None => 0,
     };
     let is_late = match (last_survey, arrival_interval) {

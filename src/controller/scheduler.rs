@@ -16,7 +16,7 @@ use crate::util::time::{MonoTime, earlier, times};
 /// The minimum time between two routine plans of a group, because each of thousands of responses may change a little.
 /// [`Scheduler::plan_now`] bypasses it.
 const MIN_PLAN_INTERVAL: Duration = Duration::from_millis(50);
-/// Planning time grows with the number of producers, so a large group that is already placed is planned less often.
+/// Planning time grows with the number of producers, so a large group that already has a plan is planned less often.
 const PLAN_INTERVAL_PER_PRODUCER: Duration = Duration::from_micros(50);
 /// The minimum delay when a reconciler asks to run again, so that no step repeats itself at the same instant.
 const MIN_RECONCILE_DELAY: Duration = Duration::from_millis(1);
@@ -25,7 +25,7 @@ const MIN_RECONCILE_DELAY: Duration = Duration::from_millis(1);
 pub(super) struct Scheduler {
     groups: DelayQueue,
     daemons: DelayQueue,
-    last_planned: BTreeMap<Name, MonoTime>,
+    last_planned_at: BTreeMap<Name, MonoTime>,
 }
 
 impl Scheduler {
@@ -33,7 +33,7 @@ impl Scheduler {
         earlier(self.groups.next_deadline(), self.daemons.next_deadline())
     }
 
-    /// Queues a group without delay. Groups of other instances are ignored.
+    /// Queues a group for planning without delay. Groups of other maestro instances are ignored.
     pub(super) fn plan_now(&mut self, state: &ClusterState, group: &Name, reason: impl Into<Reason>, now: MonoTime) {
         if state.planners.contains_key(group) {
             self.groups.schedule(group, now, reason);
@@ -67,10 +67,11 @@ impl Scheduler {
         }
     }
 
-    /// Queues a group for the earliest time that its rate limit allows. Groups of other instances are ignored.
+    /// Queues a group for the earliest time that its rate limit allows. Groups of other maestro instances are ignored.
     pub(super) fn plan_soon(&mut self, state: &ClusterState, group: &Name, reason: impl Into<Reason>, now: MonoTime) {
         let Some(planner) = state.planners.get(group) else { return };
-        let allowed_at = self.last_planned.get(group).map_or(now, |last| *last + plan_interval(state, group, planner));
+        let allowed_at =
+            self.last_planned_at.get(group).map_or(now, |last| *last + plan_interval(state, group, planner));
         self.groups.schedule(group, allowed_at.max(now), reason);
     }
 
@@ -86,16 +87,16 @@ impl Scheduler {
 
     /// Records that a group has been planned. The planner's own deadline replaces any other.
     pub(super) fn on_planned(&mut self, group: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
-        self.last_planned.insert(group.clone(), now);
+        self.last_planned_at.insert(group.clone(), now);
         self.groups.remove(group);
         if let Some(deadline) = requeue_at {
             self.groups.schedule(group, deadline.max(now + MIN_PLAN_INTERVAL), "its deadline has passed");
         }
     }
 
-    /// Forgets the rate limits of the groups that this instance no longer manages.
+    /// Forgets the rate limits of the groups that this maestro instance no longer manages.
     pub(super) fn retain_groups(&mut self, state: &ClusterState) {
-        self.last_planned.retain(|group, _| state.planners.contains_key(group));
+        self.last_planned_at.retain(|group, _| state.planners.contains_key(group));
     }
 
     /// Queues a daemon for `deadline`, unless it is already queued for an earlier time.

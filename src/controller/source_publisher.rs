@@ -1,4 +1,5 @@
-//! Shares the state of this instance's daemons with the other instances, as far as their decisions depend on it.
+//! Shares the state of this maestro instance's daemons with the other instances, as far as their decisions depend on
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ pub(super) struct SourcePublisher {
 }
 
 impl SourcePublisher {
-    /// Returns an [`Action::Publish`] if the other instances have an outdated view of a daemon.
+    /// Returns an [`Action::Publish`] if the other maestro instances have an outdated view of a daemon.
     #[must_use]
     pub(super) fn update(&mut self, state: &ClusterState, daemon: &Name) -> Option<Action> {
         // A single instance has no readers.
@@ -36,12 +37,12 @@ impl SourcePublisher {
         Some(Action::Publish { daemon: daemon.clone(), source: None })
     }
 
-    /// Forgets what has been published, because it may have expired together with this instance's lease.
+    /// Forgets what has been published, because it may have expired together with this maestro instance's etcd lease.
     pub(super) fn reset(&mut self) {
         self.published.clear();
     }
 
-    /// Returns `None` if no decision of another instance depends on the daemon.
+    /// Returns `None` if no decision of another maestro instance depends on the daemon.
     fn view_to_publish(&self, state: &ClusterState, daemon: &Name) -> Option<SourceView> {
         let source = &state.daemons.get(daemon)?.view().source;
         let mut collecting_groups =

@@ -27,7 +27,7 @@ pub(super) struct ClusterState {
     pub(super) shard: Shard,
     pub(super) drains: Drains,
     pub(super) daemons: Daemons,
-    /// The planners of the groups that this instance manages, by group name.
+    /// The planners of the groups that this maestro instance manages, by group name.
     pub(super) planners: BTreeMap<Name, GroupPlanner>,
     pub(super) plugin_stats: PluginStats,
 }
@@ -59,12 +59,12 @@ impl ClusterState {
         self.site.relations.group_of(daemon).is_some()
     }
 
-    /// Returns the state of a daemon, if it is an aggregator and this instance manages it.
+    /// Returns the state of a daemon, if it is an aggregator and this maestro instance manages it.
     pub(super) fn aggregator(&self, name: &Name) -> Option<&Reconciler> {
         if self.is_aggregator(name) { self.daemons.get(name) } else { None }
     }
 
-    /// Returns the planner of an aggregator's group, if this instance manages the group.
+    /// Returns the planner of an aggregator's group, if this maestro instance manages the group.
     pub(super) fn planner_of(&self, aggregator: &Name) -> Option<&GroupPlanner> {
         self.planners.get(self.site.relations.group_of(aggregator)?)
     }
@@ -146,8 +146,8 @@ impl ClusterState {
 
     /// Returns the sampling interval of a metric set, or `None` if it is unknown or the plugin is event-driven.
     ///
-    /// For a sampler of another instance, only the configuration is known. The interval is then that of the plugin that
-    /// is named like the schema, or otherwise that of the slowest plugin.
+    /// For a sampler of another maestro instance, only the configuration is known. The interval is then that of the
+    /// plugin that is named like the schema, or otherwise that of the slowest plugin.
     pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
         if let Some(daemon) = self.daemons.get(sampler) {
             let (plugin, interval) = daemon.plugin_of_set(set)?;

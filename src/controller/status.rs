@@ -1,4 +1,4 @@
-//! Builds the status of the groups and daemons that this instance manages.
+//! Builds the status of the groups and daemons that this maestro instance manages.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +49,7 @@ fn groups(state: &ClusterState, inputs: PlanInputs<'_>, failure_detector: &Failu
         .collect()
 }
 
-/// Samplers that are down are listed together if they have the same key.
+/// Samplers that are down are listed together if they have the same reason, and failed at about the same time.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct DownKey {
     reason: String,

@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(super) struct StoreFailover {
-    last_check: MonoTime,
+    last_check_at: MonoTime,
     full_disks: NameSet,
 }
 
@@ -31,10 +31,10 @@ impl StoreFailover {
     /// Returns all aggregators that should be drained, or `None` if no check is due.
     #[must_use]
     pub(super) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<BTreeSet<Name>> {
-        if now.mono < self.last_check + CHECK_INTERVAL {
+        if now.mono < self.last_check_at + CHECK_INTERVAL {
             return None;
         }
-        self.last_check = now.mono;
+        self.last_check_at = now.mono;
 
         let mut to_drain = BTreeSet::new();
         for group in state.planners.keys().filter_map(|name| state.group(name)) {
@@ -47,7 +47,7 @@ impl StoreFailover {
                 .filter(|aggregator| state.daemons.is_up(aggregator))
                 .map(|aggregator| (aggregator, self.failed_policies(state, group, aggregator, now.wall)))
                 .collect();
-            to_drain.extend(strictly_worse(&failures).cloned());
+            to_drain.extend(strictly_worse_aggregators(&failures).cloned());
         }
         Some(to_drain)
     }
@@ -76,7 +76,7 @@ impl StoreFailover {
 /// Returns the aggregators whose failed policies are a strict superset of those of another aggregator.
 ///
 /// At least one aggregator is never returned, so a group is never drained completely.
-fn strictly_worse<'n>(failures: &BTreeMap<&'n Name, NameSet>) -> impl Iterator<Item = &'n Name> {
+fn strictly_worse_aggregators<'n>(failures: &BTreeMap<&'n Name, NameSet>) -> impl Iterator<Item = &'n Name> {
     let is_worse = |own: &NameSet| failures.values().any(|other| other.len() < own.len() && other.is_subset(own));
     failures.iter().filter(move |(_, own)| is_worse(own)).map(|(name, _)| *name)
 }
@@ -108,7 +108,7 @@ mod tests {
         let drained = |failures: [&[&str]; 2]| -> Vec<String> {
             let names = ["t1", "t2"].map(Name::from);
             let policies = failures.map(|policies| policies.iter().map(|policy| name(policy)).collect());
-            strictly_worse(&names.iter().zip(policies).collect()).map(ToString::to_string).collect()
+            strictly_worse_aggregators(&names.iter().zip(policies).collect()).map(ToString::to_string).collect()
         };
         assert_eq!(drained([&[], &["a"]]), ["t2"]);
         assert_eq!(drained([&["a", "b"], &["a"]]), ["t1"]);

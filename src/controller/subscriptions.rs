@@ -3,7 +3,7 @@
 //! **The command counter.** Whenever an aggregator connects to a source, it sends its stream subscriptions as commands,
 //! and the source counts them like any other command. Message subscriptions are not counted. The counter therefore
 //! grows even though no other writer has changed the daemon. maestro reads it again after an aggregator has connected,
-//! so that the checkpoint holds the value that the next instance will find.
+//! so that the checkpoint holds the value that the next maestro instance will find.
 //!
 //! **The services.** Both ends of a connection need their stream or message service enabled before the connection is
 //! made.

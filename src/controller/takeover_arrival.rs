@@ -16,19 +16,19 @@ use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::{FailoverComplete, FailoverUndelivered};
 use crate::util::{MonoTime, Name, NameSet, Now};
 
-/// The downstream levels normally have a set this soon after its first fetch on the new owner.
-const USUAL_DELAY: Duration = Duration::from_secs(1);
-/// How long a takeover waits for its samples, in addition to the intervals on their way.
+/// The usual time from a set's first fetch on the new owner until the downstream levels have the set.
+const USUAL_DOWNSTREAM_DELAY: Duration = Duration::from_secs(1);
+/// How long a takeover waits for its samples, in addition to the sampling and fetch intervals along their path.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The takeovers whose producers are being collected, but whose samples have not been seen on the last level.
 #[derive(Debug, Default)]
 pub(super) struct TakeoverArrivals {
-    pending: Vec<Pending>,
+    pending: Vec<PendingTakeover>,
 }
 
 #[derive(Debug)]
-struct Pending {
+struct PendingTakeover {
     group: Name,
     takeover: CompletedTakeover,
     /// `None` if it is unknown what the failed aggregator was collecting.
@@ -38,15 +38,16 @@ struct Pending {
     /// When the downstream level was last seen connected to the failed aggregator. Until then, a copy downstream may be
     /// the frozen one that came through that aggregator.
     connected_until: MonoTime,
-    /// The tracers that have not arrived yet.
+    /// The representative sets ([`Tracer`]) that have not arrived on the last level yet.
     tracers: Vec<Tracer>,
-    /// For each new owner, the latest time at which its tracer was found to be missing on the last level.
+    /// For each new owner, the latest time at which its [`Tracer`] set was found to be missing on the last level.
     missing_at: BTreeMap<Name, MonoTime>,
     /// The filters of each group's updaters. They are cached, because compiling their expressions is expensive.
     coverages: BTreeMap<Name, Vec<Coverage>>,
 }
 
-/// A metric set that was being sampled before the failure.
+/// A metric set whose arrival on the last level shows that a new owner delivers. It was being sampled before the
+/// failure.
 #[derive(Debug)]
 struct Tracer {
     /// The new owner, and the producer of the set there.
@@ -68,7 +69,7 @@ impl TakeoverArrivals {
         let groups = state.site.cluster.groups.iter();
         let coverages =
             groups.map(|(name, group)| (name.clone(), group.updaters.iter().filter_map(Coverage::of).collect()));
-        self.pending.push(Pending {
+        self.pending.push(PendingTakeover {
             group: group.clone(),
             takeover,
             outage,
@@ -89,12 +90,12 @@ impl TakeoverArrivals {
         tracers.map(|tracer| tracer.set.clone()).collect()
     }
 
-    /// Returns the metric sets that have not arrived yet.
+    /// Returns the metric sets whose arrival on the last level a takeover is waiting for.
     pub(super) fn awaited_sets(&self) -> impl Iterator<Item = &str> {
         self.pending.iter().flat_map(|pending| &pending.tracers).map(|tracer| tracer.set.as_str())
     }
 
-    /// Records the result of a probe or a survey. `queried` lists the sets of a probe.
+    /// Records that an aggregator has listed the `queried` sets or, if that is `None`, all its sets.
     pub(super) fn on_sets_listed(
         &mut self,
         state: &ClusterState,
@@ -122,7 +123,7 @@ impl TakeoverArrivals {
             tracers.retain(|tracer| pending.lacking(state, tracer).next().is_some());
             pending.tracers = tracers;
         }
-        let has_ended = |pending: &mut Pending| {
+        let has_ended = |pending: &mut PendingTakeover| {
             let deadline = pending.collected_at + TIMEOUT + longest_arrival_interval(&state.site);
             pending.tracers.is_empty() || now.mono >= deadline
         };
@@ -134,9 +135,9 @@ impl TakeoverArrivals {
     }
 }
 
-impl Pending {
+impl PendingTakeover {
     fn into_event(mut self, state: &ClusterState, now: Now) -> ClusterEvent {
-        self.missing_at.retain(|_, time| *time > self.collected_at + FIRST_FETCH_DELAY + USUAL_DELAY);
+        self.missing_at.retain(|_, time| *time > self.collected_at + FIRST_FETCH_DELAY + USUAL_DOWNSTREAM_DELAY);
         let owners = state.planners.get(&self.group).map(|planner| planner.owners());
         for (producer, ready_at) in &mut self.takeover.ready_at {
             if let Some(missing_at) = owners.and_then(|owners| self.missing_at.get(owners.get(producer)?)) {
@@ -161,7 +162,8 @@ impl Pending {
         self.tracers.iter().filter(move |tracer| self.lacking(state, tracer).any(|name| name == *aggregator))
     }
 
-    /// Returns the aggregators at the end of a tracer's path that have not shown a sample of it since the takeover.
+    /// Returns the aggregators at the end of the path of a [`Tracer`] set that have not shown a sample of it since the
+    /// takeover.
     fn lacking(&self, state: &ClusterState, tracer: &Tracer) -> impl Iterator<Item = Name> {
         self.destinations(state, tracer).into_iter().filter(move |aggregator| {
             let copy = state.daemons.get(aggregator).and_then(|daemon| daemon.copies().newest(&tracer.set));
@@ -174,8 +176,8 @@ impl Pending {
         })
     }
 
-    /// Returns the last aggregators on a tracer's path that are up and fetch it. Returns none if the new owner no
-    /// longer has the set, because that is another failure.
+    /// Returns the last aggregators on the path of a [`Tracer`] set that are up and fetch the set. Returns none if the
+    /// new owner no longer has the set, because that is another failure.
     fn destinations(&self, state: &ClusterState, tracer: &Tracer) -> Vec<Name> {
         let Connection { aggregator: owner, producer } = &tracer.source;
         let observed = state.daemons.observed(owner).and_then(|observed| observed.producers.get(producer));
@@ -196,7 +198,7 @@ impl Pending {
         destinations
     }
 
-    /// Returns whether an updater fetches a tracer over a connection.
+    /// Returns whether an updater fetches a [`Tracer`] set over a connection.
     fn carries(&self, state: &ClusterState, connection: &Connection, tracer: &Tracer) -> bool {
         let coverages =
             state.site.relations.group_of(&connection.aggregator).and_then(|group| self.coverages.get(group));
@@ -205,7 +207,7 @@ impl Pending {
     }
 }
 
-/// Returns one tracer for each new owner.
+/// Chooses, for each new owner, one metric set whose arrival on the last level shows that the owner delivers.
 fn choose_tracers(state: &ClusterState, group: &Name, takeover: &CompletedTakeover, outage: &Outage) -> Vec<Tracer> {
     let Some(planner) = state.planners.get(group) else { return Vec::new() };
     let mut owners: BTreeSet<&Name> = takeover.ready_at.keys().filter_map(|name| planner.owners().get(name)).collect();

@@ -1,4 +1,4 @@
-//! Decides which daemons this instance connects to, and which parts of each daemon its agent observes.
+//! Decides which daemons this maestro instance connects to, and which parts of each daemon its agent observes.
 
 use std::collections::BTreeMap;
 
@@ -12,17 +12,18 @@ use crate::util::{Name, Shared};
 /// The daemon options that take effect only at startup, and that a running daemon reports.
 const STARTUP_OPTIONS: [&str; 4] = ["memory", "set_memory", "storage_threads", "worker_threads"];
 
-/// Returns whether a daemon belongs to this instance. A removed aggregator does until it has handed over its producers.
+/// Returns whether a daemon belongs to this maestro instance. A removed aggregator does until it has handed over its
+/// producers.
 pub(super) fn is_in_shard(state: &ClusterState, daemon: &Name) -> bool {
     state.shard.has(daemon) || state.drains.removed().any(|removed| removed == daemon)
 }
 
-/// Returns whether this instance plans a group, which it does if it configures one of the group's aggregators.
+/// Returns whether this maestro instance plans a group, which it does if it configures one of the group's aggregators.
 pub(super) fn is_planned_here(state: &ClusterState, group: &AggregatorGroup) -> bool {
     group.aggregators.iter().any(|aggregator| state.shard.has(aggregator) && state.site.cluster.is_managed(aggregator))
 }
 
-/// Returns the target of every daemon that this instance has to connect to.
+/// Returns the address and the observed sections of every daemon that this maestro instance has to connect to.
 pub(super) fn all(state: &ClusterState, checkpoint: &Checkpoint) -> BTreeMap<Name, Shared<Target>> {
     let names = state.site.cluster.daemons.keys().filter(|name| is_in_shard(state, name));
     names.filter_map(|name| Some((name.clone(), target_of(state, checkpoint, name)?.into()))).collect()

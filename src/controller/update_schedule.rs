@@ -9,8 +9,8 @@ use crate::desired::IndexedCluster;
 use crate::util::time::fraction;
 use crate::util::{Interval, Name, WallTime};
 
-/// The minimum distance between a deletion and a tick, unless a quarter of the interval is less. A fetch can be
-/// outstanding for about 45 ms.
+/// The minimum distance between the deletion of a metric set and an updater tick, unless a quarter of the interval is
+/// less. A fetch can be outstanding for about 45 ms.
 pub(super) const TICK_MARGIN: Duration = Duration::from_millis(250);
 /// How much of [`TICK_MARGIN`] is spare: a deletion is still safe if it is sent this much later than planned.
 pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
@@ -35,7 +35,7 @@ pub(super) struct UpdateSchedule {
 
 impl UpdateSchedule {
     pub(super) fn of(site: &IndexedCluster) -> UpdateSchedule {
-        let groups = site.cluster.groups.keys().map(|name| (name.clone(), ticks_from(site, name)));
+        let groups = site.cluster.groups.keys().map(|name| (name.clone(), own_and_downstream_ticks(site, name)));
         UpdateSchedule { groups: groups.collect() }
     }
 
@@ -56,7 +56,7 @@ impl UpdateSchedule {
 }
 
 /// Returns the ticks of a group and of all groups downstream of it.
-fn ticks_from(site: &IndexedCluster, first: &Name) -> BTreeSet<Ticks> {
+fn own_and_downstream_ticks(site: &IndexedCluster, first: &Name) -> BTreeSet<Ticks> {
     let mut ticks = BTreeSet::new();
     let mut visited = BTreeSet::from([first]);
     let mut to_visit = vec![first];
@@ -123,7 +123,7 @@ pub(super) fn until_current_tick_done(updater: &Updater, now: WallTime) -> Durat
 }
 
 /// Returns the wait until `time` is clear of one schedule's ticks, or `None` if it already is.
-fn until_clear_of(ticks: Ticks, time: WallTime) -> Option<Duration> {
+fn until_clear_of_ticks(ticks: Ticks, time: WallTime) -> Option<Duration> {
     let margin = TICK_MARGIN.min(fraction(ticks.interval(), 4));
     if ticks.since_last(time) < margin {
         Some(margin - ticks.since_last(time))
@@ -138,13 +138,13 @@ fn until_clear_of(ticks: Ticks, time: WallTime) -> Option<Duration> {
 pub(super) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
     let mut wait = Duration::ZERO;
     for _ in 0..MAX_SEARCH_STEPS {
-        match ticks.iter().filter_map(|ticks| until_clear_of(*ticks, from + wait)).max() {
+        match ticks.iter().filter_map(|ticks| until_clear_of_ticks(*ticks, from + wait)).max() {
             Some(longer) => wait += longer,
             None => return wait,
         }
     }
     let fastest = ticks.iter().min_by_key(|ticks| ticks.interval());
-    fastest.and_then(|fastest| until_clear_of(*fastest, from)).unwrap_or_default()
+    fastest.and_then(|fastest| until_clear_of_ticks(*fastest, from)).unwrap_or_default()
 }
 
 /// Returns the wait until the best time to stop a producer in a handover: the midpoint between two ticks, or earlier if
