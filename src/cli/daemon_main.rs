@@ -13,7 +13,7 @@ use crate::report::catalog::events::service::Panicked;
 use crate::report::{ClusterEvent, EventRecorder};
 
 /// The standard exit status of a Rust program after a panic.
-const PANICKED: i32 = 101;
+const EXIT_PANICKED: i32 = 101;
 
 /// Runs `daemon` until it returns, and returns the exit status. Logging never blocks, and a panic in any task exits the
 /// process. Log messages are also recorded in `recorder`, if given.
@@ -42,5 +42,5 @@ fn exit_on_panic(panic: &PanicHookInfo<'_>) {
     // `ClusterEvent::log` has no level above warning.
     tracing::error!(code = event.code.as_str(), "{}", event.line());
     log::finish();
-    process::exit(PANICKED);
+    process::exit(EXIT_PANICKED);
 }

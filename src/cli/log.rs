@@ -93,7 +93,7 @@ pub(super) fn print_message(level: Level, message: impl Display) {
     }
 }
 
-/// Flushes the queue before the program exits. Gives up if the reader has stalled.
+/// Flushes the queue before the program exits. Gives up if the reader of standard error has stalled.
 pub(super) fn finish() {
     QUEUE.finish();
 }
@@ -180,7 +180,7 @@ struct Fields {
     message: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     code: String,
-    /// A hostlist.
+    /// The daemons that the message is about, as a hostlist.
     #[serde(skip_serializing_if = "String::is_empty")]
     daemons: String,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -207,7 +207,7 @@ impl Fields {
         fields
     }
 
-    /// Returns the message with the code at the end of its first line.
+    /// Returns the message with its event code at the end of its first line.
     fn text(&self) -> String {
         let mut suffix: String = self.details.iter().map(|(name, value)| format!(" {name}={value}")).collect();
         if !self.code.is_empty() {

@@ -54,7 +54,7 @@ struct Arguments {
     member: Option<String>,
 
     /// Time without a heartbeat from this instance before another instance takes over (2s to 10m)
-    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = between("2s", "10m"))]
+    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = duration_between("2s", "10m"))]
     member_lease: Duration,
 
     /// Run without etcd: read the cluster configuration from this YAML file, and watch the file for changes
@@ -72,7 +72,7 @@ struct Arguments {
 
     /// With --notify, how long a problem must last before it is reported, and stay clear before it is reported as
     /// resolved (1s to 1day)
-    #[arg(long, value_name = "TIME", default_value = "30s", requires = "notify", value_parser = between("1s", "1day"))]
+    #[arg(long, value_name = "TIME", default_value = "30s", requires = "notify", value_parser = duration_between("1s", "1day"))]
     notify_after: Duration,
 
     /// Hold back a new configuration that removes more than this percentage of the producers, daemons, plugins or
@@ -100,17 +100,17 @@ struct Arguments {
     timeout: Duration,
 
     /// Time between health probes of an aggregator (100ms to 1h). Samplers are probed at ten times this interval
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = between("100ms", "1h"))]
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration_between("100ms", "1h"))]
     probe_interval: Duration,
 
     /// Mark a daemon as down after this long without a response (100ms to 1h). Connecting and configuring use --timeout
     /// instead
-    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = between("100ms", "1h"))]
+    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = duration_between("100ms", "1h"))]
     probe_deadline: Duration,
 
     /// How long a recovered aggregator must stay up before it gets its producers back (0s to 1day). The delay grows if
     /// the aggregator flaps
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = between("0s", "1day"))]
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration_between("0s", "1day"))]
     return_delay: Duration,
 
     /// Keep each producer connected to the aggregator that would take it over. A failover then loses fewer samples, but
@@ -166,7 +166,7 @@ fn seconds(text: &str) -> Result<Duration, String> {
 }
 
 /// Returns a parser for a duration between `least` and `most`, which are given in command-line syntax.
-fn between(least: &'static str, most: &'static str) -> impl Fn(&str) -> Result<Duration, String> + Clone {
+fn duration_between(least: &'static str, most: &'static str) -> impl Fn(&str) -> Result<Duration, String> + Clone {
     move |text| {
         let read = cli::time::parse_duration;
         match (read(text), read(least), read(most)) {
@@ -240,7 +240,7 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
         }
         ClusterEvent::from(MaestroStopping {}).log();
     });
-    let mut job = job(&arguments, recorder.clone())?;
+    let mut job = run_options(&arguments, recorder.clone())?;
     let notify = arguments.notify.clone().map(|command| Notify { command, after: arguments.notify_after });
     let Some(path) = arguments.ldms_config else {
         return serve_from_etcd(arguments, notify, &job, hangups, &mut stop).await;
@@ -381,7 +381,7 @@ async fn serve_from_etcd(
 }
 
 /// Builds the settings that do not depend on whether the configuration comes from etcd or from a file.
-fn job(arguments: &Arguments, recorder: EventRecorder) -> anyhow::Result<RunOptions> {
+fn run_options(arguments: &Arguments, recorder: EventRecorder) -> anyhow::Result<RunOptions> {
     let (taken, mut clusters) = watch::channel(Arc::default());
     if arguments.start_aggregators {
         let ldmsd = find_ldmsd(arguments.ldmsd.as_deref(), std::env::var_os("PATH").as_deref())?;
@@ -416,7 +416,7 @@ fn job(arguments: &Arguments, recorder: EventRecorder) -> anyhow::Result<RunOpti
 }
 
 /// Formats the options that determine the active configuration and the placement of producers. These options must be
-/// identical on all instances.
+/// identical on all maestro instances.
 fn shared_options(arguments: &Arguments) -> String {
     let balanced = match arguments.rebalance {
         Rebalance::Producers => "--rebalance producers".to_owned(),

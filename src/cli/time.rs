@@ -104,7 +104,7 @@ pub(crate) fn parse_time_ago(text: &str) -> Result<Duration, TimeError> {
 
 fn time_left(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
     let left = match point_in_time(text, now) {
-        Some(Point::Dated(end)) => end.duration_since(now).unwrap_or_default(),
+        Some(PointInTime::Dated(end)) => end.duration_since(now).unwrap_or_default(),
         _ => parse_duration(text)?,
     };
     if left.is_zero() {
@@ -119,7 +119,7 @@ fn time_left(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
 
 fn time_ago(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
     match point_in_time(text, now) {
-        Some(Point::Dated(then) | Point::TimeOfDay(then)) => {
+        Some(PointInTime::Dated(then) | PointInTime::TimeOfDay(then)) => {
             now.duration_since(then).map_err(|_| TimeError::InTheFuture)
         }
         None => parse_duration(text.trim().trim_end_matches(" ago")).map_err(|error| match error {
@@ -129,26 +129,26 @@ fn time_ago(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
     }
 }
 
-enum Point {
+enum PointInTime {
     Dated(SystemTime),
     /// The most recent occurrence of a time that was written without a day.
     TimeOfDay(SystemTime),
 }
 
-fn point_in_time(text: &str, now: SystemTime) -> Option<Point> {
+fn point_in_time(text: &str, now: SystemTime) -> Option<PointInTime> {
     let fields = POINT_IN_TIME.captures(text.trim())?;
     let date_of = |time| humantime::format_rfc3339_seconds(time).to_string()[.."YYYY-MM-DD".len()].to_owned();
     match fields.name("day").map(|day| day.as_str().to_ascii_lowercase()).as_deref() {
-        Some("today") => on_date(&date_of(now), &fields).map(Point::Dated),
-        Some("yesterday") => on_date(&date_of(now - DAY), &fields).map(Point::Dated),
-        Some(date) => on_date(date, &fields).map(Point::Dated),
+        Some("today") => on_date(&date_of(now), &fields).map(PointInTime::Dated),
+        Some("yesterday") => on_date(&date_of(now - DAY), &fields).map(PointInTime::Dated),
+        Some(date) => on_date(date, &fields).map(PointInTime::Dated),
         None => {
             // A bare number is not a time of day.
             fields.name("minute")?;
             // In another zone, today's date may be one day ahead of or behind the date in UTC.
             let dates = [now + DAY, now, now - DAY, now - 2 * DAY].map(date_of);
             let mut occurrences = dates.iter().filter_map(|date| on_date(date, &fields));
-            occurrences.find(|then| *then <= now).map(Point::TimeOfDay)
+            occurrences.find(|then| *then <= now).map(PointInTime::TimeOfDay)
         }
     }
 }

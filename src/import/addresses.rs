@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::DEFAULT_PORT;
-use super::parsed::{ParsedDaemon, ParsedProducer, as_name};
+use super::parsed::{ParsedDaemon, ParsedProducer, to_hostlist_name};
 use super::remark::Remarks;
 use crate::config::model::{AuthDomain, Daemon, Endpoint, Producer, Service};
 use crate::util::{Name, address, hostlist};
@@ -17,36 +17,38 @@ pub(super) struct Addresses {
 impl Addresses {
     /// Identifies the daemons that the files describe and the daemons that their producers refer to.
     pub(super) fn find(parsed: Vec<ParsedDaemon>, remarks: &mut Remarks) -> Addresses {
-        let owners = Owners::new(&parsed);
+        let owners = AddressOwnerIndex::new(&parsed);
         // The producers that refer to each daemon.
-        let mut found: BTreeMap<Owner, Vec<&ParsedProducer>> = BTreeMap::new();
-        let mut of_producers: Vec<Vec<Owner>> = Vec::new();
+        let mut found: BTreeMap<AddressOwner, Vec<&ParsedProducer>> = BTreeMap::new();
+        let mut of_producers: Vec<Vec<AddressOwner>> = Vec::new();
         for (index, daemon) in parsed.iter().enumerate() {
-            let of_daemon: Vec<Owner> =
+            let of_daemon: Vec<AddressOwner> =
                 daemon.producers.iter().map(|producer| owners.resolve(index, producer)).collect();
             for (owner, producer) in of_daemon.iter().zip(&daemon.producers) {
                 found.entry(owner.clone()).or_default().push(producer);
             }
             of_producers.push(of_daemon);
         }
-        let seen: BTreeSet<usize> = found.keys().filter_map(Owner::file).collect();
+        let seen: BTreeSet<usize> = found.keys().filter_map(AddressOwner::file).collect();
         found.extend(
-            (0..parsed.len()).filter(|index| !seen.contains(index)).map(|index| (Owner::File(index), Vec::new())),
+            (0..parsed.len())
+                .filter(|index| !seen.contains(index))
+                .map(|index| (AddressOwner::File(index), Vec::new())),
         );
 
         let named = parsed.iter().flat_map(|parsed| &parsed.producers).map(|parsed| parsed.producer.name.clone());
         let mut names = NameAllocator { of_producers: named.collect(), ..NameAllocator::default() };
-        let mut nodes: BTreeMap<Owner, Node> = BTreeMap::new();
+        let mut nodes: BTreeMap<AddressOwner, Node> = BTreeMap::new();
         for (owner, producers) in found {
             let file = owner.file().and_then(|index| parsed.get(index));
             let node = names.build_node(&owner, file, &producers, remarks);
             nodes.insert(owner, node);
         }
         remark_on_shared_files(&parsed, &nodes, remarks);
-        let by_owner: HashMap<Owner, (Name, Vec<Endpoint>)> =
+        let by_owner: HashMap<AddressOwner, (Name, Vec<Endpoint>)> =
             nodes.iter().map(|(owner, node)| (owner.clone(), (node.name.clone(), node.endpoints.clone()))).collect();
         for (index, (of_daemon, parsed)) in of_producers.iter().zip(&parsed).enumerate() {
-            let Some(node) = nodes.get_mut(&Owner::File(index)) else { continue };
+            let Some(node) = nodes.get_mut(&AddressOwner::File(index)) else { continue };
             let mut collected: HashMap<Name, &Name> = HashMap::new();
             for (owner, producer) in of_daemon.iter().zip(&parsed.producers) {
                 let Some(found) = by_owner.get(owner).and_then(|of| resolve_producer(producer, of, remarks)) else {
@@ -127,7 +129,7 @@ impl NameAllocator {
     /// Builds a daemon with its endpoints. `producers` are the producers that collect from it.
     fn build_node(
         &mut self,
-        owner: &Owner,
+        owner: &AddressOwner,
         parsed: Option<&ParsedDaemon>,
         producers: &[&ParsedProducer],
         remarks: &mut Remarks,
@@ -135,7 +137,10 @@ impl NameAllocator {
         let first = producers.first();
         let (preferred, host) = owner.name_and_host(parsed, first.map(|producer| producer.host.as_str()));
         let port = first.map_or(DEFAULT_PORT, |producer| producer.port);
-        let name = reserve_name(&mut self.daemons, [as_name(&preferred), as_name(&format!("{preferred}-{port}"))]);
+        let name = reserve_name(
+            &mut self.daemons,
+            [to_hostlist_name(&preferred), to_hostlist_name(&format!("{preferred}-{port}"))],
+        );
         // Two files with the same name are unlikely to describe the same daemon, so the unique name is the host.
         let host = host.unwrap_or_else(|| name.to_string());
         let mut node = Node { name, host, parsed: parsed.cloned(), ..Node::default() };
@@ -234,10 +239,10 @@ fn reserve_name<const N: usize>(taken: &mut BTreeSet<Name>, candidates: [Name; N
 }
 
 /// Remarks on each file that is assumed to configure several daemons.
-fn remark_on_shared_files(parsed: &[ParsedDaemon], nodes: &BTreeMap<Owner, Node>, remarks: &mut Remarks) {
+fn remark_on_shared_files(parsed: &[ParsedDaemon], nodes: &BTreeMap<AddressOwner, Node>, remarks: &mut Remarks) {
     let mut of_files: BTreeMap<usize, Vec<&Name>> = BTreeMap::new();
     for (owner, node) in nodes {
-        if let Owner::Shared(index, _) = owner {
+        if let AddressOwner::Shared(index, _) = owner {
             of_files.entry(*index).or_default().push(&node.name);
         }
     }
@@ -265,7 +270,7 @@ pub(in crate::import) struct Node {
 
 /// Identifies the daemon at an address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Owner {
+pub(super) enum AddressOwner {
     /// The daemon of a file, by the index of the file.
     File(usize),
     /// One of the daemons that share a file, by the index of the file and the daemon's host.
@@ -274,11 +279,11 @@ pub(super) enum Owner {
     External(String, u16),
 }
 
-impl Owner {
+impl AddressOwner {
     pub(super) fn file(&self) -> Option<usize> {
         match self {
-            Owner::File(index) | Owner::Shared(index, _) => Some(*index),
-            Owner::External(..) => None,
+            AddressOwner::File(index) | AddressOwner::Shared(index, _) => Some(*index),
+            AddressOwner::External(..) => None,
         }
     }
 
@@ -290,8 +295,8 @@ impl Owner {
         seen_at: Option<&str>,
     ) -> (String, Option<String>) {
         match (self, parsed) {
-            (Owner::Shared(_, host) | Owner::External(host, _), _) => (host.clone(), Some(host.clone())),
-            (Owner::File(_), parsed) => {
+            (AddressOwner::Shared(_, host) | AddressOwner::External(host, _), _) => (host.clone(), Some(host.clone())),
+            (AddressOwner::File(_), parsed) => {
                 let name = parsed.map_or_else(String::new, |parsed| parsed.identity().to_owned());
                 let listens_at = parsed.and_then(|parsed| parsed.listens.iter().find_map(|listen| listen.host.clone()));
                 let known = parsed.and_then(|parsed| parsed.host.clone());
@@ -302,7 +307,7 @@ impl Owner {
 }
 
 /// An index for finding the daemon at an address.
-pub(super) struct Owners<'s> {
+pub(super) struct AddressOwnerIndex<'s> {
     parsed: &'s [ParsedDaemon],
     /// The files that specify a host and a port.
     by_address: HashMap<(&'s str, u16), usize>,
@@ -312,8 +317,8 @@ pub(super) struct Owners<'s> {
     shared: Vec<usize>,
 }
 
-impl<'s> Owners<'s> {
-    pub(super) fn new(parsed: &'s [ParsedDaemon]) -> Owners<'s> {
+impl<'s> AddressOwnerIndex<'s> {
+    pub(super) fn new(parsed: &'s [ParsedDaemon]) -> AddressOwnerIndex<'s> {
         let mut by_address = HashMap::new();
         let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (index, daemon) in parsed.iter().enumerate() {
@@ -327,7 +332,7 @@ impl<'s> Owners<'s> {
                 by_name.entry(daemon.identity()).or_default().push(index);
             }
         }
-        let mut owners = Owners { parsed, by_address, by_name, shared: Vec::new() };
+        let mut owners = AddressOwnerIndex { parsed, by_address, by_name, shared: Vec::new() };
         let is_shared = |daemon: &ParsedDaemon| {
             !daemon.plugins.is_empty()
                 && !daemon.is_aggregator()
@@ -335,7 +340,8 @@ impl<'s> Owners<'s> {
                 && daemon.listens.iter().all(|listen| listen.host.is_none())
         };
         let producers = || parsed.iter().enumerate().flat_map(|(at, from)| from.producers.iter().map(move |p| (at, p)));
-        let seen: BTreeSet<usize> = producers().filter_map(|(at, producer)| owners.file_at(at, producer)).collect();
+        let seen: BTreeSet<usize> =
+            producers().filter_map(|(at, producer)| owners.file_index_of_producer(at, producer)).collect();
         owners.shared = parsed
             .iter()
             .enumerate()
@@ -354,20 +360,20 @@ impl<'s> Owners<'s> {
     }
 
     /// Returns the daemon that a producer in the file `from` refers to.
-    pub(super) fn resolve(&self, from: usize, producer: &ParsedProducer) -> Owner {
+    pub(super) fn resolve(&self, from: usize, producer: &ParsedProducer) -> AddressOwner {
         let host = self.host_of(from, producer);
-        if let Some(index) = self.file_at(from, producer) {
-            return Owner::File(index);
+        if let Some(index) = self.file_index_of_producer(from, producer) {
+            return AddressOwner::File(index);
         }
         let mut sharing = self.shared.iter().filter(|index| self.may_listen(**index, producer.port));
         match (sharing.next(), sharing.next()) {
-            (Some(index), None) => Owner::Shared(*index, host.to_owned()),
-            _ => Owner::External(host.to_owned(), producer.port),
+            (Some(index), None) => AddressOwner::Shared(*index, host.to_owned()),
+            _ => AddressOwner::External(host.to_owned(), producer.port),
         }
     }
 
     /// Returns the index of the file whose daemon is at the address of a producer.
-    fn file_at(&self, from: usize, producer: &ParsedProducer) -> Option<usize> {
+    fn file_index_of_producer(&self, from: usize, producer: &ParsedProducer) -> Option<usize> {
         let host = self.host_of(from, producer);
         let port = producer.port;
         if let Some(index) = self.by_address.get(&(host, port)) {

@@ -13,7 +13,7 @@ use crate::util::regex::Pattern;
 use crate::util::{Name, hostlist};
 
 /// A regular expression that matches all producers.
-const ALL: &str = ".*";
+const ALL_PRODUCERS_REGEX: &str = ".*";
 
 /// The configuration that the aggregators of a group share.
 #[derive(PartialEq, Eq)]
@@ -30,15 +30,15 @@ struct GroupConfig {
 
 impl GroupConfig {
     fn of(node: &Node, parsed: &ParsedDaemon, level: Option<u32>, remarks: &mut Remarks) -> GroupConfig {
-        let updaters = parsed
-            .updaters
-            .iter()
-            .map(|updater| Updater { producers: selection(&updater.producers, &node.collects), ..updater.clone() });
+        let updaters = parsed.updaters.iter().map(|updater| Updater {
+            producers: simplified_selection(&updater.producers, &node.collects),
+            ..updater.clone()
+        });
         let stores = parsed.policies.iter().map(|policy| {
             let mut stored = policy.clone();
-            stored.producers = selection(&policy.producers, &node.collects);
+            stored.producers = simplified_selection(&policy.producers, &node.collects);
             // A storage policy applies to all producers by default.
-            stored.producers.retain(|expression| expression != ALL);
+            stored.producers.retain(|expression| expression != ALL_PRODUCERS_REGEX);
             (stored, store_plugin(parsed, policy, remarks))
         });
         GroupConfig {
@@ -53,7 +53,7 @@ impl GroupConfig {
 
     /// Returns whether two aggregators could form a group if they were configured alike. An aggregator without
     /// producers matches any level.
-    fn is_candidate(&self, other: &GroupConfig) -> bool {
+    fn has_same_level_and_series(&self, other: &GroupConfig) -> bool {
         let level = self.level.or(other.level);
         self.level.or(level) == other.level.or(level) && self.series == other.series
     }
@@ -78,7 +78,7 @@ impl GroupConfig {
     }
 
     fn is_compatible(&self, other: &GroupConfig) -> bool {
-        self.is_candidate(other) && self.difference(other).is_none()
+        self.has_same_level_and_series(other) && self.difference(other).is_none()
     }
 }
 
@@ -170,7 +170,7 @@ fn remark_on_unstarted_producers(groups: &[DraftGroup<'_>], remarks: &mut Remark
 fn remark_on_single_members(groups: &[DraftGroup<'_>], remarks: &mut Remarks) {
     for members in groups {
         let [Node { parsed: Some(parsed), .. }] = members.nodes.as_slice() else { continue };
-        let candidates = groups.iter().filter(|other| members.settings.is_candidate(&other.settings));
+        let candidates = groups.iter().filter(|other| members.settings.has_same_level_and_series(&other.settings));
         let different =
             candidates.filter_map(|other| Some((other.nodes.first()?, members.settings.difference(&other.settings)?)));
         if let Some((other, difference)) = different.into_iter().next() {
@@ -212,7 +212,7 @@ fn build_group(members: DraftGroup<'_>, updaters: &mut usize, plugins: &mut Plug
 /// Attaches an updater to the producers that have the same attributes as the first producer it selects. The YAML file
 /// lists an updater in the entry of its producers.
 fn attach_updater(name: &Name, updater: &Updater, producers: &mut BTreeMap<Name, Producer>) {
-    let is_selected = selected_by(&updater.producers);
+    let is_selected = producer_matcher(&updater.producers);
     let attributes = |producer: &Producer| {
         let empty = Name::from("");
         Producer {
@@ -234,14 +234,18 @@ fn attach_updater(name: &Name, updater: &Updater, producers: &mut BTreeMap<Name,
 }
 
 /// Returns a predicate for the producers that match any of the expressions.
-fn selected_by(expressions: &[String]) -> impl Fn(&Producer) -> bool + use<> {
+fn producer_matcher(expressions: &[String]) -> impl Fn(&Producer) -> bool + use<> {
     let compiled: Vec<_> = expressions.iter().filter_map(|expression| Pattern::new(expression)).collect();
     move |producer| compiled.iter().any(|expression| expression.is_match(&producer.name))
 }
 
-/// Returns the expressions, or just [`ALL`] if they match every producer.
-fn selection(expressions: &[String], producers: &[Producer]) -> Vec<String> {
-    if producers.iter().all(selected_by(expressions)) { vec![ALL.to_owned()] } else { expressions.to_vec() }
+/// Returns the regular expressions that select producers, or just [`ALL_PRODUCERS_REGEX`] if they match every producer.
+fn simplified_selection(expressions: &[String], producers: &[Producer]) -> Vec<String> {
+    if producers.iter().all(producer_matcher(expressions)) {
+        vec![ALL_PRODUCERS_REGEX.to_owned()]
+    } else {
+        expressions.to_vec()
+    }
 }
 
 fn store_plugin(parsed: &ParsedDaemon, policy: &StoragePolicy, remarks: &mut Remarks) -> Plugin {

@@ -12,8 +12,8 @@ pub(super) fn strip(parsed: &mut [ParsedDaemon]) {
     let mut daemons: BTreeMap<Name, usize> = BTreeMap::new();
     let mut shared: Vec<BTreeMap<Name, Name>> = Vec::new();
     for daemon in parsed.iter_mut() {
-        let hosts = hosts(daemon);
-        let names: BTreeSet<Name> = names(daemon).into_iter().map(|name| name.clone()).collect();
+        let hosts = host_name_candidates(daemon);
+        let names: BTreeSet<Name> = object_names(daemon).into_iter().map(|name| name.clone()).collect();
         let without = |name: &Name| {
             let stripped = hosts.iter().find_map(|host| without_host(name, host)).map(Name::from)?;
             Some((name.clone(), stripped)).filter(|(_, stripped)| !names.contains(stripped))
@@ -25,7 +25,7 @@ pub(super) fn strip(parsed: &mut [ParsedDaemon]) {
         shared.push(renamed);
     }
     for (daemon, renamed) in parsed.iter_mut().zip(shared) {
-        for name in names(daemon) {
+        for name in object_names(daemon) {
             if let Some(stripped) =
                 renamed.get(name).filter(|stripped| daemons.get(*stripped).is_some_and(|count| *count > 1))
             {
@@ -36,7 +36,7 @@ pub(super) fn strip(parsed: &mut [ParsedDaemon]) {
 }
 
 /// Returns the object names that must be equal within an aggregator group.
-fn names(daemon: &mut ParsedDaemon) -> Vec<&mut Name> {
+fn object_names(daemon: &mut ParsedDaemon) -> Vec<&mut Name> {
     let ParsedDaemon { policies, plugins, listeners, .. } = daemon;
     let stores: BTreeSet<Name> = policies.iter().map(|policy| policy.plugin.clone()).collect();
     let plugins = plugins.iter_mut().map(|plugin| &mut plugin.instance).filter(|instance| stores.contains(*instance));
@@ -45,7 +45,7 @@ fn names(daemon: &mut ParsedDaemon) -> Vec<&mut Name> {
 }
 
 /// Returns the possible names of a daemon's host, with and without the domain.
-fn hosts(daemon: &ParsedDaemon) -> Vec<String> {
+fn host_name_candidates(daemon: &ParsedDaemon) -> Vec<String> {
     let listens = daemon.listens.iter().filter_map(|listen| listen.host.as_deref());
     let full = [daemon.name.as_str(), daemon.identity()].into_iter().chain(listens);
     let both = full.flat_map(|host| [host, host.split('.').next().unwrap_or(host)]);

@@ -18,7 +18,7 @@ pub(crate) const MAX_DAEMONS: usize = 400_000;
 
 /// The maximum total size of the command lines and environments in one script, unit or process list: about 3 kB for
 /// each of 158,976 daemons.
-pub(super) const MAX_STARTED_BYTES: usize = 512 << 20;
+pub(super) const MAX_COMMAND_LINES_BYTES: usize = 512 << 20;
 
 /// The maximum number of loop iterations and function calls in one script.
 pub(super) const MAX_ITERATIONS: usize = 10_000;
@@ -27,7 +27,7 @@ pub(super) const MAX_ITERATIONS: usize = 10_000;
 pub(super) const MAX_SCRIPT_WORDS: usize = 500_000;
 
 /// The maximum amount of text that one daemon includes repeatedly. The first inclusion is real input, not expansion.
-const MAX_REPEATED_BYTES: usize = 2 << 20;
+const MAX_REPEATED_INCLUDE_BYTES: usize = 2 << 20;
 
 /// The maximum total configuration of all daemons of one file: about 13 kB for each of 158,976 samplers.
 const MAX_CONFIGURATION_BYTES: usize = 2 << 30;
@@ -47,7 +47,7 @@ pub enum Limit {
     LineLength,
     #[error("the number of daemons exceeds the limit of {MAX_DAEMONS}; check the host range")]
     Daemons,
-    #[error("the arguments and environments of these daemons exceed the limit of {} MiB", MAX_STARTED_BYTES >> 20)]
+    #[error("the arguments and environments of these daemons exceed the limit of {} MiB", MAX_COMMAND_LINES_BYTES >> 20)]
     CommandLines,
     #[error("this loop starts ldmsd and exceeds the limit of {MAX_ITERATIONS} iterations; check its range")]
     Iterations,
@@ -64,7 +64,7 @@ pub enum Limit {
         MAX_EXPANSION_BYTES >> 20
     )]
     Variables,
-    #[error("repeated includes exceed the limit of {} MiB; check whether a file includes itself", MAX_REPEATED_BYTES >> 20)]
+    #[error("repeated includes exceed the limit of {} MiB; check whether a file includes itself", MAX_REPEATED_INCLUDE_BYTES >> 20)]
     RepeatedIncludes,
     #[error("the configuration of these daemons exceeds the limit of {} GiB in total", MAX_CONFIGURATION_BYTES >> 30)]
     Configuration,
@@ -106,16 +106,16 @@ pub(super) fn check_file(file: &ConfigurationFile) -> Result<(), LimitExceeded> 
     Ok(())
 }
 
-/// Counts the configuration that is read for the daemons of one input file.
+/// Counts the bytes of configuration that are read for the daemons of one input file, to enforce the size limits.
 #[derive(Debug, Default)]
-pub(super) struct Budget {
-    /// The files of the current daemon, by content, because one file can have many paths.
+pub(super) struct SizeBudget {
+    /// The files of the current daemon, by a hash of their contents, because one file can have many paths.
     seen: HashSet<u64>,
     repeated_bytes: usize,
     total_bytes: usize,
 }
 
-impl Budget {
+impl SizeBudget {
     pub(super) fn start_daemon(&mut self) {
         self.seen.clear();
         self.repeated_bytes = 0;
@@ -125,14 +125,14 @@ impl Budget {
         self.seen.contains(&fingerprint(&file.text))
     }
 
-    /// Counts a file that the current daemon reads because of the line at `place`.
+    /// Counts a file that the current daemon reads because of the line at `location`.
     pub(super) fn add_file(&mut self, file: &ConfigurationFile, location: &Location) -> Result<(), LimitExceeded> {
         check_file(file)?;
         let bytes = file.text.len() + OVERHEAD_BYTES * file.text.lines().count().max(1);
         if !self.seen.insert(fingerprint(&file.text)) {
             self.repeated_bytes += bytes;
         }
-        if self.repeated_bytes > MAX_REPEATED_BYTES {
+        if self.repeated_bytes > MAX_REPEATED_INCLUDE_BYTES {
             return Err(Limit::RepeatedIncludes.at(location));
         }
         self.total_bytes += bytes;

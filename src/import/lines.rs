@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::limits::{Budget, LimitExceeded};
+use super::limits::{LimitExceeded, SizeBudget};
 use super::remark::Remarks;
-use super::{ConfigurationFile, Included, Location};
+use super::{ConfigurationFile, IncludeResolver, Location};
 use crate::ldmsd::Verb;
 use crate::util::shell::{without_comment, words};
 
@@ -33,8 +33,8 @@ pub(super) fn has_only_queries(text: &str) -> bool {
 /// Collects the commands of one daemon from its files.
 pub(super) struct LineReader<'r> {
     pub(super) lines: Vec<Line>,
-    pub(super) included: Included<'r>,
-    pub(super) budget: &'r mut Budget,
+    pub(super) included: IncludeResolver<'r>,
+    pub(super) budget: &'r mut SizeBudget,
     pub(super) remarks: &'r mut Remarks,
 }
 
@@ -52,7 +52,7 @@ impl LineReader<'_> {
         depth: usize,
     ) -> Result<(), LimitExceeded> {
         self.budget.add_file(file, location)?;
-        let (lines, unfinished) = lines_of(file);
+        let (lines, unfinished) = split_into_commands(file);
         if let Some(location) = unfinished {
             self.remarks.omit(&location, "the last line ends in a backslash, so ldmsd ignores this command");
         }
@@ -87,7 +87,7 @@ impl LineReader<'_> {
 }
 
 /// Returns the commands of a file, and the location of the last command if it is continued past the end of the file.
-pub(super) fn lines_of(file: &ConfigurationFile) -> (Vec<Line>, Option<Location>) {
+pub(super) fn split_into_commands(file: &ConfigurationFile) -> (Vec<Line>, Option<Location>) {
     let path: Arc<str> = file.path.as_str().into();
     let mut lines = Vec::new();
     // The first line number and the text so far of a command that continues on the next line.
@@ -126,7 +126,7 @@ mod tests {
             _ => Err(format!("no {path} beside {from}")),
         };
         let mut remarks = Remarks::default();
-        let budget = &mut Budget::default();
+        let budget = &mut SizeBudget::default();
         let mut reader = LineReader { lines: Vec::new(), included: &included, budget, remarks: &mut remarks };
         reader.read(&file("f", text), &Location::default()).unwrap();
         let lines = reader.lines.into_iter().map(|line| (line.location.line, line.words.join("|"))).collect();

@@ -39,11 +39,11 @@ use crate::config::parse::plugins::PluginTable;
 use crate::util::input::with_line_feeds;
 use crate::util::{Name, hostlist};
 use addresses::Addresses;
-use parsed::{Expander, ParsedDaemon};
+use parsed::{ParsedDaemon, VariableExpander};
 use remark::Remarks;
 use sources::Source;
 
-/// The port that is assumed if no input specifies one.
+/// The ldmsd port that is assumed if no input specifies one.
 const DEFAULT_PORT: u16 = 411;
 
 #[derive(Debug, Clone)]
@@ -74,7 +74,7 @@ impl ConfigurationFile {
 }
 
 /// Resolves an `include` to files. The arguments are the included path or pattern, and the path of the including file.
-pub(crate) type Included<'i> = &'i dyn Fn(&str, &str) -> Result<Vec<ConfigurationFile>, String>;
+pub(crate) type IncludeResolver<'i> = &'i dyn Fn(&str, &str) -> Result<Vec<ConfigurationFile>, String>;
 
 /// Builds a cluster from files and running daemons. Also returns remarks on what was guessed or omitted.
 ///
@@ -83,16 +83,16 @@ pub(crate) type Included<'i> = &'i dyn Fn(&str, &str) -> Result<Vec<Configuratio
 pub fn import(
     files: &[ConfigurationFile],
     running: &[ConfigurationFile],
-    included: Included<'_>,
+    included: IncludeResolver<'_>,
 ) -> Result<(Cluster, Vec<Remark>), LimitExceeded> {
     let mut remarks = Remarks::default();
     let sources = sources::sources(files, included, &mut remarks)?;
-    let mut expander = Expander::default();
+    let mut expander = VariableExpander::default();
     let parsed = sources.into_iter().map(|source| ParsedDaemon::read(source, &mut expander, &mut remarks));
     let mut parsed: Vec<ParsedDaemon> = parsed.collect::<Result<_, _>>()?;
     for live in running {
         let live = ParsedDaemon::read(Source::running(live), &mut expander, &mut remarks)?;
-        match parsed.iter_mut().find(|parsed| parsed.is_at_address_of(&live)) {
+        match parsed.iter_mut().find(|parsed| parsed.shares_address_with(&live)) {
             Some(parsed) => parsed.merge_running(live),
             None => parsed.push(live),
         }

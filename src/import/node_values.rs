@@ -9,7 +9,7 @@ use crate::util::spread::series;
 use crate::util::{Interval, Name};
 
 /// The variable that maestro passes to every sampler as its `component_id`.
-const COMPONENT_ID: &str = "LDMS_COMPONENT_ID";
+const COMPONENT_ID_VARIABLE: &str = "LDMS_COMPONENT_ID";
 
 pub(super) struct Sampler<'s> {
     pub(super) name: &'s Name,
@@ -23,14 +23,14 @@ pub(super) struct SamplerPlugin {
     library: String,
     times: [Option<Interval>; 2],
     exclusive_thread: bool,
-    configs: Vec<Config>,
+    configs: Vec<ConfigCommand>,
 }
 
 /// The options of one `config` command, without those that maestro adds automatically.
 #[derive(Clone)]
-struct Config {
-    /// maestro must not add any options to this command.
-    is_complete: bool,
+struct ConfigCommand {
+    /// Whether the `config` command is used as written: maestro adds no `producer`, `instance` or `component_id`.
+    is_verbatim: bool,
     options: Vec<PluginOption>,
 }
 
@@ -50,16 +50,16 @@ impl SamplerPlugin {
             library: parsed.library.clone(),
             times: [parsed.interval.clone(), parsed.offset.clone()],
             exclusive_thread: parsed.exclusive_thread,
-            configs: parsed.configs.iter().map(|options| Config::of(options, daemon, parsed, has_id)).collect(),
+            configs: parsed.configs.iter().map(|options| ConfigCommand::of(options, daemon, parsed, has_id)).collect(),
         };
         plugins.iter().map(plugin).collect()
     }
 
-    /// Returns a key that is equal for plugins that differ only in the values of their options.
+    /// Returns a grouping key that is equal for plugins that differ only in the values of their options.
     fn shape(&self) -> String {
-        let options = |config: &Config| {
+        let options = |config: &ConfigCommand| {
             let names = config.options.iter().map(|(option, value)| (option.clone(), value.is_some()));
-            (config.is_complete, names.collect::<Vec<_>>())
+            (config.is_verbatim, names.collect::<Vec<_>>())
         };
         let times = self.times.each_ref().map(|time| time.as_ref().map(Interval::to_string));
         let configs: Vec<_> = self.configs.iter().map(options).collect();
@@ -67,13 +67,13 @@ impl SamplerPlugin {
     }
 }
 
-impl Config {
-    fn of(options: &[PluginOption], daemon: &Name, plugin: &ParsedPlugin, others_have_id: bool) -> Config {
+impl ConfigCommand {
+    fn of(options: &[PluginOption], daemon: &Name, plugin: &ParsedPlugin, others_have_id: bool) -> ConfigCommand {
         let has = |name: &str| options.iter().any(|(option, _)| option == name);
         let added = [
             ("producer", daemon.to_string()),
             ("instance", format!("{daemon}/{}", plugin.instance)),
-            ("component_id", format!("${{{COMPONENT_ID}}}")),
+            ("component_id", format!("${{{COMPONENT_ID_VARIABLE}}}")),
         ];
         let is_added = |(option, value): &&PluginOption| {
             added.iter().any(|(name, added)| option == name && value.as_ref() == Some(added))
@@ -85,13 +85,13 @@ impl Config {
             !has("producer") && !has("instance") && (plugin.configs.len() > 1 || plugin.interval.is_none());
         let lacks_id = others_have_id && !has("component_id");
         if is_nameless || (lacks_id && has("producer") && has("instance") && own.len() == options.len()) {
-            return Config { is_complete: true, options: own };
+            return ConfigCommand { is_verbatim: true, options: own };
         }
         if lacks_id {
             // This is ldmsd's default.
             own.push(("component_id".to_owned(), Some("0".to_owned())));
         }
-        Config { is_complete: false, options: own }
+        ConfigCommand { is_verbatim: false, options: own }
     }
 }
 
@@ -107,28 +107,28 @@ pub(super) fn partition(samplers: Vec<Sampler<'_>>) -> Vec<SamplerSet<'_>> {
 /// The position of an option: the indexes of the plugin, of its `config`, and of the option.
 type OptionIndex = (usize, usize, usize);
 
-fn value_at<'s>(sampler: &'s Sampler<'_>, (plugin, config, option): OptionIndex) -> Option<&'s str> {
+fn option_value<'s>(sampler: &'s Sampler<'_>, (plugin, config, option): OptionIndex) -> Option<&'s str> {
     sampler.plugins.get(plugin)?.configs.get(config)?.options.get(option)?.1.as_deref()
 }
 
-/// Partitions samplers of the same shape wherever a value differs in more than its digits.
+/// Partitions samplers that have the same plugins and option names wherever a value differs in more than its digits.
 fn partition_by_values(samplers: Vec<Sampler<'_>>) -> Vec<SamplerSet<'_>> {
     let Some(first) = samplers.first() else { return Vec::new() };
     let mut varying: Vec<OptionIndex> = Vec::new();
     for (plugin, SamplerPlugin { configs, .. }) in first.plugins.iter().enumerate() {
-        for (config, Config { options, .. }) in configs.iter().enumerate() {
+        for (config, ConfigCommand { options, .. }) in configs.iter().enumerate() {
             for option in 0..options.len() {
                 let at = (plugin, config, option);
                 let kinds: BTreeSet<Option<String>> =
-                    samplers.iter().map(|sampler| value_at(sampler, at).map(series)).collect();
+                    samplers.iter().map(|sampler| option_value(sampler, at).map(series)).collect();
                 if kinds.len() > 1 {
                     let mut parts: BTreeMap<Option<String>, Vec<Sampler<'_>>> = BTreeMap::new();
                     for sampler in samplers {
-                        parts.entry(value_at(&sampler, at).map(series)).or_default().push(sampler);
+                        parts.entry(option_value(&sampler, at).map(series)).or_default().push(sampler);
                     }
                     return parts.into_values().flat_map(partition_by_values).collect();
                 }
-                if samplers.iter().any(|sampler| value_at(sampler, at) != value_at(first, at)) {
+                if samplers.iter().any(|sampler| option_value(sampler, at) != option_value(first, at)) {
                     varying.push(at);
                 }
             }
@@ -144,7 +144,7 @@ fn with_variables<'s>(samplers: &[Sampler<'s>], varying: &[OptionIndex]) -> Samp
     let mut variables: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for at in varying {
         let values: Vec<String> =
-            samplers.iter().map(|sampler| value_at(sampler, *at).unwrap_or_default().to_owned()).collect();
+            samplers.iter().map(|sampler| option_value(sampler, *at).unwrap_or_default().to_owned()).collect();
         let Some(plugin) = plugins.get_mut(at.0) else { continue };
         let instance = plugin.instance.clone();
         let Some(option) = plugin.configs.get_mut(at.1).and_then(|config| config.options.get_mut(at.2)) else {
@@ -180,9 +180,9 @@ fn variable_name(text: &str) -> String {
 impl From<SamplerPlugin> for Plugin {
     fn from(plugin: SamplerPlugin) -> Plugin {
         let SamplerPlugin { instance, library, times: [interval, offset], exclusive_thread, configs } = plugin;
-        let default_id = format!("${{{COMPONENT_ID}}}");
-        let config = configs.into_iter().map(|Config { is_complete, options }| {
-            if is_complete {
+        let default_id = format!("${{{COMPONENT_ID_VARIABLE}}}");
+        let config = configs.into_iter().map(|ConfigCommand { is_verbatim, options }| {
+            if is_verbatim {
                 let words = options.into_iter().map(|(option, value)| match value {
                     Some(value) => format!("{option}={value}"),
                     None => option,

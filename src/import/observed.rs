@@ -27,7 +27,7 @@ pub(crate) fn render_running_daemon(
     let AuthDomain { plugin, options, .. } = auth;
     let options: String = options.iter().map(|(option, value)| format!(" {option}={value}")).collect();
     // A daemon does not report the plugin of a domain. Most sites use the same plugin for all domains.
-    let domains: BTreeSet<&String> = observed.producers.values().filter_map(|producer| domain_of(producer)).collect();
+    let domains: BTreeSet<&String> = observed.producers.values().filter_map(|producer| auth_domain(producer)).collect();
     let domains = domains.into_iter().map(|domain| format!("auth_add name={domain} plugin={plugin}{options}\n"));
     let listeners = observed.listeners.iter().map(|(name, listener)| {
         let (regex, ip) =
@@ -65,7 +65,7 @@ fn is_in_use(name: &Name, observed: &Observation) -> bool {
     })
 }
 
-fn domain_of(producer: &ObservedProducer) -> Option<&String> {
+fn auth_domain(producer: &ObservedProducer) -> Option<&String> {
     producer.auth.as_ref().filter(|domain| *domain != DEFAULT_DOMAIN)
 }
 
@@ -94,7 +94,7 @@ fn producer_commands(name: &Name, producer: &ObservedProducer) -> String {
     };
     let options = [
         optional_attribute("reconnect", producer.reconnect_us),
-        optional_attribute("auth", domain_of(producer)),
+        optional_attribute("auth", auth_domain(producer)),
         optional_attribute("rail", producer.rail.filter(|rail| *rail > 1)),
         limit("quota", &producer.quota),
         limit("rx_rate", &producer.rx_rate),

@@ -6,11 +6,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::limits::{self, Budget, LimitExceeded};
-use super::lines::{Line, LineReader, is_ldmsd_command, lines_of};
+use super::limits::{self, LimitExceeded, SizeBudget};
+use super::lines::{Line, LineReader, is_ldmsd_command, split_into_commands};
 use super::remark::Remarks;
 use super::script::{self, Invocation, Script};
-use super::{ConfigurationFile, Included, Location, processes};
+use super::{ConfigurationFile, IncludeResolver, Location, processes};
 use crate::config::parse::{self, DiagnosticLevel};
 use crate::desired::startup::StartupFiles;
 use crate::util::Name;
@@ -34,7 +34,7 @@ impl Source {
             path: file.path.clone(),
             host: None,
             unconfigured_at: None,
-            lines: lines_of(file).0.into_iter().map(without_line_number).collect(),
+            lines: split_into_commands(file).0.into_iter().map(without_line_number).collect(),
         }
     }
 }
@@ -42,7 +42,7 @@ impl Source {
 /// Returns the daemons of the files. A file that another file reads is imported only as part of that file.
 pub(super) fn sources(
     files: &[ConfigurationFile],
-    included: Included<'_>,
+    included: IncludeResolver<'_>,
     remarks: &mut Remarks,
 ) -> Result<Vec<Source>, LimitExceeded> {
     let read = |(index, file): (usize, &ConfigurationFile)| {
@@ -53,7 +53,7 @@ pub(super) fn sources(
             Ok(files)
         };
         let mut remarks = Remarks::default();
-        let sources = sources_of(file, &recording, &mut remarks)?;
+        let sources = sources_of_file(file, &recording, &mut remarks)?;
         Ok((index, read.into_inner(), sources, remarks))
     };
     // Sorting by the number of files read puts each file before those it reads. If two files read each other, the first
@@ -76,9 +76,9 @@ pub(super) fn sources(
     Ok(sources.collect())
 }
 
-fn sources_of(
+fn sources_of_file(
     file: &ConfigurationFile,
-    included: Included<'_>,
+    included: IncludeResolver<'_>,
     remarks: &mut Remarks,
 ) -> Result<Vec<Source>, LimitExceeded> {
     limits::check_file(file)?;
@@ -88,8 +88,8 @@ fn sources_of(
     if let Some((line, limit)) = script.exceeded {
         return Err(limit.at(&at(line)));
     }
-    let budget = &mut Budget::default();
-    let (lines, _) = lines_of(file);
+    let budget = &mut SizeBudget::default();
+    let (lines, _) = split_into_commands(file);
     let is_configuration = if file.text.starts_with("#!") {
         !lines.is_empty() && lines.iter().all(is_ldmsd_command)
     } else {
@@ -134,8 +134,8 @@ fn invocation_source(
     ldmsd: &Invocation,
     script: &Script,
     file: &ConfigurationFile,
-    included: Included<'_>,
-    budget: &mut Budget,
+    included: IncludeResolver<'_>,
+    budget: &mut SizeBudget,
     remarks: &mut Remarks,
 ) -> Result<Source, LimitExceeded> {
     let location = Location { file: file.path.as_str().into(), line: ldmsd.line };
@@ -158,9 +158,9 @@ fn invocation_source(
     budget.start_daemon();
     budget.add_bytes(ldmsd.bytes());
     let mut reader = LineReader { lines: vec![line("export", &ldmsd.environment)], included, budget, remarks };
-    let texts = ldmsd.values_of("-c", "--config");
-    let yamls = ldmsd.values_of("-y", "--yaml");
-    let name = ldmsd.values_of("-n", "--daemon_name").pop();
+    let texts = ldmsd.option_values("-c", "--config");
+    let yamls = ldmsd.option_values("-y", "--yaml");
+    let name = ldmsd.option_values("-n", "--daemon_name").pop();
     let generate_from_yaml =
         |files: Vec<ConfigurationFile>| files.iter().map(|yaml| generate_from_yaml(yaml, name.as_deref())).collect();
     let files =

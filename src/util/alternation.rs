@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::regex::{MEANINGFUL, Pattern, escape};
+use super::regex::{METACHARACTERS, Pattern, escape};
 
 /// The maximum number of names in one alternation. A few hundred keep both compiling and matching cheap in the daemon
 /// ([`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::scale`]).
@@ -32,7 +32,7 @@ fn anchored(expressions: &[String]) -> String {
 /// numbers and no other name has the same form, `^node-[0-9]+$` replaces thousands of names.
 pub(crate) fn distinguishing_patterns(names: &[String], others: &[String]) -> Vec<String> {
     let exact = alternations(names.iter().map(String::as_str));
-    let patterns: Vec<String> = patterns(names).chunks(MAX_NAMES_PER_ALTERNATION).map(anchored).collect();
+    let patterns: Vec<String> = number_patterns(names).chunks(MAX_NAMES_PER_ALTERNATION).map(anchored).collect();
     let length = |expressions: &[String]| expressions.iter().map(String::len).sum::<usize>();
     let matches_none =
         || Pattern::any_of(&patterns).is_some_and(|pattern| !others.iter().any(|name| pattern.is_match(name)));
@@ -40,7 +40,7 @@ pub(crate) fn distinguishing_patterns(names: &[String], others: &[String]) -> Ve
 }
 
 /// Returns patterns that match the names, with `[0-9]+` wherever otherwise equal names have different numbers.
-fn patterns(names: &[String]) -> Vec<String> {
+fn number_patterns(names: &[String]) -> Vec<String> {
     let is_number = |run: &str| run.starts_with(|first: char| first.is_ascii_digit());
     let mut alike: BTreeMap<Vec<&str>, Vec<Option<&str>>> = BTreeMap::new();
     for name in names {
@@ -74,7 +74,7 @@ pub(crate) fn names_in(expression: &str) -> Vec<String> {
                 continue;
             }
             '\\' => characters.next(),
-            special if MEANINGFUL.contains(special) => return Vec::new(),
+            special if METACHARACTERS.contains(special) => return Vec::new(),
             other => Some(other),
         };
         if let Some(name) = names.last_mut() {

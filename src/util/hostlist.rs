@@ -14,7 +14,7 @@ pub const MAX_NAMES: u64 = 1_000_000;
 pub(crate) const MAX_BYTES: usize = 768 << 20;
 
 /// The memory that a name takes in addition to its text.
-const NAME_BYTES: usize = 64;
+const NAME_OVERHEAD_BYTES: usize = 64;
 
 /// Returns the names in a hostlist, in their written order.
 ///
@@ -131,10 +131,10 @@ impl Word<'_> {
             Part::Numbers(ranges) => ranges.iter().map(Range::digits).max().unwrap_or(0),
         });
         let count = usize::try_from(self.count()).unwrap_or(usize::MAX);
-        count.saturating_mul(lengths.sum::<usize>() + NAME_BYTES)
+        count.saturating_mul(lengths.sum::<usize>() + NAME_OVERHEAD_BYTES)
     }
 
-    /// Counts like an odometer, the last bracket fastest; each name is written once, in time linear in its length.
+    /// Appends the word's names, varying the last bracket fastest. Each name takes time linear in its length.
     fn expand_into(&self, names: &mut Vec<String>) {
         let wheels: Vec<Vec<String>> = self
             .parts
@@ -167,7 +167,7 @@ fn parse_words(text: &str) -> Result<Vec<Word<'_>>, ParseError> {
     split_words(text)?.into_iter().map(|(offset, word)| parse_word(offset, word)).collect()
 }
 
-/// Splits at the commas outside brackets.
+/// Splits a hostlist at the commas outside brackets. Returns each word with its byte offset.
 fn split_words(text: &str) -> Result<Vec<(usize, &str)>, ParseError> {
     let mut words = Vec::new();
     let mut start = 0;
@@ -184,7 +184,7 @@ fn split_words(text: &str) -> Result<Vec<(usize, &str)>, ParseError> {
                 return Err(ParseError::at(offset, "unmatched `]`", help));
             }
             (']', Some(_)) => opened = None,
-            (',', None) if words.len() as u64 >= MAX_NAMES => return Err(too_many(start)),
+            (',', None) if words.len() as u64 >= MAX_NAMES => return Err(too_many_names_error(start)),
             (',', None) => {
                 words.push((start, &text[start..offset]));
                 start = offset + 1;
@@ -258,7 +258,7 @@ fn parse_number(offset: usize, text: &str) -> Result<u64, ParseError> {
             "write only numbers and ranges in brackets, such as `[1-4,7]`; list other names with commas, such as `a,b`";
         return Err(ParseError::at(offset, format!("invalid number `{digits}`"), help));
     }
-    digits.parse().map_err(|_| too_many(offset))
+    digits.parse().map_err(|_| too_many_names_error(offset))
 }
 
 fn check_size(words: &[Word<'_>]) -> Result<(), ParseError> {
@@ -268,7 +268,7 @@ fn check_size(words: &[Word<'_>]) -> Result<(), ParseError> {
         names = names.saturating_add(word.count());
         bytes = bytes.saturating_add(word.bytes());
         if names > MAX_NAMES || bytes > MAX_BYTES {
-            return Err(too_many(word.offset));
+            return Err(too_many_names_error(word.offset));
         }
     }
     Ok(())
@@ -280,12 +280,12 @@ fn trim(offset: usize, text: &str) -> (usize, &str) {
     (offset + text.len() - trimmed.len(), trimmed.trim_end())
 }
 
-fn too_many(offset: usize) -> ParseError {
+fn too_many_names_error(offset: usize) -> ParseError {
     let message = format!("too many names (the limit is {MAX_NAMES})");
     ParseError::at(offset, message, "check the ranges, or split the list")
 }
 
-/// Longer numbers are treated as text, so that incrementing a number cannot overflow a `u64`.
+/// The maximum digits of a number in a [`Run`]. Longer numbers count as text, so incrementing cannot overflow a `u64`.
 pub(super) const MAX_DIGITS: usize = 18;
 
 /// A sequence of names that differ only in one consecutive number.

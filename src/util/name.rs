@@ -29,15 +29,15 @@ impl Name {
     }
 
     pub fn as_str(&self) -> &str {
-        self.parts().1
+        self.sort_key_and_text().1
     }
 
     fn sort_key(&self) -> &str {
-        let (key, text) = self.parts();
+        let (key, text) = self.sort_key_and_text();
         if key.is_empty() { text } else { key }
     }
 
-    fn parts(&self) -> (&str, &str) {
+    fn sort_key_and_text(&self) -> (&str, &str) {
         let mut characters = self.key_and_text.chars();
         let length = characters.next().map_or(0, u32::from);
         characters.as_str().split_at(length as usize)
@@ -165,10 +165,10 @@ fn head(key: &str) -> [u64; 2] {
 /// Returns a key whose byte order is the natural order of the text, or `None` if the text contains no number. Each
 /// number is replaced by its digit count and its digits without leading zeros, so a longer number sorts later.
 fn sort_key(text: &str) -> Option<String> {
-    /// The marker of a number. The marker is a digit, so that a number sorts where its first digit would.
-    const NUMBER: char = '0';
+    /// Starts each number in the sort key. It is a digit, so that a number sorts where its first digit would.
+    const NUMBER_MARKER: char = '0';
     /// The largest digit count in one byte. A larger byte would not be valid UTF-8.
-    const MAX_COUNT: u8 = 127;
+    const MAX_DIGIT_COUNT: u8 = 127;
     // The caller appends the text, so reserve room for it.
     let mut key = String::with_capacity(2 * text.len() + 8);
     let mut rest = text;
@@ -177,11 +177,11 @@ fn sort_key(text: &str) -> Option<String> {
         let (number, after) = number.split_at(number.find(|c: char| !c.is_ascii_digit()).unwrap_or(number.len()));
         let digits = number.trim_start_matches('0');
         key += before;
-        key.push(NUMBER);
+        key.push(NUMBER_MARKER);
         let mut count = digits.len();
-        while count >= usize::from(MAX_COUNT) {
-            key.push(char::from(MAX_COUNT));
-            count -= usize::from(MAX_COUNT);
+        while count >= usize::from(MAX_DIGIT_COUNT) {
+            key.push(char::from(MAX_DIGIT_COUNT));
+            count -= usize::from(MAX_DIGIT_COUNT);
         }
         key.extend(u8::try_from(count).map(char::from));
         key += digits;

@@ -16,9 +16,9 @@ use super::{Name, excerpt};
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NameSet(BTreeSet<Name>);
 
-/// Shorter runs are written as individual names.
+/// The minimum number of consecutively numbered names that the JSON form writes as a range.
 const MIN_RUN_LENGTH: usize = 3;
-/// Longer runs are rejected: they are an error, or an attempt to exhaust the reader's memory.
+/// The maximum number of names in a JSON range. More are an error, or an attempt to exhaust the reader's memory.
 const MAX_RUN_LENGTH: u64 = 10_000_000;
 
 impl NameSet {

@@ -8,13 +8,13 @@ use ::regex::RegexSet;
 use super::ParseError;
 
 /// The characters that have a special meaning in an expression.
-pub(crate) const MEANINGFUL: &str = "\\.[]()*+?{}^$|";
+pub(crate) const METACHARACTERS: &str = "\\.[]()*+?{}^$|";
 
 /// Returns an expression that matches `text` literally.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
-        if MEANINGFUL.contains(character) {
+        if METACHARACTERS.contains(character) {
             escaped.push('\\');
         }
         escaped.push(character);
@@ -49,8 +49,8 @@ impl Pattern {
     }
 }
 
-/// Returns whether an expression may match one of the names. An expression that has a variable, or does not compile,
-/// counts as a match.
+/// Returns whether a regular expression may match one of the names. An expression that contains `${VAR}`, or does not
+/// compile, counts as a match.
 pub(crate) fn matches_any<S: AsRef<str>>(expression: &str, names: impl IntoIterator<Item = S>) -> bool {
     match Pattern::new(expression) {
         Some(pattern) if !expression.contains("${") => names.into_iter().any(|name| pattern.is_match(name.as_ref())),

@@ -7,7 +7,7 @@ use super::ParseError;
 /// The maximum weight. The limit also keeps sums of many weights small.
 const MAX_PERCENT: u32 = 10_000;
 
-/// A multiple of an even share, stored in percent. The default is 100%.
+/// An aggregator's load as a multiple of the normal load, stored in percent. The default is 100%.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RelativeWeight {
     percent: u32,
@@ -27,7 +27,7 @@ impl fmt::Display for RelativeWeight {
 }
 
 impl RelativeWeight {
-    /// Parses a multiple or a percentage of an even share.
+    /// Parses a multiple or a percentage of an aggregator's normal load.
     ///
     /// # Errors
     ///
@@ -47,7 +47,7 @@ impl RelativeWeight {
         })
     }
 
-    /// Returns the weight in percent of an even share.
+    /// Returns the weight in percent of an aggregator's normal load.
     pub(crate) fn percent(self) -> u32 {
         self.percent
     }

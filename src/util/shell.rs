@@ -30,21 +30,24 @@ static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Matches a part of a word: single-quoted, double-quoted, unquoted, or a character after a backslash.
-static PART: LazyLock<Regex> = LazyLock::new(|| expression(r#"(?s)'([^']*)'|"((?:\\.|[^"\\])*)"|([^'"\\]+)|\\(.)"#));
+static WORD_PART: LazyLock<Regex> =
+    LazyLock::new(|| expression(r#"(?s)'([^']*)'|"((?:\\.|[^"\\])*)"|([^'"\\]+)|\\(.)"#));
 
 /// Matches a variable with an optional default value, or an escaped character.
 static VARIABLE: LazyLock<Regex> =
     LazyLock::new(|| expression(r#"\$\{(\w+)(?::?[-=]([^}]*)|\[[@*]\])?\}|\$(\w+|[@*])|\\(["\\$`])"#));
 
 /// Matches a word that consists of one variable, whose value is therefore split into words.
-static LIST: LazyLock<Regex> = LazyLock::new(|| expression(r#"^(?:\$\{?\w+\}?|"?\$(?:[@*]|\{\w+\[[@*]\]\})"?)$"#));
+static LONE_VARIABLE: LazyLock<Regex> =
+    LazyLock::new(|| expression(r#"^(?:\$\{?\w+\}?|"?\$(?:[@*]|\{\w+\[[@*]\]\})"?)$"#));
 
 /// Matches a word that expands to a sequence: `$(seq 1 4)`, `agg-{1..4}`, `agg-{a,b}`.
-static SERIES: LazyLock<Regex> =
+static SEQUENCE: LazyLock<Regex> =
     LazyLock::new(|| expression(r"^(?:\$\(seq (?:(\d+) )?(\d+)\)|(.*)\{(?:(\d+)\.\.(\d+)|([^{}]*,[^{}]*))\}(.*))$"));
 
 /// Matches a word of a configuration file. Spaces may occur in quotes and in command substitutions.
-static WORD: LazyLock<Regex> = LazyLock::new(|| expression(r#"(?:"[^"]*"|`[^`]*`|\$\((?:[^()]|\([^()]*\))*\)|\S)+"#));
+static CONFIGURATION_WORD: LazyLock<Regex> =
+    LazyLock::new(|| expression(r#"(?:"[^"]*"|`[^`]*`|\$\((?:[^()]|\([^()]*\))*\)|\S)+"#));
 
 /// Matches the start of a comment: a `#` at the beginning of a word.
 static COMMENT: LazyLock<Regex> = LazyLock::new(|| expression(r"(?:^|\s)#"));
@@ -56,11 +59,11 @@ pub(crate) fn without_comment(line: &str) -> &str {
 /// Splits a command of a configuration file into words, and removes the quotes.
 pub fn words(command: &str) -> Vec<String> {
     let word = |word: regex::Match<'_>| word.as_str().replacen("=\"", "=", 1).trim_matches('"').to_owned();
-    WORD.find_iter(command).map(word).collect()
+    CONFIGURATION_WORD.find_iter(command).map(word).collect()
 }
 
 /// Returns the command substitution in a word, including its delimiters.
-pub(crate) fn command_in(word: &str) -> Option<&str> {
+pub(crate) fn find_command_substitution(word: &str) -> Option<&str> {
     let from = word.find("$(").or_else(|| word.find('`'))?;
     let end = word.rfind([')', '`']).filter(|end| *end > from)?;
     word.get(from..=end)
@@ -94,7 +97,7 @@ impl Command {
 #[derive(Debug, Clone)]
 pub enum Input {
     File(String),
-    /// The first line number and the content of text within the script, such as a here-document.
+    /// Input that is written in the script, such as a here-document: its first line number and its text.
     Text(usize, String),
 }
 
@@ -174,20 +177,24 @@ pub struct Variables {
     /// The other possible values of each variable that is assigned conditionally, formatted for a message.
     others: BTreeMap<String, String>,
     /// The text that variables have added so far, in bytes.
-    substituted: Cell<usize>,
+    substituted_bytes: Cell<usize>,
 }
 
 impl Variables {
-    /// Returns whether a limit on substitution is exceeded. All later results are incomplete.
+    /// Returns whether variables have added more text than the limits allow. All later expansions are incomplete.
     pub(crate) fn is_exhausted(&self) -> bool {
-        self.substituted.get() > MAX_TOTAL_SUBSTITUTION_BYTES
+        self.substituted_bytes.get() > MAX_TOTAL_SUBSTITUTION_BYTES
     }
 
     /// Counts `bytes` for a word to which variables have already added `earlier` bytes. Returns whether they are within
     /// the limits.
-    fn allow(&self, bytes: usize, earlier: usize) -> bool {
+    fn charge_bytes(&self, bytes: usize, earlier: usize) -> bool {
         let is_too_long = bytes.saturating_add(earlier) > MAX_SUBSTITUTION_BYTES;
-        self.substituted.set(if is_too_long { usize::MAX } else { self.substituted.get().saturating_add(bytes) });
+        self.substituted_bytes.set(if is_too_long {
+            usize::MAX
+        } else {
+            self.substituted_bytes.get().saturating_add(bytes)
+        });
         !self.is_exhausted()
     }
 
@@ -200,13 +207,13 @@ impl Variables {
         let own = name.trim_end_matches('+');
         let before = self.values.get(own);
         if own != name {
-            if !self.allow(before.map_or(0, String::len), text.len()) {
+            if !self.charge_bytes(before.map_or(0, String::len), text.len()) {
                 return;
             }
             text = [before.map_or("", String::as_str), if list.is_some() { " " } else { "" }, &text].concat();
         }
         if before.is_some_and(|before| !is_unconditional && !text.contains(before)) {
-            if !self.allow(self.others.get(own).map_or(0, String::len), text.len()) {
+            if !self.charge_bytes(self.others.get(own).map_or(0, String::len), text.len()) {
                 return;
             }
             let others = self.others.entry(own.to_owned()).or_default();
@@ -217,7 +224,7 @@ impl Variables {
         let alternative = self.alternatives(value).find_map(|(other, others)| {
             let value = self.values.get(other)?;
             let bytes = text.matches(value).count().saturating_mul(others.len());
-            self.allow(bytes, 0).then(|| text.replace(value, others))
+            self.charge_bytes(bytes, 0).then(|| text.replace(value, others))
         });
         self.others.remove(own);
         self.others.extend(alternative.map(|alternative| (own.to_owned(), alternative)));
@@ -250,23 +257,23 @@ impl Variables {
 
     /// Removes the quotes of a word and expands its variables.
     pub fn text(&self, word: &str) -> String {
-        let start = self.substituted.get();
+        let start = self.substituted_bytes.get();
         let part = |part: &Captures<'_>| match (part.get(1).or(part.get(4)), part.get(2).or(part.get(3))) {
             (Some(plain), _) => plain.as_str().to_owned(),
             (None, filled) => filled.map_or_else(String::new, |text| self.substitute(text.as_str(), start)),
         };
-        PART.replace_all(word, part).into_owned()
+        WORD_PART.replace_all(word, part).into_owned()
     }
 
     /// Expands a word, and splits the result into words where the shell would.
     pub fn words(&self, word: &str) -> Vec<String> {
         let text = self.text(word);
-        if LIST.is_match(word) { words(&text) } else { vec![text] }
+        if LONE_VARIABLE.is_match(word) { words(&text) } else { vec![text] }
     }
 
     /// Expands the variables in a text. Unknown variables are kept.
     pub(crate) fn fill(&self, text: &str) -> String {
-        self.substitute(text, self.substituted.get())
+        self.substitute(text, self.substituted_bytes.get())
     }
 
     /// Like [`Variables::fill`], for a part of a word. `start` is the value of `substituted` at the start of the word.
@@ -275,7 +282,7 @@ impl Variables {
             let Some(name) = found.get(1).or(found.get(3)) else { return found[4].to_owned() };
             let default = found.get(2).map(|text| self.fill(text.as_str()));
             let value = self.values.get(name.as_str());
-            if !self.allow(value.map_or(0, String::len), self.substituted.get() - start) {
+            if !self.charge_bytes(value.map_or(0, String::len), self.substituted_bytes.get() - start) {
                 return String::new();
             }
             let value = value.cloned().or(default);
@@ -302,7 +309,7 @@ pub(crate) fn end_of_block(commands: &[Command], begin: &str, end: &str) -> Opti
 
 /// Returns the values that a word yields in a `for` loop. A range can be too long to exhaust.
 pub fn items(word: &str) -> Box<dyn Iterator<Item = String> + '_> {
-    let Some(found) = SERIES.captures(word) else { return Box::new(std::iter::once(word.to_owned())) };
+    let Some(found) = SEQUENCE.captures(word) else { return Box::new(std::iter::once(word.to_owned())) };
     let [before, list, after] = [3, 6, 7].map(|group| found.get(group).map_or("", |part| part.as_str()));
     // The groups match only digits, so parsing fails only for a huge number.
     let number =

@@ -21,12 +21,12 @@ use crate::util::words::pluralize;
 use crate::util::{Name, printable};
 
 /// The exit status with `--exit-code` if anything would change.
-const WOULD_CHANGE: u8 = 2;
+const EXIT_WOULD_CHANGE: u8 = 2;
 
 /// The options that modify `--diff`.
 #[derive(Debug, Clone, Copy)]
 pub struct DiffOptions {
-    /// Also list each etcd key.
+    /// Also list each etcd key that would change.
     pub verbose: bool,
     pub json: bool,
     pub exit_code: bool,
@@ -53,7 +53,7 @@ struct Report {
     /// Set if the safeguard against large removals would stop the change.
     large_removal: Option<Removal>,
     keys: KeyCounts,
-    /// Only with `--verbose`.
+    /// Each etcd key that would change. Only with `--verbose`.
     #[serde(skip_serializing_if = "Option::is_none")]
     key_changes: Option<Vec<KeyChange>>,
 }
@@ -123,7 +123,7 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
         errln!("{name}: {}", large_removal_message(removal, DEFAULT_MAX_REMOVED, advice));
     }
-    Ok(if report.has_changes && options.exit_code { ExitCode::from(WOULD_CHANGE) } else { ExitCode::SUCCESS })
+    Ok(if report.has_changes && options.exit_code { ExitCode::from(EXIT_WOULD_CHANGE) } else { ExitCode::SUCCESS })
 }
 
 async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<ActiveConfiguration> {
@@ -171,10 +171,10 @@ fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) ->
 }
 
 impl Report {
-    /// Returns the text output: a line for each change on the daemons, and then for each listed key.
+    /// Returns the text output: a line for each change on the daemons, and then for each listed etcd key.
     fn lines(&self) -> Vec<(Style, String)> {
         let changes = self.changes.iter().flatten();
-        let mut lines: Vec<_> = changes.map(|change| (style(change.loss), change.to_string())).collect();
+        let mut lines: Vec<_> = changes.map(|change| (style_for_loss(change.loss), change.to_string())).collect();
         if self.has_changes && self.changes.as_ref().is_some_and(Vec::is_empty) {
             lines.push((Style::new(), "the running daemons are not affected".to_owned()));
         }
@@ -183,7 +183,7 @@ impl Report {
     }
 }
 
-fn style(loss: Loss) -> Style {
+fn style_for_loss(loss: Loss) -> Style {
     match loss {
         Loss::Data => AnsiColor::Red.on_default(),
         Loss::Samples(_) | Loss::SamplesAbove(_) | Loss::QueuedRows => AnsiColor::Yellow.on_default(),
@@ -196,7 +196,7 @@ fn styled(lines: Vec<(Style, String)>) -> String {
     lines.into_iter().map(|(style, line)| format!("{style}{}{style:#}\n", printable(&line))).collect()
 }
 
-/// Returns the keys that differ, in natural sort order.
+/// Returns the etcd keys that differ, in natural sort order.
 fn key_changes(difference: &Difference<'_>) -> Vec<KeyChange> {
     let removed = difference.removed.iter().map(|&(key, old)| (key, KeyEdit::Removed { old: display_value(key, old) }));
     let changed = difference.changed.iter().map(|change| {
@@ -223,7 +223,7 @@ impl KeyChange {
     }
 }
 
-/// Returns the value of a key for display: on one line, and with secrets hidden.
+/// Returns the value of an etcd key for display: on one line, and with secrets hidden.
 fn display_value(key: &str, text: &str) -> String {
     if holds_secret(key) && !text.is_empty() {
         HIDDEN.to_owned()

@@ -21,7 +21,7 @@ use crate::util::words::pluralize;
 
 /// How often `--follow` polls maestro.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How far back each poll of `--follow` reaches.
+/// The age of the oldest events that each poll of `--follow` requests.
 const POLL_WINDOW: Duration = Duration::from_mins(1);
 
 /// The arguments of `maestro_ctrl events`.

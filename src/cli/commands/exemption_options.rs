@@ -46,7 +46,7 @@ impl ExemptionOptions {
     }
 }
 
-/// Returns the entries of `names` after applying the `requested` terms to the `existing` entries.
+/// Returns the drains or pauses of `names` after applying the `requested` reason and end to the `existing` entries.
 ///
 /// If all names share one existing entry, the command edits that entry. Otherwise the command covers a wider set, such
 /// as a rack with one node in repair, and never shortens an existing entry or replaces its reason.
@@ -57,25 +57,25 @@ pub(super) fn combine(names: &BTreeSet<Name>, existing: &ExemptionMap, requested
     let now_ms = requested.since_ms.unwrap_or_else(now_ms);
     let combined = |name: &Name| {
         // Earlier releases stored `--until-up` without an end. `extended` may clear the flag, so the limit comes first.
-        let entry = match existing.get(name).map(|entry| limited(entry.clone(), now_ms)) {
+        let entry = match existing.get(name).map(|entry| with_until_up_limit(entry.clone(), now_ms)) {
             None => requested.clone(),
             Some(entry) if distinct.len() == 1 => edited(&entry, requested),
             Some(entry) => extended(&entry, requested),
         };
-        limited(entry, now_ms)
+        with_until_up_limit(entry, now_ms)
     };
     names.iter().map(|name| (name.clone(), combined(name))).collect()
 }
 
 /// Gives an `--until-up` drain an end if it has none.
-fn limited(mut entry: Exemption, now_ms: u64) -> Exemption {
+fn with_until_up_limit(mut entry: Exemption, now_ms: u64) -> Exemption {
     if entry.until_up && entry.until_ms.is_none() {
         entry.until_ms = Some(now_ms.saturating_add(in_ms(UNTIL_UP_LIMIT)));
     }
     entry
 }
 
-/// Replaces the terms that the command gives, and keeps the others. `--for` replaces any previous end.
+/// Replaces the fields of a drain or pause that the command gives, and keeps the others. `--for` replaces any end.
 fn edited(entry: &Exemption, requested: &Exemption) -> Exemption {
     let mut entry = entry.clone();
     if !requested.reason.is_empty() {
@@ -94,7 +94,7 @@ fn edited(entry: &Exemption, requested: &Exemption) -> Exemption {
     entry
 }
 
-/// Extends the entry to at least the end that `--for` specifies, and sets its reason if it has none.
+/// Extends a drain or pause to at least the end that `--for` specifies, and sets its reason if it has none.
 fn extended(entry: &Exemption, requested: &Exemption) -> Exemption {
     let mut entry = entry.clone();
     if entry.reason.is_empty() && !requested.reason.is_empty() {

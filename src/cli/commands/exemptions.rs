@@ -23,7 +23,7 @@ use crate::util::printable::shell_quoted;
 use crate::util::words::truncated_hostlist;
 use crate::util::{Name, NameSet};
 
-/// How long a running maestro may take to show a change.
+/// How long a running maestro may take to show a stored drain or pause, or its end, in its status.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
@@ -33,7 +33,7 @@ const HISTORY_NAMES_WIDTH: usize = 10_000;
 /// Hostlists that need more memory than this are not expanded to search for daemons that have left the configuration.
 const MAX_EXPANDED_BYTES: usize = 16 << 20;
 
-/// The entries of one kind that were in effect before a command, and what the command has changed.
+/// The drains or the pauses that were in effect before a command, and what the command has changed.
 #[derive(Debug, Default)]
 pub(super) struct ExemptionUpdate {
     pub(super) before: ExemptionMap,
@@ -51,7 +51,7 @@ impl ExemptionTarget {
     /// Returns the drains or the pauses that have not expired.
     pub(super) async fn entries(&self, kind: StateKind) -> anyhow::Result<ExemptionMap> {
         let stored = self.store.read(kind).await.map_err(with_advice)?;
-        Ok(in_effect(&stored))
+        Ok(without_expired(&stored))
     }
 
     /// Resolves hostlists of daemon, producer or host names to daemons.
@@ -68,8 +68,8 @@ impl ExemptionTarget {
         Ok(find_daemons(&self.cluster, &words)?.into_iter().map(|daemon| daemon.name.clone()).collect())
     }
 
-    /// Like [`ExemptionTarget::daemons`], but also accepts daemons that have left the configuration and still have an
-    /// entry of this kind.
+    /// Like [`ExemptionTarget::daemons`], but also accepts daemons that have left the configuration and still have a
+    /// drain or a pause, whichever `kind` selects.
     pub(super) async fn daemons_or_departed(
         &self,
         hostlists: &[String],
@@ -90,8 +90,8 @@ impl ExemptionTarget {
         }
     }
 
-    /// Atomically applies the changes that `decide` derives from the active entries, and waits until maestro shows
-    /// them.
+    /// Atomically applies the changes that `decide` derives from the active drains or pauses, and waits until
+    /// maestro shows them.
     ///
     /// # Errors
     /// `decide` fails, the store cannot be written, or maestro is running and does not apply the change.
@@ -102,7 +102,7 @@ impl ExemptionTarget {
     ) -> anyhow::Result<ExemptionUpdate> {
         let mut changed = ExemptionUpdate::default();
         let update = self.store.update(kind, |stored| {
-            let mut before = in_effect(stored);
+            let mut before = without_expired(stored);
             // An earlier attempt may have been written partly, or completely with its reply lost.
             for (name, attempted) in &changed.changes {
                 if before.get(name) == attempted.as_ref() {
@@ -121,12 +121,12 @@ impl ExemptionTarget {
         });
         update.await.map_err(with_advice)?;
         if !changed.changes.is_empty() {
-            self.confirm(kind, &changed.changes).await?;
+            self.wait_until_shown(kind, &changed.changes).await?;
         }
         Ok(changed)
     }
 
-    async fn confirm(&self, kind: StateKind, changes: &ExemptionChanges) -> anyhow::Result<()> {
+    async fn wait_until_shown(&self, kind: StateKind, changes: &ExemptionChanges) -> anyhow::Result<()> {
         let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
         let mut maestro = self.maestro.clone();
         loop {
@@ -138,7 +138,8 @@ impl ExemptionTarget {
                 }
                 // A spare instance without etcd may have a state directory of its own.
                 Err(error)
-                    if self.is_in_files() && matches!(error.downcast_ref(), Some(QueryError::Waiting { .. })) =>
+                    if self.uses_state_directory()
+                        && matches!(error.downcast_ref(), Some(QueryError::Waiting { .. })) =>
                 {
                     bail!("the active maestro may not see this change: {error}");
                 }
@@ -170,11 +171,11 @@ impl ExemptionTarget {
         }
     }
 
-    fn is_in_files(&self) -> bool {
+    fn uses_state_directory(&self) -> bool {
         matches!(self.store, ExemptionStore::Files { .. })
     }
 
-    /// Returns the daemons whose change is not yet visible in `status`.
+    /// Returns the daemons whose changed drain or pause is not yet visible in `status`.
     fn unconfirmed(&self, status: &Status, kind: StateKind, changes: &ExemptionChanges) -> NameSet {
         let listed = if kind == StateKind::Paused { &status.paused } else { &status.out_of_service };
         let mut shown: BTreeSet<&Name> = listed.iter().flat_map(|entry| &entry.daemons).collect();
@@ -200,7 +201,7 @@ impl ExemptionTarget {
 }
 
 impl ExemptionUpdate {
-    /// Returns a line for each existing entry of `names` that the command has left unchanged and that expires.
+    /// Returns a line for each drain or pause of `names` that the command has left unchanged and that expires.
     pub(super) fn describe_unchanged_expiries(&self, names: &NameSet) -> Vec<String> {
         let unchanged = names.iter().filter(|name| !self.changes.contains_key(*name));
         let entries = unchanged.filter_map(|name| Some((self.before.get(name)?, name)));
@@ -210,7 +211,7 @@ impl ExemptionUpdate {
         grouped(ending).into_iter().map(line).collect()
     }
 
-    /// Returns the daemons among `names` that had an entry without an end, and still have one.
+    /// Returns the daemons among `names` that had a drain or pause without an end, and still have one.
     pub(super) fn still_indefinite(&self, names: &NameSet) -> NameSet {
         let is_indefinite = |name: &&Name| {
             let entry = self.changes.get(*name).map_or(self.before.get(*name), Option::as_ref);
@@ -219,7 +220,7 @@ impl ExemptionUpdate {
         names.iter().filter(is_indefinite).cloned().collect()
     }
 
-    /// Returns a line for each entry that the command has replaced, with the old and the new terms.
+    /// Returns a line for each drain or pause that the command has replaced, with its old and new reason and end.
     pub(super) fn replacements(&self) -> Vec<String> {
         let replaced =
             self.changes.iter().filter_map(|(name, entry)| Some(((self.before.get(name)?, entry.as_ref()?), name)));
@@ -247,7 +248,7 @@ pub(super) fn shell_argument<'n>(names: impl IntoIterator<Item = &'n Name>) -> S
     format!("{end_of_options}{}", shell_quoted(names))
 }
 
-fn in_effect(stored: &ExemptionMap) -> ExemptionMap {
+fn without_expired(stored: &ExemptionMap) -> ExemptionMap {
     let now_ms = now_ms();
     let mut entries = stored.clone();
     entries.retain(|_, entry| !entry.is_over(now_ms));

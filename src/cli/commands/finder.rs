@@ -19,11 +19,11 @@ use crate::{cli, http};
 /// The timeout for a complete response from maestro.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The timeout for an instance that has most likely exited.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The query timeout for a maestro instance that etcd no longer lists, and that has most likely exited.
+const UNREGISTERED_INSTANCE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long to wait for one instance before also querying the next. A hung instance must leave the others enough time
-/// to respond within the deadline of `status`.
+/// How long to wait for one maestro instance before also querying the next. A hung instance must leave the others
+/// enough time to respond within the deadline of `status`.
 const INSTANCE_HEAD_START: Duration = Duration::from_secs(1);
 
 /// How long to wait for etcd before also trying the addresses that are known without it.
@@ -44,9 +44,9 @@ pub(super) struct Finder {
 pub(super) enum Route {
     /// Only this address.
     Address(String),
-    /// Only the local instances that read a YAML file instead of etcd.
+    /// Only the local maestro instances that read a YAML file instead of etcd.
     LocalFile(Vec<String>),
-    /// These local instances, and then the others that are registered in their etcd.
+    /// These local maestro instances, and then the others that are registered in their etcd.
     LocalEtcd(Vec<String>),
     /// The default address unless an etcd file is given, and then the instances that are registered in etcd.
     Search,
@@ -56,9 +56,9 @@ pub(super) enum Route {
 #[derive(Debug)]
 pub(super) struct Response<T> {
     pub(super) body: T,
-    /// The address of the instance that has responded.
+    /// The address of the maestro instance that has responded.
     pub(super) address: String,
-    /// The etcd error, if the instance had to be found without etcd.
+    /// The etcd error, if the maestro instance had to be found without etcd.
     pub(super) etcd_error: Option<String>,
 }
 
@@ -68,7 +68,7 @@ pub(super) struct Response<T> {
 pub(super) struct BadEtcdFile(anyhow::Error);
 
 impl Finder {
-    /// Requests the JSON at a path.
+    /// Requests the JSON at a URL path of maestro's HTTP API.
     ///
     /// # Errors
     /// No maestro responds. The message includes advice.
@@ -104,7 +104,7 @@ impl Finder {
             // The instances in etcd are known to run the same cluster, so they can stand in for a slow local instance.
             Route::LocalEtcd(_) => tokio::select! {
                 outcome = &mut direct => outcome,
-                Ok(other) = after(INSTANCE_HEAD_START, self.find_through_etcd(path, Vec::new())) => return Ok(other),
+                Ok(other) = run_after_delay(INSTANCE_HEAD_START, self.find_through_etcd(path, Vec::new())) => return Ok(other),
             },
             _ => direct.await,
         };
@@ -119,7 +119,7 @@ impl Finder {
         Err(errors.pop().map_or_else(|| anyhow!(NOT_LISTENING), anyhow::Error::from))
     }
 
-    /// Queries the instances that are registered in etcd. `reasons` holds the errors of earlier attempts.
+    /// Queries the maestro instances that are registered in etcd. `reasons` holds the errors of earlier attempts.
     async fn find_through_etcd<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -134,7 +134,7 @@ impl Finder {
         };
         let registered = tokio::select! {
             registered = self.instances(&store) => registered,
-            Ok(response) = after(ETCD_HEAD_START, without_etcd()) => {
+            Ok(response) = run_after_delay(ETCD_HEAD_START, without_etcd()) => {
                 let etcd_error = format!("etcd at {} is not responding", options.endpoints.join(", "));
                 return Ok(Response { etcd_error: Some(etcd_error), ..response });
             }
@@ -144,7 +144,9 @@ impl Finder {
             Ok((cluster, instances)) if instances.is_empty() => {
                 // After a long outage, etcd lists no instance until the instances have reconnected.
                 let addresses = known.get(Some(&cluster)).map(|(_, addresses)| addresses).unwrap_or_default();
-                if let Ok(Ok(response)) = timeout(SHORT_TIMEOUT, query_any(&addresses, path, Some(&cluster))).await {
+                if let Ok(Ok(response)) =
+                    timeout(UNREGISTERED_INSTANCE_TIMEOUT, query_any(&addresses, path, Some(&cluster))).await
+                {
                     return Ok(response);
                 }
                 reasons.push(format!(
@@ -180,7 +182,7 @@ impl Finder {
         }
     }
 
-    /// Returns the name of the cluster, if it is known, and the addresses where its instances may listen.
+    /// Returns the name of the cluster, if it is known, and the addresses where its maestro instances may listen.
     fn addresses_without_etcd(
         &self,
         members: impl Iterator<Item = String>,
@@ -214,7 +216,7 @@ impl Finder {
         reasons.join("\n")
     }
 
-    /// Returns the name of the cluster in etcd and its live instances, those on this host first.
+    /// Returns the name of the cluster in etcd and its live maestro instances, those on this host first.
     async fn instances(&self, store: &EtcdStore) -> anyhow::Result<(String, Vec<Instance>)> {
         let cluster = cluster_name(store, self.prefix.clone()).await?;
         let mut instances = store.instances(&cluster).await?;
@@ -255,7 +257,7 @@ pub(super) async fn query_any<T: DeserializeOwned>(
     }
 }
 
-async fn after<T>(delay: Duration, work: impl Future<Output = T>) -> T {
+async fn run_after_delay<T>(delay: Duration, work: impl Future<Output = T>) -> T {
     sleep(delay).await;
     work.await
 }
@@ -266,7 +268,7 @@ fn without_duplicates(mut texts: Vec<String>) -> Vec<String> {
     texts
 }
 
-/// Returns the address at which this host can reach an instance, or a message that explains why it cannot.
+/// Returns the address at which this host can reach a maestro instance, or a message that explains why it cannot.
 fn reachable_address(Instance { host, is_here, address, .. }: &Instance) -> Result<String, String> {
     let Some(address) = address.as_deref() else {
         return Err(format!("maestro runs on {host} and does not listen: start it without --listen off"));

@@ -30,7 +30,7 @@ const MAX_NAMES_IN_WARNING: usize = 5;
 /// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
 pub async fn print(selection: &Selection, daemon: &str) -> anyhow::Result<()> {
     let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
-    let name = find(&cluster, daemon)?;
+    let name = find_daemon_name(&cluster, daemon)?;
     printing::print(&StartupFiles::of(&cluster)?.file(name)?)?;
     Ok(())
 }
@@ -46,7 +46,7 @@ pub async fn print(selection: &Selection, daemon: &str) -> anyhow::Result<()> {
 pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&str>) -> anyhow::Result<()> {
     let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
     let names: Vec<&Name> = match daemon {
-        Some(daemon) => vec![find(&cluster, daemon)?],
+        Some(daemon) => vec![find_daemon_name(&cluster, daemon)?],
         None => cluster.daemons.keys().collect(),
     };
     let files = StartupFiles::of(&cluster)?;
@@ -81,7 +81,7 @@ fn with_enough_memory(mut cluster: Cluster) -> Cluster {
     cluster
 }
 
-fn find<'c>(cluster: &'c Cluster, daemon: &str) -> anyhow::Result<&'c Name> {
+fn find_daemon_name<'c>(cluster: &'c Cluster, daemon: &str) -> anyhow::Result<&'c Name> {
     let wanted = Name::from(daemon);
     match cluster.daemons.get_key_value(&wanted) {
         Some((name, _)) => Ok(name),

@@ -69,7 +69,7 @@ pub async fn history(selection: &Selection, arguments: &HistoryArguments) -> any
     Ok(ExitCode::SUCCESS)
 }
 
-/// Formats a stored configuration: its number and origin, followed by a summary of its changes if one is known.
+/// Formats a stored configuration: its number, time and author, followed by a summary of its changes if one is known.
 fn format_edition(edition: &Edition, width: usize) -> String {
     let Edition { number, is_present, origin, summary, changed, added, removed, .. } = edition;
     let mark = if *is_present { "  <- active" } else { "" };
@@ -137,7 +137,7 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
             edition.number
         )
     })?;
-    let cluster = read(edition, &yaml)?;
+    let cluster = parse_stored_yaml(edition, &yaml)?;
     if arguments.diff {
         let options = DiffOptions { verbose: false, json: arguments.json, exit_code: arguments.exit_code };
         return diff_in_etcd(&target, &cluster, options).await;
@@ -171,7 +171,7 @@ fn select_edition(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&
 
 /// Parses the YAML of a stored configuration, which a later release of maestro may reject. Errors are reported without
 /// their source lines, which may contain secrets.
-fn read(edition: &Edition, yaml: &str) -> anyhow::Result<Cluster> {
+fn parse_stored_yaml(edition: &Edition, yaml: &str) -> anyhow::Result<Cluster> {
     let (cluster, mut diagnostics) = parse::read_cluster(&format!("configuration {}", edition.number), yaml);
     diagnostics.retain(|diagnostic| diagnostic.severity == parse::DiagnosticLevel::Error);
     diagnostics.iter_mut().for_each(|diagnostic| diagnostic.excerpt.clear());

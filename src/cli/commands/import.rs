@@ -72,7 +72,7 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     // A script can continue without a file that is missing, but a file that is too large ends the import.
     let too_large = RefCell::new(None);
     let included = |pattern: &str, from: &str| {
-        let paths = resolve(pattern, from, &arguments.files, &copies)?;
+        let paths = resolve_included_paths(pattern, from, &arguments.files, &copies)?;
         read_all(&paths).map_err(|error| {
             let message = format!("{error:#}");
             if error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::FileTooLarge) {
@@ -172,7 +172,7 @@ async fn query_live(arguments: &ImportArguments) -> anyhow::Result<(Vec<Configur
 fn read(path: &Path) -> anyhow::Result<ConfigurationFile> {
     let mut file = read_one(path)?;
     if path.extension().is_some_and(|extension| extension == "service") {
-        for drop_in in matching(Path::new(&format!("{}.d/*.conf", file.path))) {
+        for drop_in in matching_paths(Path::new(&format!("{}.d/*.conf", file.path))) {
             file.text.extend(["\n", &read_one(&drop_in)?.text]);
             SizeLimit::CONFIGURATION.check(file.text.len()).with_context(|| cannot_read(&file.path))?;
         }
@@ -223,7 +223,7 @@ fn cannot_read(name: &str) -> String {
 /// The path is tried relative to the directory of `from`, and then to the working directory. The files may have been
 /// copied from another host, so the fallback is a file of the same name among the `given` files or next to `from`.
 /// `copies` records the original path that each such copy stands for.
-fn resolve(
+fn resolve_included_paths(
     pattern: &str,
     from: &str,
     given: &[PathBuf],
@@ -232,7 +232,7 @@ fn resolve(
     let directory = Path::new(from).parent().unwrap_or(Path::new(""));
     let found = [directory.join(pattern), PathBuf::from(pattern)]
         .iter()
-        .map(|path| matching(path))
+        .map(|path| matching_paths(path))
         .find(|paths| !paths.is_empty());
     let copied = || {
         // Try the longest path suffix first, because its directories distinguish copies that have the same name.
@@ -243,7 +243,7 @@ fn resolve(
         ends.find_map(|end| {
             named(&end)
                 .map(|path| vec![path])
-                .or(Some(matching(&directory.join(end))).filter(|paths| !paths.is_empty()))
+                .or(Some(matching_paths(&directory.join(end))).filter(|paths| !paths.is_empty()))
         })
     };
     let paths = match found {
@@ -274,15 +274,16 @@ fn resolve(
         }
     };
     // Use the spelling from the command line, so that each file is counted once.
-    let paths = paths.into_iter().map(|path| given.iter().find(|given| is_same(given, &path)).cloned().unwrap_or(path));
+    let paths =
+        paths.into_iter().map(|path| given.iter().find(|given| is_same_file(given, &path)).cloned().unwrap_or(path));
     Ok(paths.collect())
 }
 
-fn is_same(one: &Path, other: &Path) -> bool {
+fn is_same_file(one: &Path, other: &Path) -> bool {
     one == other || one.file_name() == other.file_name() && one.canonicalize().ok() == other.canonicalize().ok()
 }
 
-fn matching(pattern: &Path) -> Vec<PathBuf> {
+fn matching_paths(pattern: &Path) -> Vec<PathBuf> {
     let name = pattern.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     if !name.contains(['*', '?']) {
         return if pattern.is_file() { vec![pattern.to_owned()] } else { Vec::new() };

@@ -7,9 +7,9 @@ use std::fs;
 use crate::cli;
 use crate::config_store::{EtcdOptions, LocalCopies};
 
-const FILE: &str = "instances";
+const CACHE_FILE_NAME: &str = "instances";
 
-/// The content of the cache file: instance addresses, keyed by the etcd endpoints and then by the cluster name.
+/// The content of the cache file: maestro addresses, keyed by the etcd endpoints and then by the cluster name.
 type CachedAddresses = BTreeMap<String, BTreeMap<String, Vec<String>>>;
 
 pub(super) struct KnownInstances {
@@ -36,7 +36,7 @@ impl KnownInstances {
         }
     }
 
-    /// Stores the addresses of a cluster's instances. Write errors are ignored, because the cache is optional.
+    /// Stores the addresses of a cluster's maestro instances. Write errors are ignored, because the cache is optional.
     pub(super) fn record<'a>(&self, cluster: &str, addresses: impl Iterator<Item = &'a String>) {
         let Some(directory) = &self.directory else { return };
         let before = self.read();
@@ -44,12 +44,12 @@ impl KnownInstances {
         known.entry(self.etcd.clone()).or_default().insert(cluster.to_owned(), addresses.cloned().collect());
         if known != before {
             let text = serde_json::to_vec(&known).unwrap_or_default();
-            let _ = directory.replace(&directory.directory().join(FILE), &text);
+            let _ = directory.replace(&directory.directory().join(CACHE_FILE_NAME), &text);
         }
     }
 
     fn read(&self) -> CachedAddresses {
-        let text = self.directory.as_ref().and_then(|copies| fs::read(copies.directory().join(FILE)).ok());
+        let text = self.directory.as_ref().and_then(|copies| fs::read(copies.directory().join(CACHE_FILE_NAME)).ok());
         text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
     }
 }

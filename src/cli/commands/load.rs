@@ -12,7 +12,7 @@ use crate::config_store::{EditionDraft, EtcdStore, Origin, SaveOptions, Tree, la
 use crate::report::now_ms;
 use crate::util::words::pluralize;
 
-/// Reads a cluster YAML file, and writes the keys that have changed to etcd. The prefix defaults to the name of the
+/// Reads a cluster YAML file, and writes the etcd keys that have changed. The prefix defaults to the name of the
 /// file.
 ///
 /// A configuration that removes more than `max_removed` percent of the stored configuration is refused. An explicit
@@ -37,7 +37,7 @@ pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Res
     save(&store, &prefix, &tree, SaveOptions { objection: Some(&objection), max_removed, draft: Some(&draft) }).await
 }
 
-/// Returns the origin of a configuration that the current user loads now.
+/// Returns the time and author, for the history, of a configuration that the current user loads now.
 pub(super) fn origin() -> Origin {
     Origin { at_ms: now_ms(), by: Some(cli::operator()), ..Origin::default() }
 }
@@ -52,7 +52,7 @@ pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: 
     )
 }
 
-/// Saves `tree` as the configuration under `prefix`, and prints the number of changed keys.
+/// Saves `tree` as the configuration under `prefix`, and prints the number of changed etcd keys.
 ///
 /// # Errors
 /// `terms` reject the change, the write fails, or SIGINT or SIGTERM interrupts it.

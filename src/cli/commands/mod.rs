@@ -1,5 +1,5 @@
 //! The commands of `maestro_ctrl`, one module each, and their shared code: `selection` and `target` resolve the
-//! cluster, `finder` reaches its maestro, and `exempting` changes drains and pauses.
+//! cluster, `finder` reaches its maestro, and `exemptions` changes drains and pauses.
 
 mod check;
 mod delete;

@@ -29,7 +29,7 @@ pub(super) async fn query_by_names<T: DeserializeOwned>(
     }
     let query_start = path.find('?').map_or(path.len(), |mark| mark + 1);
     let mut items = Vec::new();
-    for list in short_lists(names)? {
+    for list in split_into_short_hostlists(names)? {
         let request = Serializer::for_suffix(path.to_owned(), query_start).append_pair("name", &list).finish();
         items.extend(maestro.query::<Vec<T>>(&request).await?);
     }
@@ -37,7 +37,7 @@ pub(super) async fn query_by_names<T: DeserializeOwned>(
 }
 
 /// Returns hostlists of at most [`MAX_LIST_BYTES`] each, which together expand to the same names as `words`.
-fn short_lists(words: &[String]) -> anyhow::Result<Vec<String>> {
+fn split_into_short_hostlists(words: &[String]) -> anyhow::Result<Vec<String>> {
     let joined = words.join(",");
     if joined.len() <= MAX_LIST_BYTES {
         return Ok(vec![joined]);
@@ -67,13 +67,13 @@ mod tests {
     #[test]
     fn consecutive_words_become_one_short_hostlist() {
         let words: Vec<String> = (1..=6_000).chain(1..=6_000).map(|number| format!("nid{number:06}")).collect();
-        assert_eq!(short_lists(&words).unwrap(), ["nid[000001-006000]"]);
+        assert_eq!(split_into_short_hostlists(&words).unwrap(), ["nid[000001-006000]"]);
     }
 
     #[test]
     fn scattered_words_are_spread_over_several_lists() {
         let words: Vec<String> = (1..=15_000).map(|number| format!("nid{:06}", 2 * number)).collect();
-        let lists = short_lists(&words).unwrap();
+        let lists = split_into_short_hostlists(&words).unwrap();
         assert!(lists.iter().all(|list| list.len() <= MAX_LIST_BYTES));
         assert_eq!(hostlist::expand(&lists.join(",")).unwrap(), words);
     }

@@ -81,14 +81,14 @@ async fn query_nodes(maestro: &Finder, names: &[String], only: NodeFilter) -> an
     Ok(select(query_by_names(maestro, &request_path(only), names).await?, only))
 }
 
-/// Earlier releases ignore `drained`, and omit drained samplers if `down` or `late` is set. So a request for drained
-/// samplers fetches all samplers.
+/// Returns the URL path that lists the samplers. Earlier releases ignore `drained`, and omit drained samplers if `down`
+/// or `late` is set. So a request for drained samplers fetches all samplers.
 fn request_path(only: NodeFilter) -> String {
     let NodeFilter { down, late, .. } = if only.drained { NodeFilter::default() } else { only };
     format!("/nodes?down={down}&late={late}")
 }
 
-/// Filters and sorts the response of any release. Earlier releases send no `tone`.
+/// Filters and sorts the samplers in a response, and computes their severity (`tone`), which earlier releases omit.
 fn select(mut nodes: Vec<Node>, only: NodeFilter) -> Vec<Node> {
     for node in &mut nodes {
         node.tone = node.assess();
@@ -118,7 +118,7 @@ fn node_table(nodes: &[Node], is_wide: bool, now_ms: u64) -> String {
     let row = |node: &Node| {
         let mut cells = vec![
             node.name.to_string(),
-            state(node, now_ms),
+            describe_state(node, now_ms),
             or_dash(node.newest_age_s.map(|age_s| format_elapsed(age_s.saturating_mul(1_000)))),
             or_dash(node.aggregator.as_ref().map(ToString::to_string)),
         ];
@@ -138,7 +138,7 @@ fn drain_table(nodes: &[Node], now_ms: u64) -> String {
         let paused = if node.paused.is_some() { ", paused" } else { "" };
         Some(vec![
             node.name.to_string(),
-            state(node, now_ms) + paused,
+            describe_state(node, now_ms) + paused,
             or_dash(drain.since_ms.map(|since_ms| format!("{} ago", format_elapsed(now_ms.saturating_sub(since_ms))))),
             or_dash(Some(drain.by.clone())),
             drain_end(drain, now_ms),
@@ -158,7 +158,7 @@ fn or_dash(cell: Option<String>) -> String {
     cell.filter(|cell| !cell.is_empty()).unwrap_or_else(|| "-".to_owned())
 }
 
-fn state(node: &Node, now_ms: u64) -> String {
+fn describe_state(node: &Node, now_ms: u64) -> String {
     let state = match node.state {
         DaemonState::Unknown => "unknown",
         DaemonState::Up => "up",

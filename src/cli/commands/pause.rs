@@ -18,7 +18,7 @@ use crate::report::{in_ms, now_ms};
 use crate::util::{Name, NameSet};
 
 /// How long a pause lasts without `--for`. A pause is easily forgotten, so it always has an end.
-const DEFAULT_LENGTH: Duration = Duration::from_hours(1);
+const DEFAULT_PAUSE_DURATION: Duration = Duration::from_hours(1);
 
 /// The arguments of `maestro_ctrl pause`.
 #[derive(Debug, Clone, Args)]
@@ -54,7 +54,7 @@ pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow:
         daemons.insert(all);
     }
     let requested = arguments.terms.requested();
-    let default_end_ms = now_ms() + in_ms(DEFAULT_LENGTH);
+    let default_end_ms = now_ms() + in_ms(DEFAULT_PAUSE_DURATION);
     let mut pauses = ExemptionMap::new();
     let changed = target.change(StateKind::Paused, |paused| {
         pauses = combine(&daemons, paused, &requested);

@@ -20,7 +20,7 @@ use crate::util::words::pluralize;
 use crate::util::{Name, hostlist};
 
 /// The exit status if something would move.
-const WOULD_MOVE: u8 = 2;
+const EXIT_WOULD_MOVE: u8 = 2;
 
 /// The arguments of `maestro_ctrl plan`.
 #[derive(Debug, Clone, Args)]
@@ -60,8 +60,8 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
         None => now.into_iter().map(|(name, situation)| (name, situation.into())).collect(),
     };
     let known = || groups.values().flat_map(|group| &group.situation.candidates).map(|each| &each.name);
-    let drained = named(&arguments.drain, known())?;
-    let lost = named(&arguments.down, known())?;
+    let drained = expand_aggregator_names(&arguments.drain, known())?;
+    let lost = expand_aggregator_names(&arguments.down, known())?;
     for aggregator in &drained {
         groups.values_mut().for_each(|group| group.drain(aggregator));
     }
@@ -84,7 +84,7 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
         print(&printable_lines(&PlanText(&forecasts).to_string()))?;
     }
     let has_no_effect = |forecast: &Forecast| forecast.moving() == 0 && forecast.uncollected.is_empty();
-    Ok(if forecasts.values().all(has_no_effect) { ExitCode::SUCCESS } else { ExitCode::from(WOULD_MOVE) })
+    Ok(if forecasts.values().all(has_no_effect) { ExitCode::SUCCESS } else { ExitCode::from(EXIT_WOULD_MOVE) })
 }
 
 /// Formats the forecasts of all groups. Producers without an aggregator come first, and groups with moves last.
@@ -114,7 +114,7 @@ fn write_group(f: &mut fmt::Formatter<'_>, name: &Name, forecast: &Forecast) -> 
     write_aggregators(f, forecast)?;
     let mut by_reason: Vec<(String, Vec<&Move>)> = Vec::new();
     for moved in &forecast.moves {
-        let reason = reason(moved);
+        let reason = describe_move_reason(moved);
         match by_reason.iter_mut().find(|(known, _)| *known == reason) {
             Some((_, moves)) => moves.push(moved),
             None => by_reason.push((reason, vec![moved])),
@@ -138,7 +138,7 @@ fn write_aggregators(f: &mut fmt::Formatter<'_>, forecast: &Forecast) -> fmt::Re
     let load = |load: Collected| if forecast.is_weighed { load.weight.to_string() } else { load.producers.to_string() };
     let mut rows: Vec<([String; 3], Vec<&Name>)> = Vec::new();
     for AggregatorForecast { name, state, before, after } in &forecast.aggregators {
-        let row = [load(*before), load(*after), remark(*state, *after).to_owned()];
+        let row = [load(*before), load(*after), state_remark(*state, *after).to_owned()];
         match rows.iter_mut().find(|(known, _)| *known == row) {
             Some((_, names)) => names.push(name),
             None => rows.push((row, vec![name])),
@@ -158,7 +158,7 @@ fn write_aggregators(f: &mut fmt::Formatter<'_>, forecast: &Forecast) -> fmt::Re
     Ok(())
 }
 
-fn remark(state: State, after: Collected) -> &'static str {
+fn state_remark(state: State, after: Collected) -> &'static str {
     match state {
         State::Up => "",
         State::Returning => "recovered; its producers return in a few seconds",
@@ -171,7 +171,7 @@ fn remark(state: State, after: Collected) -> &'static str {
     }
 }
 
-fn reason(moved: &Move) -> String {
+fn describe_move_reason(moved: &Move) -> String {
     let from = moved.from.as_ref().map_or("", Name::as_str);
     match moved.why {
         MoveReason::Down => format!("failover from {from}, which is down (about 1 s of samples is lost)"),
@@ -201,7 +201,10 @@ impl fmt::Display for Summary<'_> {
 ///
 /// # Errors
 /// A hostlist is invalid, or a name is not in `known`.
-fn named<'a>(hostlists: &[String], known: impl IntoIterator<Item = &'a Name>) -> anyhow::Result<BTreeSet<Name>> {
+fn expand_aggregator_names<'a>(
+    hostlists: &[String],
+    known: impl IntoIterator<Item = &'a Name>,
+) -> anyhow::Result<BTreeSet<Name>> {
     let known: BTreeSet<&str> = known.into_iter().map(Name::as_str).collect();
     let mut named = BTreeSet::new();
     for text in hostlists {
@@ -267,10 +270,11 @@ mod tests {
     #[test]
     fn unknown_aggregator_error_lists_the_known_ones() {
         let known = ["a-1", "a-2", "a-3", "top"].map(Name::from);
-        let named = |text: &str| named(&[text.to_owned()], &known).map_err(|error| format!("{error:#}"));
-        assert_eq!(named("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));
-        let errors = ["sampler", "a-[3-4]"].map(|text| named(text).unwrap_err() + "\n");
+        let named =
+            |text: &str| expand_aggregator_names(&[text.to_owned()], &known).map_err(|error| format!("{error:#}"));
+        assert_eq!(expand_aggregator_names("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));
+        let errors = ["sampler", "a-[3-4]"].map(|text| expand_aggregator_names(text).unwrap_err() + "\n");
         golden::compare("ctrl/plan-unknown-names.txt", &errors.concat());
-        assert!(named("a-[1").unwrap_err().starts_with("`a-[1`"));
+        assert!(expand_aggregator_names("a-[1").unwrap_err().starts_with("`a-[1`"));
     }
 }

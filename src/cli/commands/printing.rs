@@ -87,7 +87,7 @@ impl Bar {
     }
 }
 
-/// Returns the message of the bar and, if known, the completed and the total number of keys.
+/// Returns the message of the bar and, if known, the completed and the total number of etcd keys.
 fn describe(progress: &Progress) -> (String, Option<(u64, u64)>) {
     match progress {
         Progress::Waiting { owner } => (format!("waiting for another maestro_ctrl ({owner})"), None),

@@ -17,7 +17,8 @@ use crate::util::printable::shell_quoted;
 pub(super) struct RunningMaestro {
     pub(super) address: String,
     identity: Identity,
-    /// Earlier releases have no `/identity` route, so only the names of their cluster, instance and copy are known.
+    /// Earlier releases have no `/identity` route, so only their cluster, their name and the path of their
+    /// configuration copy are known.
     is_earlier_release: bool,
 }
 
@@ -60,17 +61,17 @@ impl RunningMaestro {
         if self.cluster().is_some_and(|cluster| cluster != prefix) {
             bail!("the maestro at {address} runs the cluster `{}`, not `{prefix}`. {ADVICE}", identity.cluster);
         }
-        if !self.uses(store, prefix).await? {
+        if !self.uses_etcd(store, prefix).await? {
             let endpoints = store.endpoints().join(", ");
             bail!("the maestro at {address} does not use the etcd at {endpoints}, or cannot reach it. {ADVICE}");
         }
         Ok(())
     }
 
-    async fn uses(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<bool> {
-        let is_local = self.identity.machine_id == machine_id();
+    async fn uses_etcd(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<bool> {
+        let is_on_this_host = self.identity.machine_id == machine_id();
         let is_shared =
-            |member: &String| self.identity.etcd_members.contains(member) && (is_local || !is_loopback(member));
+            |member: &String| self.identity.etcd_members.contains(member) && (is_on_this_host || !is_loopback(member));
         if store.endpoints().iter().any(is_shared) {
             return Ok(true);
         }
@@ -89,7 +90,7 @@ impl RunningMaestro {
         response.is_ok_and(|response| response.body.configuration.trouble.is_some())
     }
 
-    /// Returns whether two instances on one host run the same cluster from the same etcd.
+    /// Returns whether two maestro instances on one host run the same cluster from the same etcd.
     pub(super) fn shares_cluster_with(&self, other: &RunningMaestro) -> bool {
         let shares_etcd = self.identity.etcd_members.iter().any(|member| other.identity.etcd_members.contains(member));
         shares_etcd && self.cluster().is_some() && self.cluster() == other.cluster()
@@ -102,12 +103,12 @@ impl RunningMaestro {
         let Some(copy) = identity.copy.as_deref().map(Path::new) else {
             bail!("the maestro at {address} has neither etcd nor a state directory. Start it with --state-dir");
         };
-        let is_local = if self.is_earlier_release {
+        let is_on_this_host = if self.is_earlier_release {
             identity.instance == ThisHost::query()?.name
         } else {
             identity.machine_id == machine_id()
         };
-        if !is_local {
+        if !is_on_this_host {
             bail!("the maestro at {address} does not use etcd. Run this command on its host, {}", identity.instance);
         }
         let directory = copy.parent().unwrap_or(copy);

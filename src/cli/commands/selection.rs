@@ -31,7 +31,7 @@ pub struct Selection {
 #[derive(Debug, Clone)]
 pub struct LocalCluster {
     pub source: LocalSource,
-    /// Where its instances on this host listen. Empty with `--listen off`.
+    /// Where its maestro instances on this host listen. Empty with `--listen off`.
     pub addresses: Vec<String>,
 }
 
@@ -96,7 +96,7 @@ impl Selection {
         }
     }
 
-    /// Returns the finder for a read-only command. With several local clusters, the finder tries the default address.
+    /// Returns the [`Finder`] for a read-only command. With several local clusters, it tries the default address.
     pub(super) fn finder(&self) -> Finder {
         self.finder_with(self.discovered().ok().flatten())
     }

@@ -31,11 +31,11 @@ const TIMEOUT: Duration = Duration::from_secs(7);
 /// The refresh interval of `--watch`.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 /// The escape sequence that clears the terminal and moves the cursor to the first line.
-const CLEAR: &str = "\x1b[H\x1b[2J";
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
 /// How far back the events of a daemon are queried.
-const EVENTS_SINCE: Duration = Duration::from_hours(24);
+const EVENTS_WINDOW: Duration = Duration::from_hours(24);
 /// The maximum number of events shown.
-const EVENTS_SHOWN: usize = 10;
+const MAX_EVENTS_SHOWN: usize = 10;
 
 /// The arguments of `maestro_ctrl status`.
 #[derive(Debug, Clone, Args)]
@@ -91,7 +91,7 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
                 (escape_for_nagios(colorize(&format!("{verdict}: {error:#}\n"), verdict)), exit_status)
             }
         };
-        let before = if arguments.watch { CLEAR } else { "" };
+        let before = if arguments.watch { CLEAR_SCREEN } else { "" };
         let is_pipe_open = print(&format!("{before}{text}"))?;
         if !arguments.watch || !is_pipe_open {
             return Ok(ExitCode::from(exit_status));
@@ -158,12 +158,13 @@ async fn query_and_format(
         story.conditions = conditions_of(&story.daemon, &status);
         story.paused = status.pause_of(&story.daemon).cloned();
     }
-    let verdict = verdict(&stories, &status);
+    let verdict = verdict_for_daemons(&stories, &status);
     if arguments.json {
         return Ok((json(&stories)?, verdict));
     }
     // The events are optional, so a timeout here must not fail the command.
-    let events = timeout_at(deadline, last_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
+    let events =
+        timeout_at(deadline, format_recent_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
     Ok((format_daemon_details(&stories, &status) + &events + &etcd_error, verdict))
 }
 
@@ -174,9 +175,9 @@ pub fn format_daemon_details(stories: &[DaemonDetail], status: &Status) -> Strin
 }
 
 /// Formats the most recent events about `names`. Returns an empty string if the query fails.
-async fn last_events(maestro: &Finder, names: &[String], now_ms: u64) -> String {
-    let events = events::query(maestro, EVENTS_SINCE, names).await.unwrap_or_default();
-    let last = events.iter().skip(events.len().saturating_sub(EVENTS_SHOWN));
+async fn format_recent_events(maestro: &Finder, names: &[String], now_ms: u64) -> String {
+    let events = events::query(maestro, EVENTS_WINDOW, names).await.unwrap_or_default();
+    let last = events.iter().skip(events.len().saturating_sub(MAX_EVENTS_SHOWN));
     let ago = |event: &LoggedEvent| format!("  {} ago", format_elapsed(now_ms.saturating_sub(event.at_ms)));
     let line = |event: &LoggedEvent| events::format_event(event, &ago(event));
     let lines: String = last.map(line).collect();
@@ -198,7 +199,7 @@ pub(super) fn is_healthy(story: &DaemonDetail, status: &Status) -> bool {
     }
 }
 
-fn verdict(stories: &[DaemonDetail], status: &Status) -> Verdict {
+fn verdict_for_daemons(stories: &[DaemonDetail], status: &Status) -> Verdict {
     let is_misdated = |story: &DaemonDetail| findings_for(&story.daemon, status).iter().any(|fact| fact.is_misdated);
     if !stories.iter().all(|story| is_healthy(story, status)) {
         Verdict::Critical
@@ -232,7 +233,7 @@ pub(super) fn headline(stories: &[DaemonDetail], status: &Status) -> String {
             _ => format!("OK: all {} daemons are out of service", stories.len()),
         };
     }
-    let verdict = verdict(stories, status);
+    let verdict = verdict_for_daemons(stories, status);
     let stories: Vec<&DaemonDetail> = stories.iter().filter(|story| story.out_of_service.is_none()).collect();
     let are_up = stories.iter().all(|story| story.state == DaemonState::Up);
     let are_collected = stories.iter().all(|story| !story.ways.is_empty());
@@ -252,20 +253,21 @@ pub(super) fn headline(stories: &[DaemonDetail], status: &Status) -> String {
 pub(super) fn format_daemon(story: &DaemonDetail, status: &Status) -> String {
     let mut ways = Vec::new();
     for way in &story.ways {
-        routes(way, &way.producer, &mut ways);
+        append_route_lines(way, &way.producer, &mut ways);
     }
     [about(story, status), ways, condition_lines(story, status)].concat().join("\n  ") + "\n"
 }
 
-/// Appends a line for each path from `way` to a store or to the last aggregator. `before` is the path so far.
-fn routes(way: &DataPath, before: &str, lines: &mut Vec<String>) {
+/// Appends a line for each route of the samples from `way` to a store or to the last aggregator. `before` is the text
+/// of the route so far.
+fn append_route_lines(way: &DataPath, before: &str, lines: &mut Vec<String>) {
     let steps = if way.steps.is_empty() { steps(way) } else { way.steps.clone() };
     let stores = steps.get(1).map(|stores| format!(" [{stores}]")).unwrap_or_default();
     let route = format!("{before} -> {}{stores}", steps[0]);
     if way.on.is_empty() {
         lines.push(route.clone());
     }
-    way.on.iter().for_each(|on| routes(on, &route, lines));
+    way.on.iter().for_each(|on| append_route_lines(on, &route, lines));
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ pub(super) struct EtcdTarget {
 pub(super) struct FileTarget {
     /// The path of the YAML file, as specified on maestro's command line.
     pub(super) name: String,
-    /// The copy of the active configuration in the state directory.
+    /// The path of the copy of the active configuration in the state directory.
     copy: PathBuf,
     pub(super) tree: Tree,
     pub(super) maestro: Finder,
@@ -166,7 +166,7 @@ fn check_yaml_describes(yaml: &Path, name: &str, cluster: &Cluster) -> anyhow::R
     Ok(())
 }
 
-/// Like [`Selection::discovered`], but instances whose options differ count as one if they report the same cluster.
+/// Like [`Selection::discovered`], but maestro instances that report the same cluster count as one.
 async fn discovered(selection: &Selection) -> Result<Option<LocalCluster>, SeveralClusters> {
     let candidates = match selection.discovered() {
         Ok(local) => return Ok(local.cloned()),
@@ -183,7 +183,7 @@ async fn discovered(selection: &Selection) -> Result<Option<LocalCluster>, Sever
     Ok(Some(LocalCluster { source: candidates[0].source.clone(), addresses }))
 }
 
-/// Resolves the store that the selected maestro reads or, if no maestro is running, will read.
+/// Resolves the cluster (in etcd or a file) that the selected maestro reads or, if no maestro is running, will read.
 async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
     let finder = selection.finder_with(discovered(selection).await?.as_ref());
     let is_search = matches!(finder.route, Route::Search);
@@ -216,7 +216,7 @@ async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
         },
     };
     let target = EtcdTarget::new(store, prefix, finder);
-    target.check_against(selection, running.as_ref()).await?;
+    target.check_running_maestro(selection, running.as_ref()).await?;
     Ok(Target::Etcd(target))
 }
 
@@ -299,10 +299,14 @@ impl EtcdTarget {
     async fn check_maestro(&self, selection: &Selection) -> anyhow::Result<()> {
         let is_search = matches!(self.maestro.route, Route::Search);
         let running = if is_search { None } else { RunningMaestro::find(&self.maestro).await.ok() };
-        self.check_against(selection, running.as_ref()).await
+        self.check_running_maestro(selection, running.as_ref()).await
     }
 
-    async fn check_against(&self, selection: &Selection, running: Option<&RunningMaestro>) -> anyhow::Result<()> {
+    async fn check_running_maestro(
+        &self,
+        selection: &Selection,
+        running: Option<&RunningMaestro>,
+    ) -> anyhow::Result<()> {
         match (running, &self.maestro.route) {
             (Some(running), _) => running.check_runs(&self.store, &self.prefix).await,
             (None, Route::Address(address)) => self.check_unresponsive_address(address).await,

@@ -12,7 +12,7 @@ pub(super) fn page() -> String {
     page.control("TH", ["maestro.yaml", "5", super::NO_DATE, super::source().as_str(), "maestro"]);
     page.control("nh", []).control("ad", ["l"]);
     page.control("SH", ["NAME"]).text([roman("maestro.yaml - configuration file of an LDMS cluster")]);
-    Writer { page: &mut page, text: Vec::new(), cells: Vec::new(), columns: Vec::new() }.write(guide::YAML_KEYS);
+    RoffWriter { page: &mut page, text: Vec::new(), cells: Vec::new(), columns: Vec::new() }.write(guide::YAML_KEYS);
     page.control("SH", ["EXAMPLE"]);
     page.text([roman(
         "Two aggregators share four samplers. A third aggregator collects from both and stores the data.",
@@ -27,7 +27,7 @@ pub(super) fn page() -> String {
 }
 
 /// Converts Markdown headings, paragraphs, lists and tables to roff.
-struct Writer<'p> {
+struct RoffWriter<'p> {
     page: &'p mut Roff,
     /// The text of the current paragraph, heading, list item or cell.
     text: Vec<Inline>,
@@ -37,7 +37,7 @@ struct Writer<'p> {
     columns: Vec<String>,
 }
 
-impl Writer<'_> {
+impl RoffWriter<'_> {
     fn write(&mut self, markdown: &str) {
         for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
             match event {

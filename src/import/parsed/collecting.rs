@@ -1,7 +1,7 @@
 //! Parses producers, subscriptions, producer listeners and advertisers. Also dispatches the commands for updaters and
 //! storage policies.
 
-use super::Reader;
+use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
 use crate::config::model::{
     Advertiser, AdvertiserTarget, AuthDomain, Producer, ProducerKind, ProducerListener, Subscription,
@@ -39,7 +39,7 @@ pub(in crate::import) struct ParsedAdvertiser {
 /// The reconnect interval of a producer that specifies none. ldmsd requires one.
 const DEFAULT_RECONNECT_US: i64 = 20_000_000;
 
-impl Reader<'_> {
+impl DaemonParser<'_> {
     /// Parses a command that concerns collection or storage. Returns `false` for any other command.
     pub(super) fn read_collecting(&mut self, command: &TrackedCommand<'_>) -> bool {
         match command.verb {
@@ -66,9 +66,9 @@ impl Reader<'_> {
     }
 
     fn read_producer(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
+        let Some(name) = self.required_name(command) else { return };
         let host = command.get("host").unwrap_or(&name).to_owned();
-        let Some(producer) = self.record::<Producer>(command) else { return };
+        let Some(producer) = self.parse_record::<Producer>(command) else { return };
         let reconnect = match command.get("reconnect") {
             Some(_) => producer.reconnect,
             None => Interval::from_us(DEFAULT_RECONNECT_US),
@@ -82,7 +82,7 @@ impl Reader<'_> {
         }
         let has_port = port.is_some();
         let port = port.unwrap_or(DEFAULT_PORT);
-        let producer = Producer { name: super::as_name(&name), reconnect, ..producer };
+        let producer = Producer { name: super::to_hostlist_name(&name), reconnect, ..producer };
         let location = self.location.clone();
         self.parsed.producers.push(ParsedProducer {
             location,
@@ -97,7 +97,7 @@ impl Reader<'_> {
     }
 
     fn read_subscription(&mut self, command: &TrackedCommand<'_>) {
-        let Some(subscription) = self.record::<Subscription>(command) else { return };
+        let Some(subscription) = self.parse_record::<Subscription>(command) else { return };
         if subscription.sources().next().is_none() {
             return self.omit("this subscription names no stream or message tag");
         }
@@ -106,25 +106,25 @@ impl Reader<'_> {
     }
 
     fn read_listener(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
-        let Some(listener) = self.record::<ProducerListener>(command) else { return };
-        self.parsed.listeners.push(ProducerListener { name: super::as_name(&name), ..listener });
+        let Some(name) = self.required_name(command) else { return };
+        let Some(listener) = self.parse_record::<ProducerListener>(command) else { return };
+        self.parsed.listeners.push(ProducerListener { name: super::to_hostlist_name(&name), ..listener });
     }
 
     fn read_advertiser(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
+        let Some(name) = self.required_name(command) else { return };
         let port = command.get("port").and_then(|port| port.parse::<u16>().ok());
         let (Some(host), Some(port)) = (command.owned("host"), port) else {
             return self.omit("this advertiser requires `host` and a valid `port`");
         };
         let xprt = command.get("xprt").unwrap_or("sock").to_owned();
         let target = AdvertiserTarget { host, port, xprt, auth: self.parsed.domain(command.get("auth")) };
-        let Some(advertiser) = self.record::<Advertiser>(command) else { return };
+        let Some(advertiser) = self.parse_record::<Advertiser>(command) else { return };
         self.parsed.advertisers.push(ParsedAdvertiser { name, target, advertiser });
     }
 
     fn read_start(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
+        let Some(name) = self.required_name(command) else { return };
         let adds = match command.verb {
             Verb::PrdcrStart => Verb::PrdcrAdd,
             Verb::UpdtrStart => Verb::UpdtrAdd,

@@ -2,7 +2,7 @@
 
 use super::listening::pairs;
 use super::tracked_command::TrackedCommand;
-use super::{Reader, as_name};
+use super::{DaemonParser, to_hostlist_name};
 use crate::config::model::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
 use crate::util::shell;
@@ -26,7 +26,7 @@ const VALUE_OPTIONS: [(char, &str); 15] = [
     ('y', "yaml"),
 ];
 
-impl Reader<'_> {
+impl DaemonParser<'_> {
     /// Parses options such as `-a munge --log_level=ERROR`.
     pub(super) fn read_options(&mut self, words: &str) {
         let mut options: Vec<(&str, &str)> = Vec::new();
@@ -98,7 +98,7 @@ impl Reader<'_> {
     /// Sets the daemon's name, unless the name contains a variable.
     fn rename(&mut self, name: &str) {
         if !name.contains('$') {
-            self.parsed.name = as_name(name);
+            self.parsed.name = to_hostlist_name(name);
         }
     }
 

@@ -1,13 +1,13 @@
 //! Parses updaters and storage policies, which determine the sets that are fetched and stored.
 
-use super::Reader;
+use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
 use crate::config::model::{MatchField, SetMatch, StoragePolicy, Updater, UpdaterMode};
 use crate::ldmsd::Verb;
 
-impl Reader<'_> {
+impl DaemonParser<'_> {
     pub(super) fn read_updater(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
+        let Some(name) = self.required_name(command) else { return };
         if command.get("interval").is_none() {
             return self.omit(format!("updater `{name}` has no `interval`"));
         }
@@ -17,14 +17,14 @@ impl Reader<'_> {
             (_, Some("true" | "1")) => UpdaterMode::Auto,
             _ => UpdaterMode::Pull,
         };
-        let Some(updater) = self.record::<Updater>(command) else { return };
+        let Some(updater) = self.parse_record::<Updater>(command) else { return };
         self.parsed.updaters.push(Updater { name: name.into(), mode, producers: Vec::new(), ..updater });
         self.updaters.push(self.location.clone());
     }
 
     /// Parses `updtr_prdcr_add` and `updtr_match_add`, which select the producers and sets of an updater.
     pub(super) fn read_updater_selection(&mut self, command: &TrackedCommand<'_>) {
-        let name = self.name(command).unwrap_or_default();
+        let name = self.required_name(command).unwrap_or_default();
         let updater = self.parsed.updaters.iter_mut().find(|updater| updater.name.as_str() == name);
         let (Some(updater), Some(regex)) = (updater, command.owned("regex")) else {
             return self.omit(format!("this command requires `regex` and an earlier `updtr_add` for `{name}`"));
@@ -41,15 +41,15 @@ impl Reader<'_> {
     }
 
     pub(super) fn read_policy(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
+        let Some(name) = self.required_name(command) else { return };
         let selects = command.get("schema").or(command.get("regex")).is_some();
         let (Some(plugin), true) = (command.owned("plugin"), selects) else {
             return self.omit(format!("storage policy `{name}` requires `plugin`, and either `schema` or `regex`"));
         };
-        let Some(policy) = self.record::<StoragePolicy>(command) else { return };
+        let Some(policy) = self.parse_record::<StoragePolicy>(command) else { return };
         // ldmsd ignores `regex` if `schema` is specified.
         let regex = if policy.schema.is_none() { policy.regex } else { None };
-        let policy = StoragePolicy { name: super::as_name(&name), plugin: plugin.into(), regex, ..policy };
+        let policy = StoragePolicy { name: super::to_hostlist_name(&name), plugin: plugin.into(), regex, ..policy };
         let Some(first) = self.parsed.policies.iter().find(|other| other.name == policy.name) else {
             return self.parsed.policies.push(policy);
         };
@@ -62,8 +62,8 @@ impl Reader<'_> {
 
     /// Parses `strgp_prdcr_add` and `strgp_metric_add`, which select the producers and metrics of a storage policy.
     pub(super) fn read_policy_selection(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
-        let name = super::as_name(&name);
+        let Some(name) = self.required_name(command) else { return };
+        let name = super::to_hostlist_name(&name);
         let policy = self.parsed.policies.iter_mut().find(|policy| policy.name == name);
         let regex = command.owned("regex");
         let metric = command.owned("metric");

@@ -1,15 +1,15 @@
 //! Checks a daemon's configuration after all commands are parsed, and remarks where maestro will behave differently.
 
-use super::{ParsedDaemon, ParsedPlugin, Reader, variables};
+use super::{DaemonParser, ParsedDaemon, ParsedPlugin, variables};
 use crate::config::model::{Updater, UpdaterMode};
 use crate::ldmsd::Verb;
 
-/// Variables that need no definition: every shell has the first, and the second is zero if it is missing.
+/// Variables that need no definition: every shell has `HOSTNAME`, and a missing `LDMS_COMPONENT_ID` is zero.
 const KNOWN_VARIABLES: [&str; 2] = ["HOSTNAME", "LDMS_COMPONENT_ID"];
 
-impl Reader<'_> {
+impl DaemonParser<'_> {
     pub(super) fn finish(&mut self) {
-        self.find_stores();
+        self.resolve_store_instances();
         self.remark_on_unstarted_objects();
         self.remark_on_missing_offsets();
         self.remark_on_idle_stores();
@@ -28,8 +28,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Resolves policies that name a plugin library instead of an instance, as `dump_cfg` writes them.
-    fn find_stores(&mut self) {
+    /// Resolves storage policies that name a plugin library instead of a plugin instance, as `dump_cfg` writes them.
+    fn resolve_store_instances(&mut self) {
         let ParsedDaemon { policies, plugins, .. } = &mut self.parsed;
         for policy in policies {
             let mut of_library = plugins.iter().filter(|plugin| plugin.library == *policy.plugin);
@@ -43,7 +43,7 @@ impl Reader<'_> {
     /// Remarks on updaters and policies that are never started, because maestro starts everything. Producers are only
     /// marked, because another aggregator may start them.
     fn remark_on_unstarted_objects(&mut self) {
-        let Reader { parsed, remarks, started, .. } = self;
+        let DaemonParser { parsed, remarks, started, .. } = self;
         let is_started = |verb, name: &str| started.contains(&(verb, name.to_owned()));
         for parsed in &mut parsed.producers {
             parsed.is_started = is_started(Verb::PrdcrAdd, &parsed.producer.name);
@@ -62,7 +62,7 @@ impl Reader<'_> {
 
     /// Remarks on stores that no policy uses, because the YAML cannot express them.
     fn remark_on_idle_stores(&mut self) {
-        let Reader { parsed, remarks, .. } = self;
+        let DaemonParser { parsed, remarks, .. } = self;
         let is_used = |plugin: &ParsedPlugin| parsed.policies.iter().any(|policy| policy.plugin == plugin.instance);
         for plugin in parsed.plugins.iter().filter(|plugin| plugin.is_store() && !is_used(plugin)) {
             remarks.omit(&parsed.location, format!("no storage policy uses store plugin `{}`", plugin.instance));
@@ -71,7 +71,7 @@ impl Reader<'_> {
 
     /// Removes and reports updaters without producers, because the YAML nests updaters under their producers.
     fn remark_on_idle_updaters(&mut self) {
-        let Reader { parsed, remarks, updaters, .. } = self;
+        let DaemonParser { parsed, remarks, updaters, .. } = self;
         if parsed.producers.is_empty() && parsed.listeners.is_empty() {
             for (updater, location) in parsed.updaters.drain(..).zip(updaters) {
                 remarks.omit(location, format!("updater `{}` has no producers", updater.name));
@@ -81,10 +81,10 @@ impl Reader<'_> {
 
     /// Remarks on variables that the file does not define. They come from the environment that starts the daemon.
     fn remark_on_undefined_variables(&mut self) {
-        let Reader { parsed, remarks, .. } = self;
+        let DaemonParser { parsed, remarks, .. } = self;
         let values = parsed.plugins.iter().flat_map(|plugin| &plugin.configs).flatten();
         for (_, value) in values {
-            for name in value.iter().flat_map(|value| variables::names_in(value)) {
+            for name in value.iter().flat_map(|value| variables::variable_names(value)) {
                 if !KNOWN_VARIABLES.contains(&name) && !parsed.environment.contains_key(name) {
                     let text = format!(
                         "`${{{name}}}` is not defined in this daemon's configuration. Keep the variable in the \

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use super::Reader;
+use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
 use crate::config::model::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
 
-impl Reader<'_> {
+impl DaemonParser<'_> {
     /// Parses `auth_add`, `default_auth` and `listen`.
     pub(super) fn read_listening(&mut self, command: &TrackedCommand<'_>) {
         let options = pairs(command.get("string").unwrap_or_default());
         match command.verb {
             Verb::AuthAdd => {
-                let Some(name) = self.name(command) else { return };
+                let Some(name) = self.required_name(command) else { return };
                 let plugin = command.owned("plugin").unwrap_or_else(|| name.clone());
                 self.parsed.domains.insert(name.clone(), AuthDomain { name: name.into(), plugin, options });
             }
@@ -27,7 +27,7 @@ impl Reader<'_> {
                 let auth = if options.is_empty() { auth } else { AuthDomain { options, ..auth } };
                 let xprt = command.get("xprt").unwrap_or("sock");
                 let address = (xprt, command.get("port").unwrap_or_default(), command.owned("host"));
-                let Some(endpoint) = self.record::<Endpoint>(command) else { return };
+                let Some(endpoint) = self.parse_record::<Endpoint>(command) else { return };
                 self.add_listen(address, Endpoint { auth, ..endpoint });
             }
         }

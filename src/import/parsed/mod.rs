@@ -14,7 +14,7 @@ use std::fmt::Display;
 
 pub(super) use collecting::{ParsedAdvertiser, ParsedProducer};
 pub(super) use plugins::{ParsedPlugin, PluginOption};
-pub(super) use variables::Expander;
+pub(super) use variables::VariableExpander;
 
 use super::Location;
 use super::limits::{Limit, LimitExceeded};
@@ -26,7 +26,7 @@ use crate::config::yaml::diagnostic::{Position, Report};
 use crate::config::yaml::record::{Key, Record};
 use crate::config::yaml::tree::{Entry, Node, Value};
 use crate::ldmsd::{Command, Verb};
-use crate::util::shell::command_in;
+use crate::util::shell::find_command_substitution;
 use crate::util::{Interval, Name};
 use tracked_command::TrackedCommand;
 
@@ -42,7 +42,7 @@ pub(super) struct ParsedDaemon {
     pub(super) unconfigured_at: Option<Location>,
     pub(super) environment: BTreeMap<String, String>,
     pub(super) options: BTreeMap<String, String>,
-    /// Whether each service that a command mentions is enabled.
+    /// Whether streams and messages are enabled, for each of the two that a command switches on or off.
     pub(super) services: BTreeMap<Service, bool>,
     /// The authentication domain of commands that specify none.
     pub(super) default_auth: AuthDomain,
@@ -53,7 +53,7 @@ pub(super) struct ParsedDaemon {
     pub(super) producers: Vec<ParsedProducer>,
     /// An updater without producers applies to all producers.
     pub(super) updaters: Vec<Updater>,
-    /// The storage policies. Each refers to an instance in `plugins`.
+    /// The storage policies. Each refers to a plugin instance in `plugins`.
     pub(super) policies: Vec<StoragePolicy>,
     pub(super) subscriptions: Vec<Subscription>,
     pub(super) listeners: Vec<ProducerListener>,
@@ -64,13 +64,13 @@ impl ParsedDaemon {
     /// Parses the commands of a daemon. The daemon is named after its host or, if that is unknown, the file at `path`.
     pub(super) fn read(
         Source { path, host, unconfigured_at, mut lines }: Source,
-        expander: &mut Expander,
+        expander: &mut VariableExpander,
         remarks: &mut Remarks,
     ) -> Result<ParsedDaemon, LimitExceeded> {
         let location = Location { file: path.as_str().into(), line: 0 };
-        let name = as_name(&host.clone().unwrap_or_else(|| name_of(&path)));
+        let name = to_hostlist_name(&host.clone().unwrap_or_else(|| daemon_name_from_path(&path)));
         let parsed = ParsedDaemon { location, name, host, unconfigured_at, ..ParsedDaemon::default() };
-        let mut reader = Reader {
+        let mut reader = DaemonParser {
             location: parsed.location.clone(),
             parsed,
             remarks,
@@ -95,7 +95,7 @@ impl ParsedDaemon {
         let configs = self.plugins.iter().flat_map(|plugin| &plugin.configs);
         let named = configs.flatten().filter(|(option, _)| option == "producer");
         let mut names = named.filter_map(|(_, value)| value.as_deref());
-        let first = names.next().filter(|name| !name.contains("${") && *as_name(name) == **name);
+        let first = names.next().filter(|name| !name.contains("${") && *to_hostlist_name(name) == **name);
         match first {
             Some(first) if names.all(|name| name == first) => first,
             _ => &self.name,
@@ -108,7 +108,7 @@ impl ParsedDaemon {
         self.host.as_deref().or_else(|| listens.next())
     }
 
-    pub(super) fn is_at_address_of(&self, other: &ParsedDaemon) -> bool {
+    pub(super) fn shares_address_with(&self, other: &ParsedDaemon) -> bool {
         self.own_host().is_some_and(|host| other.own_host() == Some(host))
             && self.listens.iter().any(|listen| other.listens.iter().any(|other| other.port == listen.port))
     }
@@ -151,7 +151,7 @@ impl ParsedDaemon {
 }
 
 /// Derives a daemon's name from the path of its file.
-fn name_of(path: &str) -> String {
+fn daemon_name_from_path(path: &str) -> String {
     // A numeric extension is kept, because it distinguishes `agg.1` from `agg.2`.
     let is_extension = |end: &str| !end.is_empty() && end.bytes().all(|byte| byte.is_ascii_alphabetic());
     let name = path.rsplit('/').next().unwrap_or_default();
@@ -163,12 +163,13 @@ fn name_of(path: &str) -> String {
 }
 
 /// Converts a text to a name that is valid in a hostlist.
-pub(super) fn as_name(text: &str) -> Name {
+pub(super) fn to_hostlist_name(text: &str) -> Name {
     let replaced = text.replace(|c: char| c.is_whitespace() || "[],".contains(c), "-");
     Name::from(if replaced.is_empty() { "ldmsd" } else { &replaced })
 }
 
-struct Reader<'r> {
+/// Builds a [`ParsedDaemon`] from its commands, one at a time.
+struct DaemonParser<'r> {
     parsed: ParsedDaemon,
     /// The location of the current command.
     location: Location,
@@ -179,10 +180,10 @@ struct Reader<'r> {
     updaters: Vec<Location>,
 }
 
-impl Reader<'_> {
-    fn read_line(&mut self, line: &Line, expander: &mut Expander) -> Result<(), Limit> {
+impl DaemonParser<'_> {
+    fn read_line(&mut self, line: &Line, expander: &mut VariableExpander) -> Result<(), Limit> {
         self.location = line.location.clone();
-        expander.allow_for(&line.words);
+        expander.credit_input(&line.words);
         let words: Vec<&str> = line.words.iter().map(String::as_str).collect();
         if let ["env" | "set" | "export", variables @ ..] = words.as_slice() {
             for (name, value) in variables.iter().filter_map(|variable| variable.split_once('=')) {
@@ -239,14 +240,14 @@ impl Reader<'_> {
 
     /// Returns whether a word contains a command substitution, whose output is unknown. If so, reports the omission.
     fn reject_substitution(&mut self, word: &str) -> bool {
-        let Some(command) = command_in(word) else { return false };
+        let Some(command) = find_command_substitution(word) else { return false };
         self.omit(format!(
             "import does not run commands, so the output of `{command}` is unknown. Replace the command with its output"
         ));
         true
     }
 
-    fn name(&mut self, command: &TrackedCommand<'_>) -> Option<String> {
+    fn required_name(&mut self, command: &TrackedCommand<'_>) -> Option<String> {
         let name = command.owned("name");
         if name.is_none() {
             self.omit(format!("`{}` requires `name`", command.verb));
@@ -254,8 +255,8 @@ impl Reader<'_> {
         name
     }
 
-    /// Parses the attributes of a command as the declared keys of a record.
-    fn record<R: Record>(&mut self, command: &TrackedCommand<'_>) -> Option<R> {
+    /// Parses the attributes of a command as the YAML keys that the [`Record`] `R` declares.
+    fn parse_record<R: Record>(&mut self, command: &TrackedCommand<'_>) -> Option<R> {
         let here = Position { line: 1, column: 1 };
         // These verbs take the attributes of the verb that the keys are declared for.
         let verb = match command.verb {
@@ -279,7 +280,7 @@ impl Reader<'_> {
     }
 
     /// Parses an attribute as an interval, and adds a unit to a bare number.
-    fn time(&mut self, command: &TrackedCommand<'_>, word: &str) -> Option<Interval> {
+    fn interval_attribute(&mut self, command: &TrackedCommand<'_>, word: &str) -> Option<Interval> {
         let time = Interval::parse(command.get(word)?).and_then(|interval| Interval::parse(&interval.in_units()));
         time.map_err(|error| self.omit(error)).ok()
     }

@@ -1,6 +1,6 @@
 //! Parses the plugin commands `load`, `config` and `start`.
 
-use super::Reader;
+use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
 use crate::ldmsd::Verb;
 use crate::util::{Interval, Name};
@@ -9,7 +9,7 @@ use crate::util::{Interval, Name};
 pub(in crate::import) type PluginOption = (String, Option<String>);
 
 /// The options that name a stream or a message tag.
-const STREAMS: [&str; 5] = ["stream", "streams", "tag", "msg_tag", "message_tag"];
+const STREAM_OPTIONS: [&str; 5] = ["stream", "streams", "tag", "msg_tag", "message_tag"];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::import) struct ParsedPlugin {
@@ -25,14 +25,14 @@ pub(in crate::import) struct ParsedPlugin {
 impl ParsedPlugin {
     /// Returns whether the plugin looks like a store for storage policies, as opposed to a sampler or a stream store.
     pub(in crate::import) fn is_store(&self) -> bool {
-        let is_stream = |(option, _): &PluginOption| STREAMS.contains(&option.as_str());
+        let is_stream = |(option, _): &PluginOption| STREAM_OPTIONS.contains(&option.as_str());
         self.interval.is_none() && self.library.starts_with("store_") && !self.configs.iter().flatten().any(is_stream)
     }
 }
 
-impl Reader<'_> {
+impl DaemonParser<'_> {
     pub(super) fn read_plugin(&mut self, command: &TrackedCommand<'_>) {
-        let Some(name) = self.name(command) else { return };
+        let Some(name) = self.required_name(command) else { return };
         if command.verb == Verb::Load {
             let library = command.owned("plugin").unwrap_or_else(|| name.clone());
             self.plugin(&name).library = library;
@@ -48,8 +48,8 @@ impl Reader<'_> {
             self.plugin(&name).configs.push(options);
             return;
         }
-        let interval = self.time(command, "interval");
-        let offset = self.time(command, "offset");
+        let interval = self.interval_attribute(command, "interval");
+        let offset = self.interval_attribute(command, "offset");
         let plugin = self.plugin(&name);
         plugin.interval = interval;
         plugin.offset = offset;

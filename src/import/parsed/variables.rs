@@ -13,17 +13,17 @@ const MAX_REFERENCE_DEPTH: usize = 8;
 
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| expression(r"\$\{([^}]*)\}"));
 
-/// How many bytes of expansion each byte of input allows.
+/// How many bytes `${NAME}` variables may add for each byte of the imported commands.
 const EXPANSION_FACTOR: usize = 16;
 
 /// Expands variables within a budget that all daemons share. Input refills the budget, so a large site is not refused.
 #[derive(Debug, Default)]
-pub(in crate::import) struct Expander {
+pub(in crate::import) struct VariableExpander {
     used_bytes: usize,
 }
 
-impl Expander {
-    pub(super) fn allow_for(&mut self, words: &[String]) {
+impl VariableExpander {
+    pub(super) fn credit_input(&mut self, words: &[String]) {
         let bytes: usize = words.iter().map(String::len).sum();
         self.used_bytes = self.used_bytes.saturating_sub(EXPANSION_FACTOR * bytes);
     }
@@ -32,7 +32,8 @@ impl Expander {
     pub(super) fn expand(&mut self, text: &str, known: &BTreeMap<String, String>) -> Result<String, Limit> {
         let mut text = text.to_owned();
         for _ in 0..MAX_REFERENCE_DEPTH {
-            let added: usize = names_in(&text).filter_map(|name| known.get(name)).map(|value| value.len().max(1)).sum();
+            let added: usize =
+                variable_names(&text).filter_map(|name| known.get(name)).map(|value| value.len().max(1)).sum();
             if added == 0 {
                 break;
             }
@@ -48,7 +49,7 @@ impl Expander {
 }
 
 /// Returns the names of the variables that a text refers to.
-pub(super) fn names_in(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn variable_names(text: &str) -> impl Iterator<Item = &str> {
     VARIABLE.find_iter(text).map(|found| &text[found.start() + 2..found.end() - 1])
 }
 
@@ -60,7 +61,7 @@ mod tests {
     fn variables_may_refer_to_others_and_unknown_ones_stay() {
         let variables = [("A", "1"), ("B", "${A}0"), ("C", "${C}")].map(|(name, value)| (name.into(), value.into()));
         let variables = variables.into();
-        let expand = |text, variables| Expander::default().expand(text, variables).unwrap();
+        let expand = |text, variables| VariableExpander::default().expand(text, variables).unwrap();
         assert_eq!(expand("x=${B}${A} ${HOSTNAME}/m ${", &variables), "x=101 ${HOSTNAME}/m ${");
         assert_eq!(expand("${C}", &variables), "${C}");
     }

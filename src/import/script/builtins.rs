@@ -7,7 +7,7 @@ use regex::Regex;
 use super::Interpreter;
 use super::cost::cost;
 use super::programs::program_name;
-use crate::util::shell::{Command, Input, assignment, command_in, expression};
+use crate::util::shell::{Command, Input, assignment, expression, find_command_substitution};
 
 /// Matches commands that only mention, search for or stop an ldmsd.
 static MENTION_ONLY: LazyLock<Regex> = LazyLock::new(|| {
@@ -26,7 +26,9 @@ impl Interpreter<'_> {
         let output = if self.separator == "|" { previous_output } else { None };
         let line = command.line;
         let started = self.script.started.len();
-        for inner in raw.iter().filter_map(|word| command_in(word)).filter(|inner| inner.contains("ldmsd")) {
+        for inner in
+            raw.iter().filter_map(|word| find_command_substitution(word)).filter(|inner| inner.contains("ldmsd"))
+        {
             self.run_text(inner.trim_matches(['$', '(', ')', '`']), line, depth + 1);
         }
         let assignments = raw.iter().take_while(|word| assignment(word).is_some()).count();

@@ -6,10 +6,10 @@ use super::Interpreter;
 use crate::import::limits::{Limit, MAX_SCRIPT_WORDS};
 use crate::util::shell::{Command, Input};
 
-/// Text of this length counts as one more word, since handling it takes about as long.
+/// The number of bytes that count as one more word of the interpreter's work, since they take about as long.
 const WORD_BYTES: usize = 32;
 
-/// The cost of a command in words, in addition to its own.
+/// The fixed cost of interpreting a command, in words, in addition to the words that it consists of.
 const COMMAND_WORDS: usize = 4;
 
 /// Returns the cost of running a command, in words.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 
-use crate::import::limits::{Limit, MAX_DAEMONS, MAX_STARTED_BYTES, OVERHEAD_BYTES, fingerprint};
+use crate::import::limits::{Limit, MAX_COMMAND_LINES_BYTES, MAX_DAEMONS, OVERHEAD_BYTES, fingerprint};
 use crate::util::hostlist;
 
 /// An ldmsd that a script starts.
@@ -22,14 +22,14 @@ pub(in crate::import) struct Invocation {
 }
 
 impl Invocation {
-    /// Returns the approximate memory usage.
+    /// Returns the approximate memory of the command line and environment, in bytes.
     pub(in crate::import) fn bytes(&self) -> usize {
         let words = self.arguments.iter().chain(&self.environment).map(|word| word.len() + size_of::<String>());
         OVERHEAD_BYTES + self.directory.as_os_str().len() + words.sum::<usize>()
     }
 
     /// Returns the values of an option, which is written as `-c FILE`, `-cFILE`, `--config FILE` or `--config=FILE`.
-    pub(in crate::import) fn values_of(&self, letter: &str, long: &str) -> Vec<String> {
+    pub(in crate::import) fn option_values(&self, letter: &str, long: &str) -> Vec<String> {
         let value = |(at, argument): (usize, &String)| match argument
             .strip_prefix(long)
             .or_else(|| argument.strip_prefix(letter))?
@@ -57,7 +57,7 @@ pub(in crate::import) struct Script {
     indexes: HashMap<u64, usize>,
     /// The number of daemons that the script starts, and their memory. Both include repetitions.
     starts: usize,
-    started_bytes: usize,
+    command_lines_bytes: usize,
 }
 
 impl Script {
@@ -70,11 +70,11 @@ impl Script {
         let line = ldmsd.line;
         let count = hosts.and_then(hostlist::count).map_or(1, |count| usize::try_from(count).unwrap_or(usize::MAX));
         let bytes = ldmsd.bytes() + hosts.map_or(0, |hosts| hosts.split(',').map(str::len).max().unwrap_or(0));
-        self.started_bytes = self.started_bytes.saturating_add(count.saturating_mul(bytes));
+        self.command_lines_bytes = self.command_lines_bytes.saturating_add(count.saturating_mul(bytes));
         self.starts = self.starts.saturating_add(count);
         if self.starts > MAX_DAEMONS {
             self.exceed(line, Limit::Daemons);
-        } else if self.started_bytes > MAX_STARTED_BYTES {
+        } else if self.command_lines_bytes > MAX_COMMAND_LINES_BYTES {
             self.exceed(line, Limit::CommandLines);
         }
         if self.exceeded.is_some() {

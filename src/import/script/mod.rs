@@ -36,11 +36,11 @@ static MAY_INVOLVE_LDMSD: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Matches a Dockerfile, a Compose file, a Kubernetes manifest or an Ansible playbook.
-static CONTAINER: LazyLock<Regex> =
+static CONTAINER_DEFINITION: LazyLock<Regex> =
     LazyLock::new(|| expression(r"(?m)^(?:FROM\s|services:|apiVersion:|\s*(?:-\s+)?(?:containers|hosts|tasks):\s*$)"));
 
 /// Matches a systemd unit, which may begin with comments such as the header from `systemctl cat`.
-static UNIT: LazyLock<Regex> = LazyLock::new(|| expression(r"\A(?:\s*(?:[#;].*)?\n)*\[\w+\]"));
+static SYSTEMD_UNIT: LazyLock<Regex> = LazyLock::new(|| expression(r"\A(?:\s*(?:[#;].*)?\n)*\[\w+\]"));
 
 /// Interprets a file as a script or a unit. `find` resolves the files that the script reads or calls.
 pub(super) fn read(ConfigurationFile { path, text }: &ConfigurationFile, find: FileFinder<'_>) -> Script {
@@ -59,12 +59,12 @@ pub(super) fn read(ConfigurationFile { path, text }: &ConfigurationFile, find: F
         iterations: 0,
         words: 0,
     };
-    if UNIT.is_match(text) {
+    if SYSTEMD_UNIT.is_match(text) {
         for text in specifiers::expand(path, text, find) {
             (shell.variables, shell.exported, shell.directory) = Default::default();
             shell.read_unit(&text);
         }
-    } else if CONTAINER.is_match(text) {
+    } else if CONTAINER_DEFINITION.is_match(text) {
         (1..).zip(text.lines()).for_each(|(line, text)| shell.report_skipped(line, without_comment(text)));
     } else {
         shell.run_text(text, 1, 0);
@@ -99,7 +99,7 @@ struct Interpreter<'f> {
     separator: String,
     /// The number of loop iterations and calls so far.
     iterations: usize,
-    /// The work so far, for [`super::limits::MAX_SCRIPT_WORDS`].
+    /// The number of words interpreted so far, limited by [`super::limits::MAX_SCRIPT_WORDS`].
     words: usize,
 }
 
@@ -113,14 +113,14 @@ impl Interpreter<'_> {
 
     /// Returns the content of a file that is read on `line`, or records the file as missing.
     fn load_file(&mut self, path: &str, line: usize) -> Option<String> {
-        let text = self.text_at(path);
+        let text = self.find_file_text(path);
         if text.is_none() {
             self.script.missing.push((line, path.to_owned()));
         }
         text
     }
 
-    fn text_at(&self, path: &str) -> Option<String> {
+    fn find_file_text(&self, path: &str) -> Option<String> {
         (self.find)(path).into_iter().next().map(|file| file.text)
     }
 }

@@ -10,7 +10,7 @@ use crate::import::lines::has_only_queries;
 use crate::util::shell::{Command, Input, assignment, expression};
 
 /// Captures the hosts on which `pdsh`, `clush` or `ssh` runs a command.
-static HOSTS: LazyLock<Regex> = LazyLock::new(|| {
+static REMOTE_HOSTS: LazyLock<Regex> = LazyLock::new(|| {
     expression(
         r"(?x) (?:^|[\s/]) (?: (?:pdsh|clush)\b .*? \s-w\s*(\S+)
         | ssh (?: \s+-[a-zA-Z]*[bcDEeFIiJLlmOopQRSWw]\s+\S+ | \s+-\S+ )* \s+ (?:\S+@)?([^\s-]\S*) )",
@@ -18,7 +18,7 @@ static HOSTS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Captures the script that a command runs, directly or through a shell or wrapper.
-static PROGRAM: LazyLock<Regex> = LazyLock::new(|| {
+static CALLED_SCRIPT: LazyLock<Regex> = LazyLock::new(|| {
     expression(r"^(?:(?:\S*/)?(?:bash|sh|ksh|sbatch|srun|sudo|nohup|exec|setsid)\s+(?:-\S+\s+)*)*(\S*[./]\S*)")
 });
 
@@ -36,7 +36,7 @@ impl Interpreter<'_> {
         let line = command.line;
         let is_controller = |word: &String| ["ldmsd_controller", "ldmsctl"].contains(&program_name(word));
         if let Some(at) = words.iter().position(is_controller) {
-            return self.configure(line, &words[at + 1..], command.input(&self.variables).or(output));
+            return self.record_controller_commands(line, &words[at + 1..], command.input(&self.variables).or(output));
         }
         if let Some(body) = self.functions.get(&words[assignments]).cloned() {
             self.uncalled.remove(&words[assignments]);
@@ -45,13 +45,14 @@ impl Interpreter<'_> {
             return true;
         }
         let text = words[assignments..].join(" ");
-        let named = HOSTS.captures(&text).and_then(|found| Some(found.get(1).or(found.get(2))?.as_str().to_owned()));
+        let named =
+            REMOTE_HOSTS.captures(&text).and_then(|found| Some(found.get(1).or(found.get(2))?.as_str().to_owned()));
         let outer = self.host.clone();
         self.host = named.or(outer.clone());
         let is_started = |at: &usize| {
             program_name(&words[*at]) == "ldmsd" && words.get(at + 1).is_some_and(|next| next.starts_with(['-', '$']))
         };
-        let program = PROGRAM.captures(&text).map(|found| found[1].to_owned());
+        let program = CALLED_SCRIPT.captures(&text).map(|found| found[1].to_owned());
         let mut is_followed = true;
         if let Some(at) = (assignments..words.len()).find(is_started) {
             self.record_invocation(line, &words[..at], &words[at + 1..]);
@@ -59,7 +60,7 @@ impl Interpreter<'_> {
             self.run_text(text, line, depth + 1);
         } else if let Some(program) = program {
             let written = self.script.written.get(&program).cloned();
-            let text = written.or_else(|| self.text_at(&program));
+            let text = written.or_else(|| self.find_file_text(&program));
             is_followed = text.is_some();
             let values = self.save_variables(line);
             self.variables.values.retain(|name, _| self.exported.contains(name));
@@ -104,16 +105,16 @@ impl Interpreter<'_> {
 
     /// Adds the commands that `ldmsd_controller` or `ldmsctl` sends to the configuration of the daemon. Returns `false`
     /// if the commands or the daemon are unknown.
-    fn configure(&mut self, line: usize, arguments: &[String], reads: Option<Input>) -> bool {
+    fn record_controller_commands(&mut self, line: usize, arguments: &[String], reads: Option<Input>) -> bool {
         let controller = Invocation { arguments: arguments.to_vec(), ..Invocation::default() };
-        let files = [controller.values_of("-S", "--source"), controller.values_of("-X", "--script")].concat();
+        let files = [controller.option_values("-S", "--source"), controller.option_values("-X", "--script")].concat();
         // A file that calls `echo` is a script that prints the commands, not a configuration file.
-        let prints = |file: &String| self.text_at(file).is_some_and(|text| text.contains("echo "));
+        let prints = |file: &String| self.find_file_text(file).is_some_and(|text| text.contains("echo "));
         let file = files.into_iter().find(|file| !prints(file)).map(Input::File);
-        let inline = controller.values_of("-C", "--cmd").pop().map(|text| Input::Text(line, text));
-        let port = controller.values_of("-p", "--port").pop();
+        let inline = controller.option_values("-C", "--cmd").pop().map(|text| Input::Text(line, text));
+        let port = controller.option_values("-p", "--port").pop();
         let listens = |started: &&mut Invocation| {
-            let addresses = started.values_of("-x", "--listen");
+            let addresses = started.option_values("-x", "--listen");
             port.as_ref().is_none_or(|port| addresses.iter().any(|address| address.split(':').nth(1) == Some(port)))
         };
         match (file.or(inline).or(reads), self.script.started.iter_mut().rev().find(listens)) {

@@ -9,7 +9,7 @@ use regex::{Captures, Regex};
 use crate::import::ConfigurationFile;
 use crate::util::shell::expression;
 
-/// Matches a path whose file name depends on the instance or host.
+/// Matches a path whose file name depends on the systemd unit instance (`%i`) or the host (`%H`).
 static VARIABLE_PATH: LazyLock<Regex> = LazyLock::new(|| {
     expression(
         r#"(?m)^\s*(?:Environment|EnvironmentFile|ExecStart)\s*=.*?([^\s"'=:-][^\s"'=]*/[^\s"'/%]*%([iIHl])[^\s"'/]*)"#,

@@ -9,7 +9,7 @@ use crate::report::status::Status;
 use crate::util::words::are;
 use crate::util::{Name, NameSet};
 
-/// Returns the readiness of each aggregator.
+/// Returns the [`Readiness`] of each aggregator, which determines whether it can take over producers.
 pub(super) fn readiness_by_name(status: &Status) -> BTreeMap<Name, Readiness> {
     let aggregators = status.groups.iter().flat_map(|group| group.aggregators.iter().map(move |each| (group, each)));
     aggregators.map(|(group, aggregator)| (aggregator.name.clone(), status.readiness(group, aggregator))).collect()

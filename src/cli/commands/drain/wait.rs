@@ -17,7 +17,7 @@ use crate::util::{Name, NameSet, hostlist};
 /// What `--wait` is waiting for.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Awaited {
-    /// maestro does not show the change for these aggregators yet.
+    /// maestro does not show the drain or undrain of these aggregators yet.
     Change(NameSet),
     /// A description of the producers that each drained aggregator still has.
     Handover(Vec<String>),
@@ -86,7 +86,7 @@ pub(super) fn pending_handover(
 ) -> Option<Awaited> {
     let mut left = Vec::new();
     for name in names {
-        let found = find(status, name);
+        let found = find_aggregator(status, name);
         // An aggregator that leaves the configuration stays in the status until it has handed over everything.
         if found.is_none() && noticed.contains(name) && status.configuration.daemons > 0 {
             continue;
@@ -120,7 +120,7 @@ pub(super) fn pending_return(
 ) -> anyhow::Result<Option<Awaited>> {
     let mut pinned = Vec::new();
     for name in names {
-        let Some((group, aggregator)) = find(status, name) else { continue };
+        let Some((group, aggregator)) = find_aggregator(status, name) else { continue };
         let is_applied = aggregator.drained.is_none() && !group.awaits_plan();
         let situation = if is_applied { placement.get(&group.name) } else { None };
         let Some(situation) = situation else { return Ok(Some(change_not_applied(names))) };
@@ -161,7 +161,7 @@ fn change_not_applied(names: &BTreeSet<Name>) -> Awaited {
     Awaited::Change(names.iter().cloned().collect())
 }
 
-fn find<'s>(status: &'s Status, name: &Name) -> Option<(&'s Group, &'s Aggregator)> {
+fn find_aggregator<'s>(status: &'s Status, name: &Name) -> Option<(&'s Group, &'s Aggregator)> {
     let aggregators = status.groups.iter().flat_map(|group| group.aggregators.iter().map(move |each| (group, each)));
     aggregators.into_iter().find(|(_, aggregator)| aggregator.name == *name)
 }
