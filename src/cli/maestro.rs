@@ -72,7 +72,8 @@ struct Arguments {
 
     /// With --notify, how long a problem must last before it is reported, and stay clear before it is reported as
     /// resolved (1s to 1day)
-    #[arg(long, value_name = "TIME", default_value = "30s", requires = "notify", value_parser = duration_between("1s", "1day"))]
+    #[arg(long, value_name = "TIME", default_value = "30s", requires = "notify")]
+    #[arg(value_parser = duration_between("1s", "1day"))]
     notify_after: Duration,
 
     /// Hold back a new configuration that removes more than this percentage of the producers, daemons, plugins or

@@ -47,7 +47,10 @@ pub enum Limit {
     LineLength,
     #[error("the number of daemons exceeds the limit of {MAX_DAEMONS}; check the host range")]
     Daemons,
-    #[error("the arguments and environments of these daemons exceed the limit of {} MiB", MAX_COMMAND_LINES_BYTES >> 20)]
+    #[error(
+        "the arguments and environments of these daemons exceed the limit of {} MiB",
+        MAX_COMMAND_LINES_BYTES >> 20
+    )]
     CommandLines,
     #[error("this loop starts ldmsd and exceeds the limit of {MAX_ITERATIONS} iterations; check its range")]
     Iterations,
@@ -64,7 +67,10 @@ pub enum Limit {
         MAX_EXPANSION_BYTES >> 20
     )]
     Variables,
-    #[error("repeated includes exceed the limit of {} MiB; check whether a file includes itself", MAX_REPEATED_INCLUDE_BYTES >> 20)]
+    #[error(
+        "repeated includes exceed the limit of {} MiB; check whether a file includes itself",
+        MAX_REPEATED_INCLUDE_BYTES >> 20
+    )]
     RepeatedIncludes,
     #[error("the configuration of these daemons exceeds the limit of {} GiB in total", MAX_CONFIGURATION_BYTES >> 30)]
     Configuration,

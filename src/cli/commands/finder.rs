@@ -104,7 +104,9 @@ impl Finder {
             // The instances in etcd are known to run the same cluster, so they can stand in for a slow local instance.
             Route::LocalEtcd(_) => tokio::select! {
                 outcome = &mut direct => outcome,
-                Ok(other) = run_after_delay(INSTANCE_HEAD_START, self.find_through_etcd(path, Vec::new())) => return Ok(other),
+                Ok(other) = run_after_delay(INSTANCE_HEAD_START, self.find_through_etcd(path, Vec::new())) => {
+                    return Ok(other);
+                }
             },
             _ => direct.await,
         };
