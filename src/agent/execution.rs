@@ -12,7 +12,7 @@ use crate::util::excerpt;
 /// ENOSYS, with which a daemon responds to a command that it does not know.
 const NOT_IMPLEMENTED: i32 = 38;
 
-/// An order that is being carried out.
+/// An order (an [`ApplyRequest`] from the controller) that is being carried out.
 #[derive(Debug)]
 pub(super) struct Execution {
     changes: Arc<[Change]>,
@@ -24,12 +24,13 @@ pub(super) struct Execution {
     /// The commands of the batch in flight.
     in_flight: Vec<StepIndex>,
     /// The indices of the changes that have loaded a plugin.
-    loaded_plugin: BTreeSet<usize>,
+    plugin_loading_changes: BTreeSet<usize>,
     phase: Phase,
     /// The parts of the daemon that remain to be read back.
     unread: Scope,
     observed: Option<Observed>,
-    /// Whether the [`Throttle`](super::Throttle) has allowed the read-back. Only samplers wait for that.
+    /// Whether the [`Throttle`](super::Throttle) has allowed the status query that follows the changes. Only samplers
+    /// wait for that.
     pub(super) may_read_back: bool,
     /// Whether a command opens files or devices, which may keep the daemon busy for a while.
     pub(super) has_slow_commands: bool,
@@ -57,7 +58,7 @@ impl StepIndex {
     }
 }
 
-/// The result of an order that has completed, or that has yielded to the next order.
+/// The result of an order that has completed, or that has stopped early for a waiting order.
 pub(super) struct ExecutionResult {
     /// The outcomes of the changes that were attempted.
     pub(super) outcomes: Vec<Outcome>,
@@ -81,7 +82,7 @@ impl Execution {
             lease,
             next: StepIndex::start_of(0),
             in_flight: Vec::new(),
-            loaded_plugin: BTreeSet::new(),
+            plugin_loading_changes: BTreeSet::new(),
             phase: Phase::Changing,
             unread: scope,
             observed: None,
@@ -91,8 +92,8 @@ impl Execution {
         }
     }
 
-    /// Returns the next batch of at most `limit` commands. The batch is empty if all changes have been sent or the
-    /// lease has expired; the read-back then begins.
+    /// Returns the next batch of at most `limit` commands. The batch is empty if all changes have been sent or this
+    /// maestro instance's lease has expired; the read-back then begins.
     pub(super) fn next_commands(&mut self, limit: usize) -> Vec<Command> {
         self.in_flight.clear();
         if self.phase == Phase::ReadingBack {
@@ -123,8 +124,8 @@ impl Execution {
                 continue;
             }
             let remaining = steps.len() - first_step;
-            // A change is split only if it exceeds a whole batch, because another order can take over only between two
-            // changes.
+            // A change is split only if it exceeds a whole batch, because a waiting order can take over only between
+            // two changes.
             if !self.in_flight.is_empty() && self.in_flight.len() + remaining > limit {
                 break;
             }
@@ -143,14 +144,14 @@ impl Execution {
         for (&StepIndex { change, step }, response) in self.in_flight.iter().zip(responses) {
             let steps = &self.changes[change].steps;
             if steps[step].command.verb == Verb::Load && response.is_ok() {
-                self.loaded_plugin.insert(change);
+                self.plugin_loading_changes.insert(change);
             }
             if self.outcomes[change] != Outcome::Applied {
                 continue;
             }
             let text = response.text();
             let is_last_step = step + 1 == steps.len();
-            if !steps[step].succeeded(response.code, &text, self.loaded_plugin.contains(&change)) {
+            if !steps[step].succeeded(response.code, &text, self.plugin_loading_changes.contains(&change)) {
                 self.outcomes[change] = Outcome::Refused { step, code: response.code, text: excerpt(text.trim()) };
             } else if is_last_step && !response.is_ok() {
                 self.outcomes[change] = Outcome::AlreadyApplied;

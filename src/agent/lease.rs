@@ -1,9 +1,9 @@
-//! Keeps an instance from sending changes after another instance may have taken over.
+//! Keeps a maestro instance from sending changes after another instance may have taken over.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// Checks whether this instance still holds its lease, and so may send the changes that it has decided on.
+/// Checks whether this maestro instance still holds its lease, and so may send the changes that it has decided on.
 ///
 /// The check runs right before the changes are sent, because the process may have been suspended since the decision.
 #[derive(Clone)]
@@ -14,7 +14,7 @@ impl LeaseCheck {
         LeaseCheck(Some(is_valid))
     }
 
-    /// Returns a check that always passes, for an instance that runs alone.
+    /// Returns a check that always passes, for a maestro instance that runs alone.
     pub fn unlimited() -> LeaseCheck {
         LeaseCheck(None)
     }

@@ -18,7 +18,7 @@ use crate::util::Name;
 /// A request from the controller to an agent.
 #[derive(Debug, Clone)]
 pub enum Message {
-    /// Observe these sections from now on, starting with a full status query on the current connection.
+    /// Query the daemon for these roles from now on, starting with a full status query on the current connection.
     SetSections(Sections),
     /// Query an aggregator for the state of some metric sets. The result is a [`Report::Sets`].
     QuerySets {
@@ -31,16 +31,17 @@ pub enum Message {
     /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Sets`].
     ListSets {
         session: u64,
-        /// Whether to query the progress of the storage policies too. With 3,000 sets, that takes the aggregator 0.3 s.
+        /// Whether to query the write statistics (`store_time_stats`) of the storage policies too. With 3,000 sets,
+        /// that takes the aggregator 0.3 s.
         stores: bool,
-        /// The storage policies whose plugins are to report their sent rows.
+        /// The storage policies whose plugins are to report how many rows they have sent (`strgp_pi_stats`).
         senders: Vec<Name>,
     },
     /// Apply changes. The result is a [`Report::Done`].
     ApplyRequest(ApplyRequest),
 }
 
-/// Changes to apply to a daemon, and what to read back afterwards.
+/// An *order*: changes to apply to a daemon, and what to read back afterwards.
 #[derive(Debug, Clone)]
 pub struct ApplyRequest {
     /// The connection that the order is meant for.
@@ -68,7 +69,8 @@ pub enum Report {
         numbering: Numbering,
         observed: Box<Observed>,
     },
-    /// The result of a status query that no order asked for: the daemon may have changed, or a resync was due.
+    /// The result of a status query that no [`ApplyRequest`] asked for: the daemon may have changed, or the periodic
+    /// full query was due.
     Observed { session: u64, observed: Box<Observed> },
     /// The metric sets that an aggregator collects, as requested by [`Message::QuerySets`] or [`Message::ListSets`].
     Sets { session: u64, collected: Collected },
@@ -142,7 +144,8 @@ const HANGS: &str = "its ldmsd takes connections and answers nothing. Restart it
 impl DownReason {
     /// Returns the reason for a daemon that hangs: its host accepts connections, but the handshake times out.
     ///
-    /// This has no variant of its own, because older releases that run side by side could not read it.
+    /// This has no variant of its own, because maestro instances of older releases could not read a new variant from
+    /// etcd.
     pub(crate) fn handshake_timeout() -> DownReason {
         DownReason::Unreachable(HANGS.to_owned())
     }

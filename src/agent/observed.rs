@@ -58,9 +58,10 @@ pub struct Collected {
     pub queried_sets: Option<Vec<String>>,
     /// The aggregator's memory for metric sets; `None` if it was not reported.
     pub memory: Option<SetMemory>,
-    /// The progress of each storage policy; `None` if it was not requested, or if the query would crash the daemon.
+    /// The write statistics of each storage policy; `None` if it was not requested, or if the query would crash the
+    /// daemon.
     pub stored: Option<BTreeMap<Name, PolicyStats>>,
-    /// The statistics of the storage policies that were asked for their sent rows, and have statistics.
+    /// The `strgp_pi_stats` of each queried storage policy whose plugin reports how many rows it has sent.
     pub senders: BTreeMap<Name, SenderStats>,
 }
 

@@ -23,7 +23,7 @@ const NO_SUCH_PRODUCER: i32 = 2;
 /// ENOSYS: the daemon does not know the command.
 const NOT_IMPLEMENTED: i32 = 38;
 
-/// Returns the scope that covers everything worth querying on a daemon with these sections.
+/// Returns the scope that covers everything worth querying on a daemon with these roles.
 pub(crate) fn full_scope(sections: Sections) -> Scope {
     Scope {
         all_producers: has_producers(sections),
@@ -123,7 +123,7 @@ impl StatusQuery {
         self.scope == full_scope(self.sections)
     }
 
-    /// Returns whether the query reads nothing but the command counter.
+    /// Returns whether the query reads nothing but `cfg_cntr`, the count of configuration commands.
     pub(super) fn is_counter_only(&self) -> bool {
         self.scope == Scope::default()
     }

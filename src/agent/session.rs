@@ -24,7 +24,7 @@ pub use self::exchange::Batch;
 use self::exchange::Exchange;
 use self::schedule::PollSchedule;
 pub(crate) use self::silence::LATE_REPLY_AGE;
-use self::silence::Responsiveness;
+use self::silence::ReportedDelay;
 use super::execution::Execution;
 use super::query::{Fingerprint, StatusQuery, full_scope};
 use super::{AgentSettings, ApplyRequest, DownReason, FailureKind, LeaseCheck, Message, Report, Scope, Sections};
@@ -76,15 +76,15 @@ pub struct Session {
     /// The [`Message::ListSets`] that has not been sent yet.
     requested_listing: Option<SetListing>,
     queued_orders: VecDeque<QueuedRequest>,
-    /// The order that is being carried out.
+    /// The [`ApplyRequest`] that is being carried out.
     execution: Option<Box<Execution>>,
     /// The batch in flight.
     exchange: Option<Box<Exchange>>,
     /// The response time of the last probe, until the caller takes it.
     probe_latency: Option<Duration>,
-    responsiveness: Responsiveness,
+    reported_delay: ReportedDelay,
     /// Whether a late response has arrived, until the caller takes this flag.
-    has_silence_ended: bool,
+    has_late_response_arrived: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -129,8 +129,8 @@ impl Session {
             execution: None,
             exchange: None,
             probe_latency: None,
-            responsiveness: Responsiveness::OnTime,
-            has_silence_ended: false,
+            reported_delay: ReportedDelay::OnTime,
+            has_late_response_arrived: false,
         }
     }
 
@@ -192,7 +192,7 @@ impl Session {
         !self.sections.aggregates && is_idle && !execution.has_pending_changes() && !execution.may_read_back
     }
 
-    /// Lets the current order proceed to its read-back.
+    /// Lets the current [`ApplyRequest`] proceed to its read-back, the status query that follows its changes.
     pub fn allow_read_back(&mut self) {
         if let Some(execution) = &mut self.execution {
             execution.may_read_back = true;

@@ -8,7 +8,8 @@ use std::time::Duration;
 /// closes the connection, and the aggregators report missing samples.
 const MAX_PROBES_PER_SECOND: u32 = 330;
 
-/// The limit for resyncs of samplers, over all agents. A resync costs several times as much as a probe.
+/// The limit for resyncs (periodic full queries) of samplers, over all agents. A resync costs several times as much as
+/// a probe.
 const MAX_RESYNCS_PER_SECOND: u32 = 100;
 
 #[derive(Debug, Clone)]
@@ -31,10 +32,10 @@ pub struct AgentSettings {
     /// How often a daemon that only samples is queried in full. Nothing else shows whether its plugins take samples.
     pub sampler_resync_interval: Duration,
     /// Replaces `sampler_resync_interval` for the first few resyncs, to learn quickly how a plugin samples. In a large
-    /// cluster, the many samplers show that together.
+    /// cluster, the interval is stretched, because the many samplers together reveal how the plugin samples.
     pub first_resync_interval: Duration,
-    /// The maximum number of commands that are sent before their responses are awaited. An urgent order waits behind at
-    /// most this many commands.
+    /// The maximum number of commands that are sent before their responses are awaited. An urgent change waits behind
+    /// at most this many commands.
     pub max_batch_size: usize,
 }
 

@@ -15,7 +15,8 @@ pub struct Target {
 }
 
 impl Target {
-    /// Returns whether `other` differs at most in its sections, and does not turn a non-aggregator into an aggregator.
+    /// Returns whether `other` differs at most in its roles (`sections`), and does not turn a non-aggregator into an
+    /// aggregator.
     pub(crate) fn can_reuse_connection_for(&self, other: &Target) -> bool {
         let with_other_sections = Target { sections: other.sections, ..self.clone() };
         let becomes_aggregator = !self.sections.aggregates && other.sections.aggregates;

@@ -36,7 +36,8 @@ pub struct Throttle {
     read_back_permits: Semaphore,
 }
 
-/// Counts an order's changes as pending, from when they are queued until the daemon has responded or never will.
+/// Counts the changes of one request as pending, from when they are queued until the daemon has responded or never
+/// will.
 #[derive(Debug)]
 pub(super) struct PendingChangesGuard(Arc<Throttle>);
 
@@ -93,7 +94,7 @@ impl Throttle {
         Duration::from_secs(1) * down_samplers / MAX_RECONNECTS_PER_SECOND
     }
 
-    /// Postpones all read-backs until the guard is dropped.
+    /// Postpones the read-backs (status queries after changes) of all samplers until the guard is dropped.
     pub(super) fn track_pending_changes(self: &Arc<Throttle>) -> PendingChangesGuard {
         self.pending_changes.fetch_add(1, Ordering::AcqRel);
         PendingChangesGuard(Arc::clone(self))

@@ -44,7 +44,8 @@ impl ProducerCoverage {
         Pattern::any_of(&updater.producers).map(ProducerCoverage)
     }
 
-    /// Returns whether a producer is covered. An expression that matches a whole producer also covers its shares.
+    /// Returns whether a producer is covered. An expression that matches a whole producer also covers its shares
+    /// (producers that each collect a subset of its metric sets).
     pub(super) fn has(&self, producer: &Name) -> bool {
         self.0.is_match(producer) || parse_share_name(producer).is_some_and(|(whole, _)| self.0.is_match(&whole))
     }

@@ -75,7 +75,7 @@ impl IndexedCluster {
         self.relations.group_of(daemon).is_none() && self.relations.sampler_groups_of(daemon).is_empty()
     }
 
-    /// Returns the producers that an aggregator may have.
+    /// Returns all producers of an aggregator's group, any of which the aggregator may have.
     pub(super) fn producers_of(&self, aggregator: &Name) -> Option<&GroupProducers> {
         self.groups.get(self.relations.group_of(aggregator)?)
     }

@@ -36,8 +36,8 @@ pub struct ManagedPlugin {
 }
 
 impl ManagedPlugin {
-    /// Returns whether a daemon has the instance. On 4.4, all instances of a library are the same one.
-    pub(super) fn is_on(&self, observed: &Observation, numbering: Numbering) -> bool {
+    /// Returns whether a daemon has the plugin instance. On 4.4, all instances of a library are the same one.
+    pub(super) fn is_loaded(&self, observed: &Observation, numbering: Numbering) -> bool {
         let name = instance_name(&self.instance, &self.library, numbering);
         observed.plugins.contains_key(&observed_name(&name, self.is_store, numbering))
     }
@@ -76,12 +76,12 @@ impl Inventory {
         left.policies.retain(|name| observed.policies.contains_key(name));
         left.advertisers.retain(advertises);
         left.listeners.retain(|name| observed.listeners.get(name).is_some_and(|found| found.running));
-        left.plugins.retain(|plugin| plugin.is_on(observed, numbering));
+        left.plugins.retain(|plugin| plugin.is_loaded(observed, numbering));
         left
     }
 }
 
-/// Returns the name of an instance on the daemon. 4.4 has one instance per library, named after the library.
+/// Returns the name of a plugin instance on the daemon. 4.4 has one instance per library, named after the library.
 pub(super) fn instance_name(instance: &Name, library: &str, numbering: Numbering) -> Name {
     match numbering {
         Numbering::V45 => instance.clone(),

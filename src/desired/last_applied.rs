@@ -19,7 +19,7 @@ use crate::util::{Name, Shared};
 /// The maximum number of entries in the checkpoint. A limit is needed because every producer may be undeletable.
 const MAX_CHECKPOINT_ENTRIES: usize = 2_000;
 /// Replaces the digest if it is unknown how much of a change was applied.
-const UNKNOWN: &str = "unknown";
+const UNKNOWN_DIGEST: &str = "unknown";
 /// The prefix of a serialized digest if another client may have undone the command.
 const STALE_PREFIX: char = '?';
 /// The prefix of a serialized digest if the daemon refused the command.
@@ -62,7 +62,7 @@ enum ApplyState {
 
 impl Sent {
     fn unknown() -> Sent {
-        Sent { digest: UNKNOWN.to_owned(), state: ApplyState::Stale }
+        Sent { digest: UNKNOWN_DIGEST.to_owned(), state: ApplyState::Stale }
     }
 
     /// Marks an active command as stale. A refused command stays refused.
@@ -74,7 +74,7 @@ impl Sent {
 }
 
 impl LastApplied {
-    /// Returns whether exactly this entry was last sent under its key and is known to be active.
+    /// Returns whether exactly this entry was last sent for its object and is known to be active.
     pub fn holds(&self, entry: &AppliedEntry) -> bool {
         match &entry.0 {
             Entry::Sent { key, digest } => {
@@ -85,7 +85,8 @@ impl LastApplied {
         }
     }
 
-    /// Returns whether something else was last sent under the entry's key.
+    /// Returns whether the configuration last sent for the entry's object differs from the entry. `false` if none is
+    /// recorded.
     pub(crate) fn contradicts(&self, entry: &AppliedEntry) -> bool {
         match &entry.0 {
             Entry::Sent { key, digest } => self.sent.get(key).is_some_and(|sent| sent.digest != *digest),
@@ -94,29 +95,29 @@ impl LastApplied {
         }
     }
 
-    /// Returns whether the daemon refused what was last sent under the entry's key.
+    /// Returns whether the daemon refused what was last sent for the entry's object.
     pub(super) fn was_refused(&self, entry: &AppliedEntry) -> bool {
         let Entry::Sent { key, .. } = &entry.0 else { return false };
         self.sent.get(key).is_some_and(|sent| sent.state == ApplyState::Refused)
     }
 
-    /// Returns whether exactly this entry was last sent under its key, active or not.
+    /// Returns whether exactly this entry was last sent for its object, active or not.
     pub(super) fn remembers(&self, entry: &AppliedEntry) -> bool {
         let Entry::Sent { key, digest } = &entry.0 else { return false };
         self.sent.get(key).is_some_and(|sent| sent.digest == *digest)
     }
 
-    /// Returns whether anything was sent for a subject to the daemon's current process.
+    /// Returns whether anything was sent for an object to the daemon's current process.
     pub(crate) fn knows(&self, subject: &Subject) -> bool {
         self.sent.contains_key(&subject.to_string())
     }
 
-    /// Returns whether the daemon accepted what was last sent for a subject, and it is known to be active.
+    /// Returns whether the daemon accepted what was last sent for an object, and it is known to be active.
     pub(super) fn is_active(&self, subject: &Subject) -> bool {
         self.sent.get(&subject.to_string()).is_some_and(|sent| sent.state == ApplyState::Active)
     }
 
-    /// Returns whether anything has been sent under the key of an entry.
+    /// Returns whether anything has been sent for the entry's object.
     pub(super) fn has_key_of(&self, entry: &AppliedEntry) -> bool {
         self.remembers(entry) || self.contradicts(entry)
     }
@@ -135,7 +136,7 @@ impl LastApplied {
         }
     }
 
-    /// Records an entry as sent and active, unless its key already has a record.
+    /// Records an entry as sent and active, unless its object already has a record.
     pub(super) fn assume(&mut self, entry: AppliedEntry) {
         if let Entry::Sent { key, digest } = entry.0 {
             self.sent.entry(key).or_insert(Sent { digest, state: ApplyState::Active });

@@ -9,8 +9,8 @@ use crate::config::model::{Cluster, DEFAULT_COMPONENT_ID, Plugin, PluginConfig, 
 use crate::util::spread::{Spread, spread};
 use crate::util::{Name, hostlist};
 
-/// For a store that needs a `config` command and has no options. ldmsd rejects an empty command, and the plugin ignores
-/// an unknown option.
+/// The option to send to a store that needs a `config` command and has no options. ldmsd rejects an empty command, and
+/// the plugin ignores an unknown option.
 const PLACEHOLDER_OPTION: &str = "defaults=true";
 
 /// Returns the desired state of a plugin that samplers or aggregators run. A plugin that creates metric sets gets
@@ -34,14 +34,14 @@ pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
     let has_identity = has_mapping || !plugin.gets_default_identity();
     let to_attributes = if plugin.makes_sets() || has_no_options { &identity[..] } else { &[] };
     let to_lines = if has_identity { &[] } else { to_attributes };
-    let configs = options(given, to_attributes, to_lines);
+    let configs = options_with_defaults(given, to_attributes, to_lines);
     let is_same_as_legacy = !to_attributes.is_empty() && to_lines.is_empty();
-    let legacy_configs = if is_same_as_legacy { configs.clone() } else { options(given, &identity, &[]) };
+    let legacy_configs = if is_same_as_legacy { configs.clone() } else { options_with_defaults(given, &identity, &[]) };
     PluginWanted { plugin: plugin.plugin.clone(), configs, legacy_configs, schedule }
 }
 
 pub(super) fn store_plugin(plugin: &Plugin) -> PluginWanted {
-    let mut configs = options(&plugin.config, &[], &[]);
+    let mut configs = options_with_defaults(&plugin.config, &[], &[]);
     if configs.is_empty() && plugin.store_library().has(StoreProperty::NeedsConfig) {
         configs.push(PLACEHOLDER_OPTION.to_owned());
     }
@@ -49,35 +49,39 @@ pub(super) fn store_plugin(plugin: &Plugin) -> PluginWanted {
 }
 
 /// Returns the options of each `config` command, with the defaults for mappings and for lines filled in.
-fn options(given: &[PluginConfig], to_attributes: &[(&str, &str)], to_lines: &[(&str, &str)]) -> Vec<String> {
+fn options_with_defaults(
+    given: &[PluginConfig],
+    to_attributes: &[(&str, &str)],
+    to_lines: &[(&str, &str)],
+) -> Vec<String> {
     let options = given.iter().map(|config| match config {
         PluginConfig::Line(line) => {
             let missing = to_lines.iter().filter(|(key, _)| config.values_of(key).is_empty());
             missing.map(|(key, value)| format!("{key}={value} ")).chain([octal_words(line)]).collect()
         }
-        PluginConfig::Attributes(attributes) => words(to_attributes, attributes),
+        PluginConfig::Attributes(attributes) => attribute_words(to_attributes, attributes),
     });
     options.collect()
 }
 
 /// Returns `key=value` words: first the keys of `defaults`, which `attributes` may override, then the rest.
-fn words(defaults: &[(&str, &str)], attributes: &BTreeMap<String, Vec<String>>) -> String {
+fn attribute_words(defaults: &[(&str, &str)], attributes: &BTreeMap<String, Vec<String>>) -> String {
     let mut line = String::new();
     for (key, default) in defaults {
         match attributes.get(*key) {
-            Some(values) => assign(&mut line, key, values),
+            Some(values) => append_attribute(&mut line, key, values),
             None => line.extend([key, "=", default, " "]),
         }
     }
     for (key, values) in attributes.iter().filter(|(key, _)| defaults.iter().all(|(default, _)| default != key)) {
-        assign(&mut line, key, values);
+        append_attribute(&mut line, key, values);
     }
     line.pop();
     line
 }
 
 /// Appends an attribute once per value, or the bare keyword if it has no value. A space follows each word.
-fn assign(line: &mut String, key: &str, values: &[String]) {
+fn append_attribute(line: &mut String, key: &str, values: &[String]) {
     if values.is_empty() {
         line.extend([key, " "]);
     }
@@ -102,7 +106,7 @@ fn octal_words(line: &str) -> String {
 /// The per-node values of plugin options that are written as lists.
 #[derive(Debug, Clone, Default)]
 pub(super) struct PerNodeOptions {
-    /// For each (plugin key, daemon): the replacement for each `key=value` word.
+    /// For each plugin (by its YAML key) and daemon: maps each `key=LIST` word to the word with the daemon's own value.
     words: BTreeMap<(Name, Name), BTreeMap<String, String>>,
 }
 
@@ -131,7 +135,7 @@ impl PerNodeOptions {
         }
     }
 
-    /// Replaces the lists in `configs` with the daemon's own values.
+    /// Replaces the per-node lists in `configs`, such as `component_id=[1-4]`, with the daemon's own values.
     pub(super) fn apply(&self, plugin: &Name, daemon: &Name, configs: &mut [String]) {
         if self.words.is_empty() {
             return;

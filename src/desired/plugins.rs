@@ -23,7 +23,7 @@ use crate::ldmsd::{Attribute, Command, Numbering, Observation, Verb};
 use crate::util::alternation::alternations;
 use crate::util::{Interval, Name};
 
-/// EEXIST: the instance already exists.
+/// EEXIST: the plugin instance already exists.
 const LOADED: &[i32] = &[17];
 /// The plugin is already configured: 22 if it accepts only one configuration, 16 if it is running. (17 means that
 /// another instance has a set of the same name.)
@@ -61,7 +61,7 @@ const EVENT_DRIVEN_PLUGINS: [&str; 10] = [
 /// The plugin option that specifies who may read its metric sets.
 const PERMISSION: &str = "perm=";
 
-/// Recorded instead of the configuration of an instance that was unloaded.
+/// Recorded instead of the configuration of a plugin instance that was unloaded.
 const UNLOADED: &str = "unloaded";
 
 pub(super) fn changes(
@@ -95,7 +95,7 @@ pub(super) fn changes(
         if let Some(restriction) = restriction
             && !found.is_some_and(|found| has_other_library(wanted, found))
         {
-            let steps = restricted(&name, wanted, found.is_some(), &restriction);
+            let steps = restricted_store_steps(&name, wanted, found.is_some(), &restriction);
             if !steps.is_empty() {
                 changes.push(Change { subject: Subject::Plugin(name), steps, remember: Some(entry) });
             }
@@ -142,7 +142,7 @@ pub(super) fn changes(
 }
 
 /// Returns the steps for a store plugin that accepts only one configuration.
-fn restricted(name: &Name, wanted: &PluginWanted, is_loaded: bool, restriction: &Restriction) -> Vec<Step> {
+fn restricted_store_steps(name: &Name, wanted: &PluginWanted, is_loaded: bool, restriction: &Restriction) -> Vec<Step> {
     match restriction {
         Restriction::LoadOnly if is_loaded => Vec::new(),
         Restriction::LoadOnly => vec![Step::accepting(load(name, wanted), LOADED)],
@@ -216,8 +216,8 @@ pub(crate) fn restart_plugin(
     Some(Change { subject: Subject::Plugin(plugin.clone()), steps, remember })
 }
 
-/// Returns the entry that records a plugin's schedule. Sets that a plugin creates after its start have no update hint,
-/// so they do not reveal the schedule.
+/// Returns the [`LastApplied`] entry that records a plugin's schedule. Sets that a plugin creates after its start have
+/// no update hint, so they do not reveal the schedule.
 fn schedule_entry(name: &Name, schedule: &Schedule) -> AppliedEntry {
     let offset = schedule.offset.as_ref().map_or("", Interval::as_written);
     AppliedEntry::new(format!("start of {name}"), &format!("{} {offset}", schedule.interval.as_written()))
@@ -227,8 +227,8 @@ fn restart(name: &Name, schedule: &Schedule) -> Vec<Step> {
     vec![stop(name), Step { accept: &[], ..start(name, schedule) }]
 }
 
-/// Returns the entry to record for a configured plugin. A plugin that works with the options that an earlier maestro
-/// release sent counts as configured.
+/// Returns the [`LastApplied`] entry for a configured plugin. A plugin that works with the options that an earlier
+/// maestro release sent counts as configured.
 fn entry(
     name: &Name,
     wanted: &PluginWanted,
@@ -377,7 +377,7 @@ fn start(name: &Name, schedule: &Schedule) -> Step {
     Step::accepting(command, RUNNING)
 }
 
-/// Returns whether the instance on the daemon uses a different library than desired.
+/// Returns whether the plugin instance on the daemon uses a different library than desired.
 fn has_other_library(wanted: &PluginWanted, found: &ObservedPlugin) -> bool {
     found.plugin.as_ref().is_some_and(|library| *library != wanted.plugin)
 }
@@ -388,7 +388,7 @@ fn is_loadable(library: &str, observed: &Observation, last_applied: &LastApplied
         |(name, found): (&Name, &ObservedPlugin)| **name == *library || found.plugin.as_deref() == Some(library);
     // In the last case, an instance of that name was loaded before, and a trial load would crash ldmsd.
     observed.plugins.iter().any(is_loaded)
-        || last_applied.remembers(&loadable(library))
+        || last_applied.remembers(&loadable_entry(library))
         || store_plugins::would_term_crash(&library.into(), last_applied)
 }
 
@@ -396,10 +396,10 @@ fn is_loadable(library: &str, observed: &Observation, last_applied: &LastApplied
 fn trial_load(library: &str) -> Change {
     let load = Command::new(Verb::Load).with(Attribute::Name, library).with(Attribute::Plugin, library);
     let steps = [load.into()].into_iter().chain(unload(&library.into(), true)).collect();
-    Change { subject: Subject::Plugin(library.into()), steps, remember: Some(loadable(library)) }
+    Change { subject: Subject::Plugin(library.into()), steps, remember: Some(loadable_entry(library)) }
 }
 
-fn loadable(library: &str) -> AppliedEntry {
+fn loadable_entry(library: &str) -> AppliedEntry {
     AppliedEntry::new(format!("library {library}"), "")
 }
 
@@ -428,7 +428,9 @@ impl<'a> StoreUsers<'a> {
             .iter()
             .filter(|(policy, user)| user.instance == *instance && is_store && observed.policies.contains_key(*policy));
         let mut others = observed.policies.iter().filter(|(policy, found)| {
-            is_store && !config.policies.contains_key(*policy) && policies::stores_with(found, library, numbering)
+            is_store
+                && !config.policies.contains_key(*policy)
+                && policies::uses_store_library(found, library, numbering)
         });
         StoreUsers {
             own: own.map(|(policy, _)| policy).collect(),
@@ -438,8 +440,8 @@ impl<'a> StoreUsers<'a> {
     }
 }
 
-/// Returns the steps that unload an instance and load it again. The policies of a store must be deleted first. They are
-/// added again after the next poll, a few milliseconds later ([`crate::ldmsd::operations::stores`]).
+/// Returns the steps that unload a plugin instance and load it again. The policies of a store must be deleted first.
+/// They are added again after the next poll, a few milliseconds later ([`crate::ldmsd::operations::stores`]).
 fn reload(name: &Name, wanted: &PluginWanted, users: &StoreUsers<'_>) -> Vec<Step> {
     let is_store = wanted.schedule.is_none();
     if users.has_unmanaged_user {
@@ -474,7 +476,7 @@ pub(super) fn prune(
         // On 4.4 all instances of a library are the same one.
         let is_wanted = config.plugins.iter().any(|(other, w)| instance_name(other, &w.plugin, numbering) == name);
         let must_stay = store_plugins::must_stay_loaded(&name, &plugin.library, last_applied);
-        if !is_wanted && !must_stay && plugin.is_on(observed, numbering) {
+        if !is_wanted && !must_stay && plugin.is_loaded(observed, numbering) {
             let steps = unload(&name, plugin.is_store).collect();
             // A later instance of the same name must not inherit this instance's recorded configuration.
             let entry = AppliedEntry::new(format!("plugin {name}"), UNLOADED);
@@ -512,8 +514,8 @@ fn stop(name: &Name) -> Step {
     Step::accepting(Command::new(Verb::Stop).with(Attribute::Name, name), NOT_RUNNING)
 }
 
-/// Returns whether starting with this schedule would write this hint. If the schedule contains a variable, only the
-/// daemon knows its value, so any hint matches.
+/// Returns whether starting with this schedule would write this update hint. If the schedule contains a variable, only
+/// the daemon knows its value, so any hint matches.
 fn hint_matches(hint: UpdateHint, schedule: &Schedule) -> bool {
     let interval = schedule.interval.us().is_none_or(|us| u64::try_from(us) == Ok(hint.interval_us));
     let offset = match schedule.offset.as_ref().map(Interval::us) {

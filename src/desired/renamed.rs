@@ -28,31 +28,31 @@ impl IndexedCluster {
         observed: &Observation,
         numbering: Numbering,
     ) -> Option<Renamed> {
-        // An event-driven plugin names its sets after the events. A restart gives those sets a hint too.
+        // An event-driven plugin names its sets after the events. A restart gives those sets an update hint too.
         let periodic = config.plugins.iter().filter(|(_, wanted)| !is_event_driven(&wanted.plugin));
         let mut plugins = periodic.filter(|(_, wanted)| wanted.schedule.is_some());
         plugins.find_map(|(instance, wanted)| {
             let name = instance_name(instance, &wanted.plugin, numbering);
             let found = observed.plugins.get(&observed_name(&name, false, numbering))?;
-            // Sets that a plugin creates after its start have arbitrary names, and no hint.
+            // Sets that a plugin creates after its start have arbitrary names, and no update hint.
             let sets = found.sets.iter().filter(|set| set.hint.is_some()).map(|set| set.instance.as_str());
             let sets: Vec<&str> = sets.collect();
-            let (now, then) = other_name(wanted, &sets)?;
+            let (now, then) = current_and_future_name(wanted, &sets)?;
             Some(Renamed { plugin: instance.clone(), now, then })
         })
     }
 }
 
 /// Returns the current and the future name of a plugin's first set; `None` if the name is unchanged or unknown.
-fn other_name(wanted: &PluginWanted, sets: &[&str]) -> Option<(String, String)> {
-    let instances = options(wanted, "instance");
+fn current_and_future_name(wanted: &PluginWanted, sets: &[&str]) -> Option<(String, String)> {
+    let instances = option_values(wanted, "instance");
     let then = instances.first()?;
     // Only the daemon knows the values of variables.
     if instances.iter().any(|instance| instance.contains('$')) {
         return None;
     }
     // Some plugins have several sets. They name these after the instance, or after the producer.
-    let producers = if sets.len() > 1 { options(wanted, "producer") } else { Vec::new() };
+    let producers = if sets.len() > 1 { option_values(wanted, "producer") } else { Vec::new() };
     let is_kept = |set: &&str| instances.iter().chain(&producers).any(|name| set.starts_with(name));
     if sets.iter().any(is_kept) {
         return None;
@@ -62,7 +62,7 @@ fn other_name(wanted: &PluginWanted, sets: &[&str]) -> Option<(String, String)> 
 }
 
 /// Returns the values of an option in all configurations of a plugin.
-fn options<'a>(wanted: &'a PluginWanted, key: &str) -> Vec<&'a str> {
+fn option_values<'a>(wanted: &'a PluginWanted, key: &str) -> Vec<&'a str> {
     let words = wanted.configs.iter().flat_map(|config| config.split_ascii_whitespace());
     words.filter_map(|word| word.split_once('=')).filter(|(name, _)| *name == key).map(|(_, value)| value).collect()
 }
@@ -74,7 +74,7 @@ mod tests {
     fn of(config: &str, sets: &[&str]) -> Option<(String, String)> {
         let configs = vec![config.to_owned()];
         let wanted = PluginWanted { plugin: "meminfo".into(), configs, legacy_configs: Vec::new(), schedule: None };
-        other_name(&wanted, sets)
+        current_and_future_name(&wanted, sets)
     }
 
     #[test]

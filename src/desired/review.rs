@@ -7,7 +7,7 @@ use super::change::Change;
 use super::config::DaemonConfig;
 use super::last_applied::LastApplied;
 use super::updaters::belongs_to;
-use super::write_only::{Limits, WriteOnlyAttributes};
+use super::write_only::{LimitFlags, WriteOnlyAttributes};
 use super::{advertising, plugins, policies, producers, services};
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;
@@ -34,8 +34,8 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
     for (name, wanted) in config.producers.iter().filter(|(name, _)| observed.producers.contains_key(*name)) {
         let limits = WriteOnlyAttributes::of_producer(wanted).limits;
         let has_them = |found| producers::same_attributes(wanted, found, limits);
-        if limits != Limits::default() && observed.producers.get(name).is_some_and(has_them) {
-            last_applied.producers.record_limits(name, limits);
+        if limits != LimitFlags::default() && observed.producers.get(name).is_some_and(has_them) {
+            last_applied.producers.record_limit_flags(name, limits);
         }
     }
     let existing = observed.updaters.keys().map(|on_daemon| {

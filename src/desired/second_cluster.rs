@@ -36,7 +36,7 @@ impl IndexedCluster {
         if listens || !updaters.iter().any(is_active_permanent) {
             return false;
         }
-        let others = self.others(aggregator, producers);
+        let others = self.foreign_producers(aggregator, producers);
         others.len() == producers.len()
     }
 
@@ -53,7 +53,11 @@ impl IndexedCluster {
     }
 
     /// Returns the producers of an aggregator that do not belong to this cluster.
-    fn others<'a>(&self, aggregator: &Name, producers: &'a BTreeMap<Name, ObservedProducer>) -> Vec<&'a Name> {
+    fn foreign_producers<'a>(
+        &self,
+        aggregator: &Name,
+        producers: &'a BTreeMap<Name, ObservedProducer>,
+    ) -> Vec<&'a Name> {
         let own = self.producers_of(aggregator).map(|group| &group.definitions);
         let addresses: HashSet<(&str, u16)> =
             own.into_iter().flat_map(BTreeMap::values).map(|own| (own.host.as_str(), own.port)).collect();
@@ -74,7 +78,7 @@ impl IndexedCluster {
         observed: &Observation,
     ) {
         let others: Vec<String> =
-            self.others(aggregator, &observed.producers).into_iter().map(Name::to_string).collect();
+            self.foreign_producers(aggregator, &observed.producers).into_iter().map(Name::to_string).collect();
         let own = self.producers_of(aggregator).into_iter().flat_map(|group| group.definitions.keys());
         let own = distinguishing_patterns(&own.map(Name::to_string).collect::<Vec<_>>(), &others);
         for wanted in config.updaters.iter_mut().filter(|wanted| wanted.updater.producers == [ALL]) {

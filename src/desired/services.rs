@@ -42,7 +42,9 @@ pub(super) fn changes(
         let set = Command::new(Verb::Env).with(Attribute::String, format!("{variable}={value}"));
         send_once(Subject::Environment(variable.clone()), None, set.into());
     }
-    for setting in config.settings.iter().filter(|setting| log_of(setting).is_none() && !is_sampler_policy(setting)) {
+    for setting in
+        config.settings.iter().filter(|setting| targeted_logs(setting).is_none() && !is_sampler_policy(setting))
+    {
         send_once(Subject::Setting(setting.verb.to_string()), None, setting.clone().into());
     }
     // 4.4 has no message service. Its stream service runs from the start, and can only be disabled.
@@ -130,24 +132,27 @@ pub(super) fn sampler_policy(config: &DaemonConfig, last_applied: &LastApplied, 
 }
 
 /// Returns the name or expression of the logs whose level a command sets, if it applies to specific logs.
-fn log_of(setting: &Command) -> Option<&str> {
+fn targeted_logs(setting: &Command) -> Option<&str> {
     if setting.verb == Verb::LogLevel { setting.get(Attribute::Name).or(setting.get(Attribute::Regex)) } else { None }
 }
 
-/// The subject prefix for the level of a single log.
-const LEVEL_OF: &str = "log_level of ";
+/// Precedes the log name in the [`Subject::Setting`] for the level of a single log.
+const LOG_LEVEL_PREFIX: &str = "log_level of ";
 
 /// Sets the levels of single logs, which may belong to plugins, and resets a log that is no longer configured to the
 /// daemon's level. Also rotates the log file when that is due.
 pub(super) fn logs(config: &DaemonConfig, last_applied: &LastApplied, numbering: Numbering, changes: &mut Vec<Change>) {
     let mut levels: BTreeMap<String, Command> = BTreeMap::new();
     for key in last_applied.keys().filter_map(|key| key.strip_prefix("setting ")) {
-        if let Some(log) = key.strip_prefix(LEVEL_OF) {
+        if let Some(log) = key.strip_prefix(LOG_LEVEL_PREFIX) {
             let command = Command::new(Verb::LogLevel).with(Attribute::Level, "default").with(Attribute::Name, log);
             levels.insert(key.to_owned(), command);
         }
     }
-    let named = config.settings.iter().filter_map(|setting| Some((format!("{LEVEL_OF}{}", log_of(setting)?), setting)));
+    let named = config
+        .settings
+        .iter()
+        .filter_map(|setting| Some((format!("{LOG_LEVEL_PREFIX}{}", targeted_logs(setting)?), setting)));
     levels.extend(named.map(|(key, setting)| (key, setting.clone())));
     // 4.4 has one level for all logs, and would apply these commands to all of them.
     if numbering != Numbering::V45 {
@@ -165,31 +170,31 @@ pub(super) fn logs(config: &DaemonConfig, last_applied: &LastApplied, numbering:
     }
 }
 
-/// Returns the entry that records when a daemon's log file was started.
+/// Returns the [`LastApplied`] entry that records when a daemon's log file was started.
 pub(super) fn log_file(config: &DaemonConfig) -> Option<AppliedEntry> {
     Some(AppliedEntry::new(Subject::LogFile.to_string(), &config.log_file_since_us?.to_string()))
 }
 
-/// Returns the entry that records that a daemon writes no log file.
+/// Returns the [`LastApplied`] entry that records that a daemon writes no log file.
 pub(crate) fn no_log_file() -> AppliedEntry {
     AppliedEntry::new(Subject::LogFile.to_string(), "none")
 }
 
 /// Returns whether the configuration sets the level of any single log.
 pub(crate) fn has_per_log_levels(config: &DaemonConfig) -> bool {
-    config.settings.iter().any(|setting| log_of(setting).is_some())
+    config.settings.iter().any(|setting| targeted_logs(setting).is_some())
 }
 
-/// Returns the entry that records that a daemon failed to listen on an address. The daemon keeps the address anyway,
-/// and refuses a retry because the address exists. Nothing listens there until the daemon restarts
+/// Returns the [`LastApplied`] entry that records that a daemon failed to listen on an address. The daemon keeps the
+/// address anyway, and refuses a retry because the address exists. Nothing listens there until the daemon restarts
 /// ([`crate::ldmsd::operations::settings`]).
 pub(crate) fn failed_to_listen(listener: &Subject) -> AppliedEntry {
     AppliedEntry::new(listener.to_string(), "failed")
 }
 
-/// Returns whether what was sent under a key still has an effect after its removal from the configuration. An unused
-/// domain or service has none.
+/// Returns whether what was sent under a [`LastApplied`] key still has an effect after its removal from the
+/// configuration. An unused authentication domain or service has none.
 pub(super) fn stays_until_restart(key: &str) -> bool {
-    let is_of_one_log = key.strip_prefix("setting ").is_some_and(|setting| setting.starts_with(LEVEL_OF));
+    let is_of_one_log = key.strip_prefix("setting ").is_some_and(|setting| setting.starts_with(LOG_LEVEL_PREFIX));
     !is_of_one_log && ["environment variable ", "listener ", "setting "].iter().any(|kind| key.starts_with(kind))
 }

@@ -12,7 +12,7 @@ use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{DaemonConfig, PluginWanted};
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
-use super::policies::stores_with;
+use super::policies::uses_store_library;
 use crate::config::model::{StoreLibrary, StoreProperty};
 use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
 use crate::util::Name;
@@ -24,23 +24,24 @@ pub(super) const TERM_WOULD_CRASH: &str =
 const CONFIG_IS_FINAL: &str = "config was not sent, because this plugin has rejected its configuration and accepts no \
     second attempt. Correct the error that the ldmsd log shows, then restart this ldmsd";
 
-/// Records that a policy has used the current instance of this name.
-fn used(instance: &str) -> AppliedEntry {
+/// Returns the entry that records that a storage policy has used the current plugin instance of this name.
+fn used_entry(instance: &str) -> AppliedEntry {
     AppliedEntry::new(format!("policy history of plugin {instance}"), "current instance")
 }
 
-/// Records that a policy has used only an earlier instance of this name.
-fn used_earlier(instance: &str) -> AppliedEntry {
+/// Returns the entry that records that a storage policy has used only an earlier plugin instance of this name.
+fn used_earlier_entry(instance: &str) -> AppliedEntry {
     AppliedEntry::new(format!("policy history of plugin {instance}"), "earlier instance")
 }
 
-/// Records the configuration that a library keeps until ldmsd restarts.
-fn permanent(library: &str, configs: &[String]) -> AppliedEntry {
+/// Returns the entry for the configuration that a library keeps until ldmsd restarts.
+fn permanent_config_entry(library: &str, configs: &[String]) -> AppliedEntry {
     AppliedEntry::new(format!("permanent configuration of {library}"), &configs.join("; "))
 }
 
-/// Records that no earlier instance of a plugin holds a configuration, so that reloading it gives a new plugin.
-fn reloadable(instance: &str) -> AppliedEntry {
+/// Returns the entry that records that no earlier instance of a plugin holds a configuration, so that reloading it
+/// gives a new plugin.
+fn reloadable_entry(instance: &str) -> AppliedEntry {
     AppliedEntry::new(format!("reload of plugin {instance}"), "")
 }
 
@@ -49,7 +50,7 @@ fn is_configured_once(library: &str) -> bool {
 }
 
 fn has_permanent_config(library: &str, last_applied: &LastApplied) -> bool {
-    last_applied.has_key_of(&permanent(library, &[]))
+    last_applied.has_key_of(&permanent_config_entry(library, &[]))
 }
 
 /// Records which store plugins are in use. `applied` returns the entry of a plugin that is configured as desired.
@@ -67,38 +68,40 @@ pub(super) fn review(
         let Some(plugin) = config.plugins.get(&wanted.instance) else { continue };
         let Some(found) = observed.policies.get(policy) else { continue };
         let name = instance_name(&wanted.instance, &wanted.library, numbering);
-        if !stores_with(found, &wanted.library, numbering) {
+        if !uses_store_library(found, &wanted.library, numbering) {
             continue;
         }
-        last_applied.enter(used(&name));
+        last_applied.enter(used_entry(&name));
         if is_configured_once(&wanted.library) {
             let entry = applied(&name, plugin, last_applied);
             let is_current = !last_applied.contradicts(&entry) && !last_applied.was_refused(&entry);
             // A desired configuration is never empty, so the empty one stands for any other.
-            last_applied.assume(permanent(&wanted.library, if is_current { &plugin.configs } else { &[] }));
+            last_applied
+                .assume(permanent_config_entry(&wanted.library, if is_current { &plugin.configs } else { &[] }));
         }
     }
 }
 
-/// Records what sending a change has revealed. `refusal` is the rejected step with its result code.
+/// Records what the responses to a change reveal about a store plugin: that a used instance was unloaded, or that a
+/// reload allows another `config`. `refusal` is the rejected step with its result code.
 pub(crate) fn record_store_change(change: &Change, refusal: Option<(&Step, i32)>, last_applied: &mut LastApplied) {
     let Subject::Plugin(name) = &change.subject else { return };
     if change.is_withheld() {
         return;
     }
-    if change.sends(Verb::Term) && last_applied.remembers(&used(name)) {
-        last_applied.enter(used_earlier(name));
+    if change.sends(Verb::Term) && last_applied.remembers(&used_entry(name)) {
+        last_applied.enter(used_earlier_entry(name));
     }
     let loaded = change.steps.iter().find_map(|step| step.command.get(Attribute::Plugin));
     // EINVAL is also the response if an earlier instance holds the configuration.
     let has_read_config = refusal.is_some_and(|(step, code)| step.command.verb == Verb::Config && code != EINVAL);
     if has_read_config && loaded.is_some_and(is_configured_once) {
-        last_applied.enter(reloadable(name));
+        last_applied.enter(reloadable_entry(name));
     }
 }
 
 pub(super) fn would_term_crash(instance: &Name, last_applied: &LastApplied) -> bool {
-    last_applied.remembers(&used_earlier(instance))
+    last_applied.remembers(&used_earlier_entry(instance))
 }
 
 /// Returns whether a store plugin that has left the configuration must stay loaded.
@@ -136,7 +139,8 @@ pub(super) fn restriction(
     }
     // Unloading one instance would delete the configuration of all.
     let instances = observed.plugins.values().filter(|found| found.plugin.as_deref() == Some(library)).count();
-    let can_reload = instances <= 1 && (numbering == Numbering::V44 || last_applied.remembers(&reloadable(instance)));
+    let can_reload =
+        instances <= 1 && (numbering == Numbering::V44 || last_applied.remembers(&reloadable_entry(instance)));
     Some(if can_reload { Restriction::Reload } else { Restriction::Withhold(CONFIG_IS_FINAL) })
 }
 
@@ -165,6 +169,6 @@ pub(crate) fn stores_needing_restart<'c>(
 ) -> impl Iterator<Item = &'c Name> {
     let plugins = config.plugins.iter().filter(|(_, wanted)| is_configured_once(&wanted.plugin));
     plugins
-        .filter(|(_, wanted)| last_applied.contradicts(&permanent(&wanted.plugin, &wanted.configs)))
+        .filter(|(_, wanted)| last_applied.contradicts(&permanent_config_entry(&wanted.plugin, &wanted.configs)))
         .map(|(name, _)| name)
 }

@@ -62,7 +62,8 @@ pub(super) fn changes(
     boosts::remove_unwanted(config, observed, changes);
 }
 
-/// Brings one updater of the cluster up to date. An aggregator that collects shares has it in several `parts`.
+/// Brings one configured updater up to date. The updater has one of its `parts` for the whole producers, and one for
+/// each share (a subset of a producer's metric sets) that the aggregator collects.
 ///
 /// A part may run as one updater on the daemon or as several pieces. The part is complete if the pieces together list
 /// all of its producers. While producers are being handed over, new producers get an updater that names only them, and
@@ -113,7 +114,7 @@ fn reconcile_updater(
             ours.remove(piece);
             if !found.running {
                 let start = Command::new(Verb::UpdtrStart).with(Attribute::Name, piece);
-                changes.push(Change::visible(Subject::Updater(label(wanted, parts)), vec![start.into()]));
+                changes.push(Change::visible(Subject::Updater(part_label(wanted, parts)), vec![start.into()]));
             }
         }
     }
@@ -143,7 +144,7 @@ fn reconcile_updater(
             }
         }
         let remember = Some(AppliedEntry::of_updater(&on_daemon, WriteOnlyAttributes::of_updater(&wanted)));
-        changes.push(Change { subject: Subject::Updater(label(&wanted, parts)), steps, remember });
+        changes.push(Change { subject: Subject::Updater(part_label(&wanted, parts)), steps, remember });
     }
     for name in ours.keys() {
         changes.push(Change::visible(Subject::Updater((*name).clone()), remove(name).into()));
@@ -151,7 +152,7 @@ fn reconcile_updater(
 }
 
 /// Names one of several parts of an updater by its first producer.
-fn label(wanted: &UpdaterWanted, parts: &[&UpdaterWanted]) -> Name {
+fn part_label(wanted: &UpdaterWanted, parts: &[&UpdaterWanted]) -> Name {
     match wanted.only_producers.as_ref().and_then(BTreeSet::first) {
         Some(first) if parts.len() > 1 => Name::from(format!("{} for {first}", wanted.name)),
         _ => wanted.name.clone(),
@@ -169,7 +170,8 @@ pub(crate) fn is_made_by_maestro(on_daemon: &Name) -> bool {
     is_permanent(on_daemon) || on_daemon.starts_with(BoostConfig::PREFIX)
 }
 
-/// Returns whether the name is that of a permanent maestro updater: `updtr_`, a number, and an optional suffix.
+/// Returns whether the name is that of a permanent maestro updater: `updtr_`, a number, and an optional suffix that
+/// starts with `_` or `.`.
 pub(super) fn is_permanent(on_daemon: &Name) -> bool {
     let Some(rest) = on_daemon.strip_prefix("updtr_") else { return false };
     let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
@@ -193,8 +195,8 @@ fn free_names<'a>(name: &'a Name, observed: &'a Observation) -> impl Iterator<It
 /// Returns whether the expressions of an updater match a producer name; `None` if maestro cannot compile them.
 type ProducerMatcher<'a> = &'a dyn Fn(&Name) -> Option<bool>;
 
-/// Returns the producers that an updater covers but none of its `pieces` lists. If the expressions cannot be compiled,
-/// no producer counts as missing.
+/// Returns the producers that an updater covers but none of its `pieces` (the updaters that implement it on the daemon)
+/// lists. If the expressions cannot be compiled, no producer counts as missing.
 fn missing_producers<'a>(
     wanted: &'a UpdaterWanted,
     is_for: ProducerMatcher<'_>,
@@ -224,7 +226,7 @@ fn matches_desired(
     to_delete: &BTreeSet<&Name>,
 ) -> bool {
     let interval = wanted.interval.us().is_none_or(|interval_us| interval_us == found.interval_us);
-    let offset = match offset(wanted) {
+    let offset = match nonzero_offset(wanted) {
         None => found.offset_us == Some(0),
         Some(offset) => offset.us().is_none_or(|offset_us| found.offset_us == Some(offset_us)),
     };
@@ -261,9 +263,9 @@ pub(crate) fn sets_by_name(sets: &BTreeSet<String>) -> Vec<SetMatch> {
     regexes.map(|regex| SetMatch { regex, field: MatchField::Instance }).collect()
 }
 
-/// Returns the offset of an updater, or `None` for zero. A daemon treats a missing offset as zero, and the store keeps
-/// no zeros.
-fn offset(wanted: &Updater) -> Option<&Interval> {
+/// Returns the offset of an updater, or `None` for zero. A daemon treats a missing offset as zero, and the
+/// configuration store keeps no zeros.
+fn nonzero_offset(wanted: &Updater) -> Option<&Interval> {
     wanted.offset.as_ref().filter(|offset| offset.us() != Some(0))
 }
 
@@ -279,7 +281,7 @@ fn add<'a>(name: &Name, wanted: &UpdaterWanted, to_delete: impl Iterator<Item = 
     let add = Command::new(Verb::UpdtrAdd)
         .with(Attribute::Name, name)
         .with(Attribute::Interval, &wanted.interval)
-        .with_some(Attribute::Offset, offset(wanted))
+        .with_some(Attribute::Offset, nonzero_offset(wanted))
         .with_some(Attribute::AutoInterval, (wanted.mode == UpdaterMode::Auto).then_some(true))
         .with_some(Attribute::Push, wanted.mode.push())
         .with_some(Attribute::Perm, wanted.perm);
@@ -317,7 +319,8 @@ fn remove(name: &Name) -> [Step; 2] {
     [stop.into(), delete.into()]
 }
 
-/// Returns the updaters of an aggregator: those of its group, plus a copy of each for every share that it collects.
+/// Returns the updaters of an aggregator: those of its group, plus a copy of each for every share (a subset of a
+/// producer's metric sets) that it collects.
 pub(super) fn updaters_of(group: &AggregatorGroup, assignment: &Assignment) -> Vec<UpdaterWanted> {
     let Assignment { started, kept, names_producers, .. } = assignment;
     if !names_producers {

@@ -21,27 +21,27 @@ pub(super) struct WriteOnlyAttributes {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) cache_ip: Option<bool>,
     /// Which limits were set. A daemon reports their values, but not whether they are its own defaults.
-    #[serde(skip_serializing_if = "Limits::is_none")]
-    pub(super) limits: Limits,
+    #[serde(skip_serializing_if = "LimitFlags::is_none")]
+    pub(super) limits: LimitFlags,
 }
 
-/// The limits of a producer for which a daemon can have defaults of its own.
+/// Which of a producer's limits were set explicitly. For the others, a daemon can have defaults of its own.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Limits {
+pub(super) struct LimitFlags {
     pub(super) rail: bool,
     pub(super) quota: bool,
     pub(super) rx_rate: bool,
 }
 
-impl Limits {
-    fn of(producer: &Producer) -> Limits {
+impl LimitFlags {
+    fn of(producer: &Producer) -> LimitFlags {
         let Producer { rail, quota, rx_rate, .. } = producer;
-        Limits { rail: rail.is_some(), quota: quota.is_some(), rx_rate: rx_rate.is_some() }
+        LimitFlags { rail: rail.is_some(), quota: quota.is_some(), rx_rate: rx_rate.is_some() }
     }
 
-    pub(super) fn and(self, other: Limits) -> Limits {
-        Limits {
+    pub(super) fn and(self, other: LimitFlags) -> LimitFlags {
+        LimitFlags {
             rail: self.rail || other.rail,
             quota: self.quota || other.quota,
             rx_rate: self.rx_rate || other.rx_rate,
@@ -50,7 +50,7 @@ impl Limits {
 
     #[expect(clippy::trivially_copy_pass_by_ref, reason = "the signature is serde's")]
     fn is_none(&self) -> bool {
-        *self == Limits::default()
+        *self == LimitFlags::default()
     }
 }
 
@@ -58,7 +58,7 @@ impl WriteOnlyAttributes {
     pub(super) fn of_producer(wanted: &ProducerWanted) -> WriteOnlyAttributes {
         let producer = &wanted.producer;
         let perm = producer.perm.map(|Permission(bits)| bits);
-        WriteOnlyAttributes { perm, cache_ip: producer.cache_ip, limits: Limits::of(producer) }
+        WriteOnlyAttributes { perm, cache_ip: producer.cache_ip, limits: LimitFlags::of(producer) }
     }
 
     pub(super) fn of_updater(updater: &Updater) -> WriteOnlyAttributes {
@@ -72,7 +72,7 @@ impl WriteOnlyAttributes {
     }
 }
 
-/// The write-only attributes that were applied to the objects of one kind.
+/// The write-only attributes that were applied to a daemon's producers, or to its updaters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "SerializedAttributes", into = "SerializedAttributes")]
 pub(super) struct AppliedAttributes {
@@ -95,8 +95,8 @@ impl AppliedAttributes {
         self.of(name).is_some_and(|known| known.contradicts(wanted))
     }
 
-    /// Records that an object has these limits, whoever set them.
-    pub(super) fn record_limits(&mut self, name: &Name, limits: Limits) {
+    /// Records that a producer has explicit values for the flagged limits, whoever set them.
+    pub(super) fn record_limit_flags(&mut self, name: &Name, limits: LimitFlags) {
         if let Some(known) = self.of(name).filter(|known| known.limits.and(limits) != known.limits) {
             self.enter(name, WriteOnlyAttributes { limits: known.limits.and(limits), ..known });
         }

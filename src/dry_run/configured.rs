@@ -1,4 +1,5 @@
-//! Builds the placement input of each group for a new configuration, as a running maestro would carry it over.
+//! Builds the placement input of each group for a new configuration, carrying over the current placement as a running
+//! maestro would.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +56,7 @@ fn carry_over(
     let candidates: Vec<Candidate> = before.union(&after).map(candidate).collect();
     let numbers: BTreeMap<&Name, u16> = candidates.iter().map(|each| &each.name).zip(0..).collect();
     let number = |before: Option<u16>| numbers.get(previous.name_of(before)?).copied();
-    // A producer that was split into shares stays split.
+    // A producer that was split into shares (subsets of its metric sets) stays split.
     let mut placed: BTreeMap<Name, Vec<(&Name, &Unit)>> = BTreeMap::new();
     for (name, unit) in previous.producers.iter().zip(&previous.units) {
         placed.entry(parse_share_name(name).map_or_else(|| name.clone(), |(of, _)| of)).or_default().push((name, unit));

@@ -19,7 +19,7 @@ use crate::util::{Name, NameSet};
 /// The predicted placement of one aggregator group.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Forecast {
-    /// The number of producers in the group. Each share of a split producer counts as one.
+    /// The number of producers in the group. Each share (subset of the metric sets) of a split producer counts as one.
     pub producers: usize,
     /// Whether the group is balanced by the weight of the metric sets, instead of by the number of producers.
     pub is_weighed: bool,

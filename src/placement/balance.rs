@@ -1,4 +1,5 @@
-//! Decides which aggregator collects which unit. A unit is a producer, or a share of one.
+//! Decides which aggregator collects which unit. A unit is a producer, or a share: a subset of a producer's metric
+//! sets.
 //!
 //! Each unit has a *home*, its preferred aggregator. Homes alone determine the long-term load of each aggregator, and
 //! do not depend on which aggregators are up. A failure therefore moves only the units of the failed aggregator, and
@@ -13,7 +14,7 @@ mod memory;
 use super::sticky::{self, Bin, Item, Purpose, settle};
 use super::{Tolerance, Weight};
 
-/// A producer, or a share of one: collected by exactly one aggregator.
+/// What exactly one aggregator collects: a producer, or a share (a subset of a producer's metric sets).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Unit {
     /// The cost of collecting the unit; [`Weight::unit`] when balancing by count. Units of zero weight may all end up
@@ -38,13 +39,13 @@ impl Unit {
 /// The properties of an aggregator that matter for placement. Units refer to aggregators by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Aggregator {
-    /// The relative capacity, in percent of an even share. 100 is the default, and 0 means no units.
+    /// The relative capacity, in percent of an even split. 100 is the default, and 0 means no units.
     pub capacity_percent: u32,
     /// Whether the aggregator may collect now, because no other member of its group is more ready.
     pub is_usable: bool,
-    /// Whether the aggregator keeps its units even though it is not usable.
+    /// Whether the aggregator keeps the producers that it collects even though it is not usable.
     pub keeps_units: bool,
-    /// How many units fit into the aggregator's memory; `None` if memory is no constraint.
+    /// How many [`Unit`]s fit into the aggregator's memory; `None` if memory is no constraint.
     pub max_units: Option<u32>,
 }
 
@@ -66,13 +67,14 @@ impl Aggregator {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Placement {
-    /// The new home of each unit. Unchanged if no aggregator has capacity.
+    /// The new home (preferred aggregator) of each [`Unit`]. Unchanged if no aggregator has capacity.
     pub homes: Vec<Option<u16>>,
     /// The aggregator that should now collect each unit.
     pub owners: Vec<Option<u16>>,
 }
 
-/// Decides the home and the owner of every unit. The owners are unchanged if no aggregator can collect.
+/// Decides the home (preferred aggregator) and the owner (collecting aggregator) of every [`Unit`]. The owners are
+/// unchanged if no aggregator can collect.
 pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Placement {
     let group = Group::of(units, aggregators, band);
     let usable: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
@@ -83,9 +85,9 @@ pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Pla
 
 /// Returns the standby of each unit: the aggregator that [`place`] would choose if the unit's owner failed.
 ///
-/// [`place`] decides differently only if guests from earlier failures must move too, because the heaviest aggregator
-/// would exceed the tolerance. A unit without a usable owner has no standby, and no unit has one while fewer than two
-/// aggregators can collect.
+/// [`place`] decides differently only if units that earlier failures displaced must move too, because the heaviest
+/// aggregator would exceed the tolerance. A unit without a usable owner has no standby, and no unit has one while fewer
+/// than two aggregators can collect.
 pub fn standbys(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Vec<Option<u16>> {
     let group = Group::of(units, aggregators, band);
     let mut standbys = vec![None; units.len()];
@@ -116,7 +118,7 @@ pub(super) fn is_kept(owner: Option<u16>, aggregators: &[Aggregator]) -> bool {
     owner.and_then(|owner| aggregators.get(usize::from(owner))).is_some_and(|owner| owner.keeps_units)
 }
 
-/// The units of a group after their homes have been decided.
+/// The units of a group after their homes (preferred aggregators) have been decided.
 struct Group<'a> {
     units: &'a [Unit],
     aggregators: &'a [Aggregator],
@@ -140,7 +142,8 @@ impl<'a> Group<'a> {
         if self.band.is_some() { unit.weight.0 } else { 1 }
     }
 
-    /// Returns the owner of each unit, given the capacities in `left`: the unit's home, or else a temporary host.
+    /// Returns the owner of each unit, given the capacities in `left`: the unit's preferred aggregator, or else a
+    /// temporary one.
     fn owners(&self, mut left: Vec<Bin>, purpose: Purpose) -> Vec<Option<u16>> {
         let mut owners = self.homes.clone();
         let mut guests = Vec::new();

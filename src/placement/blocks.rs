@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Aggregator, Tolerance, Unit, Weight, place};
 use crate::util::Name;
 
-/// Returns the holder of each item. Holders get contiguous blocks in the order given, and earlier holders get the
-/// remainder (8 over 3 → {1,2,3} {4,5,6} {7,8}). Without holders, nothing is placed.
+/// Returns the holder (aggregator) of each item (producer). Holders get contiguous blocks in the order given, and
+/// earlier holders get the remainder (8 over 3 → {1,2,3} {4,5,6} {7,8}). Without holders, nothing is placed.
 pub fn blocks(items: &[Name], holders: &[Name]) -> BTreeMap<Name, Name> {
     blocks_by(items, holders, |_| Aggregator::of(100, true))
 }

@@ -22,7 +22,7 @@ use crate::util::{Name, NameSet};
 pub struct PlacementInput {
     /// The aggregators, in natural sort order. Units refer to them by index.
     pub candidates: Vec<Candidate>,
-    /// The producers or shares of producers, in natural sort order.
+    /// The producers or shares (subsets of the metric sets) of producers, in natural sort order.
     pub producers: Vec<Name>,
     /// The weight and the placement of each entry of `producers`.
     pub units: Vec<Unit>,
@@ -39,7 +39,7 @@ pub struct PlacementInput {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Candidate {
     pub name: Name,
-    /// The relative capacity, in percent of an even share.
+    /// The relative capacity, in percent of an even split.
     pub capacity_percent: u32,
     pub is_up: bool,
     /// The aggregator has stayed up for long enough to be given producers.
@@ -135,10 +135,10 @@ impl PlacementInput {
 
     /// Returns the aggregator that would take over each producer.
     pub(crate) fn standbys(&self) -> Vec<Option<u16>> {
-        standbys(&self.units, &self.aggregators_in(standby_roles(&self.candidates)), self.band)
+        standbys(&self.units, &self.aggregators_with_roles(standby_roles(&self.candidates)), self.band)
     }
 
-    /// Applies a placement to the homes and owners of the producers.
+    /// Applies a placement to the preferred and the collecting aggregators of the producers.
     pub fn take(&mut self, placement: &Placement) {
         let owners = self.place_advertised(placement);
         for (advertised, owner) in self.advertised.values_mut().zip(owners) {
@@ -176,10 +176,10 @@ impl PlacementInput {
     }
 
     fn aggregators(&self) -> Vec<Aggregator> {
-        self.aggregators_in(self.roles())
+        self.aggregators_with_roles(self.roles())
     }
 
-    fn aggregators_in(&self, roles: Vec<Role>) -> Vec<Aggregator> {
+    fn aggregators_with_roles(&self, roles: Vec<Role>) -> Vec<Aggregator> {
         let aggregator = |(each, role): (&Candidate, Role)| Aggregator {
             capacity_percent: each.capacity_percent,
             is_usable: role == Role::Takes,
@@ -190,7 +190,8 @@ impl PlacementInput {
     }
 }
 
-/// Returns the roles by which standbys are placed. A downstream connection is missing only briefly, so it moves none.
+/// Returns the roles by which standbys are placed. A downstream connection is missing only briefly, so it moves no
+/// standby.
 pub(crate) fn standby_roles(candidates: &[Candidate]) -> Vec<Role> {
     roles(&candidates.iter().map(|candidate| candidate.readiness().once_connected()).collect::<Vec<_>>())
 }
@@ -208,7 +209,7 @@ pub(super) struct SerializedPlacementInput {
     is_placed: bool,
 }
 
-/// Producers with the same home, owner and standby.
+/// Producers with the same preferred, collecting and standby aggregator.
 #[derive(Serialize, Deserialize)]
 struct ProducerBatch {
     home: Option<u16>,

@@ -45,7 +45,7 @@ impl Readiness {
 pub enum Role {
     /// The aggregator may be given producers.
     Takes,
-    /// The aggregator keeps its producers, and gets no more. Its obstacle is no reason to move them.
+    /// The aggregator keeps its producers, and gets no more. What limits its [`Readiness`] is no reason to move them.
     Keeps,
     /// The aggregator's producers move to those that take producers.
     Yields,

@@ -1,15 +1,16 @@
 //! Implements the placement algorithm: sticky, least-loaded assignment of weighted items to aggregators.
 //!
 //! An item stays where it is if possible, or else goes to its preferred aggregator. The remaining items go, heaviest
-//! first, to the least loaded aggregator. A placed item moves for only two reasons: an empty aggregator gets its share,
-//! or the heaviest aggregator exceeds its load in a placement from scratch by more than the tolerance.
+//! first, to the least loaded aggregator. A placed item moves for only two reasons: an empty aggregator gets its part
+//! of the load, or the heaviest aggregator exceeds its load in a placement from scratch by more than the tolerance.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::Tolerance;
 
-/// Something to be placed: a unit that needs a home, or a guest that needs a host.
+/// Something to be placed: a producer or share that needs a preferred aggregator, or a temporary one while the
+/// preferred one is unusable.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Item {
     pub(super) weight: u64,
@@ -41,9 +42,9 @@ impl Bin {
 /// The purpose of a placement, which determines what may move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// A permanent placement, in which an empty aggregator gets its share.
+    /// A permanent placement, in which an empty aggregator gets its part of the load.
     Homes,
-    /// A temporary placement until the homes of the items recover.
+    /// A temporary placement until the items' preferred aggregators recover.
     Guests,
     /// A contingency placement for an aggregator failure. Running items do not move for it.
     Standbys,
@@ -66,9 +67,9 @@ type WeightedItem = (u64, usize);
 type Shift = (usize, usize, WeightedItem);
 
 /// The target ratio of the heaviest load to the optimum, if the items allow it.
-const CLOSE: f64 = 1.01;
+const TARGET_RATIO: f64 = 1.01;
 /// How many items of an aggregator are tried for an exchange.
-const CANDIDATES: usize = 128;
+const MAX_EXCHANGE_CANDIDATES: usize = 128;
 
 /// Returns the aggregator of each item. The initial loads of `bins` are fixed. If `band` is `None`, all items have
 /// the same weight, and no imbalance is tolerated.
@@ -89,16 +90,16 @@ pub(super) fn settle(items: &[Item], bins: &[Bin], band: Option<Tolerance>, purp
             None => rest.push(number),
         }
     }
-    // If all items are new, no aggregator counts as a newcomer.
-    let newcomers = if rest.len() < items.len() { settling.empty() } else { Vec::new() };
+    // If all items are new, no aggregator counts as a newcomer (an empty one that is to be filled).
+    let newcomers = if rest.len() < items.len() { settling.empty_bins() } else { Vec::new() };
     settling.place(rest);
     if purpose == Purpose::Homes {
-        settling.fill(&newcomers);
+        settling.fill_newcomers(&newcomers);
     }
     loop {
         settling.even_out(bins, band, purpose);
-        // The next call would treat an aggregator that is still empty as new, so it gets its share now.
-        if purpose != Purpose::Homes || !settling.fill(&settling.empty()) {
+        // The next call would treat an aggregator that is still empty as new, so it gets its part of the load now.
+        if purpose != Purpose::Homes || !settling.fill_newcomers(&settling.empty_bins()) {
             return settling.at.into_iter().map(|(at, _)| u16::try_from(at).ok()).collect();
         }
     }
@@ -108,7 +109,7 @@ pub(super) fn settle(items: &[Item], bins: &[Bin], band: Option<Tolerance>, purp
 pub(super) fn heaviest_from_scratch(items: &[Item], bins: &[Bin]) -> f64 {
     let mut settling = PlacementRun::of(items, bins);
     settling.place((0..items.len()).collect());
-    settling.heaviest()
+    settling.heaviest_load()
 }
 
 /// A placement in progress.
@@ -133,7 +134,7 @@ impl<'a> PlacementRun<'a> {
         for alike in rest.chunk_by(|one, next| self.items[*one].weight == self.items[*next].weight) {
             let weight = self.items[alike[0]].weight as f64;
             let next = |_: &usize| {
-                let lightest = self.lightest(|_| true, weight)?;
+                let lightest = self.lightest_bin(|_| true, weight)?;
                 self.bins[lightest].load += weight;
                 Some(lightest)
             };
@@ -141,32 +142,33 @@ impl<'a> PlacementRun<'a> {
             chosen.sort_unstable();
             alike.iter().zip(chosen).for_each(|(item, at)| self.at[*item].0 = at);
         }
-        self.lighten(Affinity::Nothing, self.all().relative_load(0.0) * CLOSE, &[]);
+        self.lighten(Affinity::Nothing, self.total().relative_load(0.0) * TARGET_RATIO, &[]);
     }
 
     /// Returns the eligible aggregator with the lowest relative load after adding `more`.
-    fn lightest(&self, may: impl Fn(usize) -> bool, more: f64) -> Option<usize> {
+    fn lightest_bin(&self, may: impl Fn(usize) -> bool, more: f64) -> Option<usize> {
         let takers = (0..self.bins.len()).filter(|number| self.bins[*number].has_capacity() && may(*number));
         takers.min_by(|a, b| self.bins[*a].relative_load(more).total_cmp(&self.bins[*b].relative_load(more)))
     }
 
-    fn heaviest(&self) -> f64 {
+    fn heaviest_load(&self) -> f64 {
         self.bins.iter().map(|bin| bin.relative_load(0.0)).fold(0.0, f64::max)
     }
 
     /// Returns the total capacity and load of all aggregators.
-    fn all(&self) -> Bin {
+    fn total(&self) -> Bin {
         let sum = |part: fn(&Bin) -> f64| self.bins.iter().map(part).sum();
         Bin { capacity: sum(|each| each.capacity), load: sum(|each| each.load) }
     }
 
-    fn empty(&self) -> Vec<usize> {
+    fn empty_bins(&self) -> Vec<usize> {
         let is_empty = |number: &usize| self.bins[*number].has_capacity() && self.bins[*number].load == 0.0;
         (0..self.bins.len()).filter(is_empty).collect()
     }
 
-    /// Gives empty aggregators their even share, a little from each of the others. Returns whether anything has moved.
-    fn fill(&mut self, newcomers: &[usize]) -> bool {
+    /// Gives empty aggregators an even part of the load, a little from each of the others. Returns whether anything has
+    /// moved.
+    fn fill_newcomers(&mut self, newcomers: &[usize]) -> bool {
         !newcomers.is_empty() && self.lighten(Affinity::Settled, self.even_share(), newcomers)
     }
 
@@ -177,7 +179,7 @@ impl<'a> PlacementRun<'a> {
             alone[*at].load = alone[*at].load.max(item.weight as f64);
         }
         alone.sort_by(|a, b| b.relative_load(0.0).total_cmp(&a.relative_load(0.0)));
-        let mut others = self.all();
+        let mut others = self.total();
         for heavy in alone {
             if heavy.relative_load(0.0) <= others.relative_load(0.0) {
                 break;
@@ -192,14 +194,14 @@ impl<'a> PlacementRun<'a> {
     fn even_out(&mut self, before: &[Bin], band: Option<Tolerance>, purpose: Purpose) {
         let band = band.map(|band| 1.0 + band.percent as f64 / 100.0);
         let best = match band {
-            None => self.lightest(|_| true, 1.0).map_or(0.0, |lightest| self.bins[lightest].relative_load(1.0)),
+            None => self.lightest_bin(|_| true, 1.0).map_or(0.0, |lightest| self.bins[lightest].relative_load(1.0)),
             // A placement from scratch is slower to compute, and cannot be better than the mean.
-            Some(band) if self.heaviest() <= self.all().relative_load(0.0) * band => return,
+            Some(band) if self.heaviest_load() <= self.total().relative_load(0.0) * band => return,
             Some(_) => heaviest_from_scratch(self.items, before),
         };
         for hold in [Affinity::StandingBy, Affinity::Settled] {
             let may_move = hold < Affinity::Settled || purpose != Purpose::Standbys;
-            if may_move && self.heaviest() > best * band.unwrap_or(1.0) {
+            if may_move && self.heaviest_load() > best * band.unwrap_or(1.0) {
                 self.lighten(hold, best, &[]);
             }
         }
@@ -209,7 +211,7 @@ impl<'a> PlacementRun<'a> {
     /// items bound no more strongly than `hold` move, and only to `newcomers` if there are any. Returns whether any
     /// moved.
     fn lighten(&mut self, hold: Affinity, goal: f64, newcomers: &[usize]) -> bool {
-        if self.heaviest() <= goal {
+        if self.heaviest_load() <= goal {
             return false;
         }
         let mut movable = vec![BTreeSet::new(); self.bins.len()];
@@ -219,8 +221,8 @@ impl<'a> PlacementRun<'a> {
             }
         }
         let mut has_moved = false;
-        while let Some(shifts) = self.shift(&movable, goal, newcomers).or_else(|| match hold {
-            Affinity::Nothing => self.exchange(&movable, goal),
+        while let Some(shifts) = self.find_move(&movable, goal, newcomers).or_else(|| match hold {
+            Affinity::Nothing => self.find_exchange(&movable, goal),
             _ => None,
         }) {
             has_moved = true;
@@ -237,7 +239,7 @@ impl<'a> PlacementRun<'a> {
 
     /// Returns the aggregators that exceed `goal` and have movable items, heaviest first. Ties go to the last
     /// aggregator: samplers are most often removed from the end of the hostlist, so this keeps neighbours together.
-    fn heavy(&self, movable: &[BTreeSet<WeightedItem>], goal: f64) -> Vec<usize> {
+    fn overloaded_bins(&self, movable: &[BTreeSet<WeightedItem>], goal: f64) -> Vec<usize> {
         let load = |number: &usize| self.bins[*number].relative_load(0.0);
         let mut heavy: Vec<usize> = (0..movable.len()).rev().filter(|number| load(number) > goal).collect();
         heavy.retain(|number| !movable[*number].is_empty());
@@ -245,32 +247,32 @@ impl<'a> PlacementRun<'a> {
         heavy
     }
 
-    /// Finds a move from the heaviest aggregator to the lightest, or from any heavy one to a newcomer. A newcomer is
-    /// filled only up to `goal`.
-    fn shift(&self, movable: &[BTreeSet<WeightedItem>], goal: f64, newcomers: &[usize]) -> Option<Vec<Shift>> {
+    /// Finds a move from the heaviest aggregator to the lightest, or from any heavy one to one of the `newcomers`,
+    /// which started empty. A newcomer is filled only up to `goal`.
+    fn find_move(&self, movable: &[BTreeSet<WeightedItem>], goal: f64, newcomers: &[usize]) -> Option<Vec<Shift>> {
         // If the heaviest aggregator cannot be unloaded, unloading the others gains nothing.
         let tries = if newcomers.is_empty() { 1 } else { movable.len() };
-        self.heavy(movable, goal).into_iter().take(tries).find_map(|heavy| {
+        self.overloaded_bins(movable, goal).into_iter().take(tries).find_map(|heavy| {
             let may_take = |to: usize| to != heavy && (newcomers.is_empty() || newcomers.contains(&to));
-            let light = self.lightest(may_take, movable[heavy].first()?.0 as f64)?;
+            let light = self.lightest_bin(may_take, movable[heavy].first()?.0 as f64)?;
             let [from, to] = [heavy, light].map(|number| self.bins[number]);
             let room = if newcomers.is_empty() { f64::MAX } else { goal * to.capacity - to.load };
             let helps = |(weight, _): &WeightedItem| {
                 *weight as f64 <= room && load_after_move(from, to, *weight as f64) < from.relative_load(0.0)
             };
-            let item = near(&movable[heavy], weight_to_move(from, to, goal).min(room)).find(helps)?;
+            let item = items_near_weight(&movable[heavy], weight_to_move(from, to, goal).min(room)).find(helps)?;
             Some(vec![(heavy, light, item)])
         })
     }
 
     /// Finds a swap of an item of the heaviest aggregator for a lighter item that noticeably reduces its load.
-    fn exchange(&self, movable: &[BTreeSet<WeightedItem>], goal: f64) -> Option<Vec<Shift>> {
-        let heavy = *self.heavy(movable, goal).first()?;
+    fn find_exchange(&self, movable: &[BTreeSet<WeightedItem>], goal: f64) -> Option<Vec<Shift>> {
+        let heavy = *self.overloaded_bins(movable, goal).first()?;
         let from = self.bins[heavy];
         let exchanges = (0..movable.len()).filter(|light| *light != heavy).flat_map(|light| {
             let to = self.bins[light];
-            movable[heavy].iter().rev().take(CANDIDATES).flat_map(move |given| {
-                let taken = near(&movable[light], given.0 as f64 - weight_to_move(from, to, goal));
+            movable[heavy].iter().rev().take(MAX_EXCHANGE_CANDIDATES).flat_map(move |given| {
+                let taken = items_near_weight(&movable[light], given.0 as f64 - weight_to_move(from, to, goal));
                 taken.map(move |taken| {
                     let heavier = load_after_move(from, to, given.0 as f64 - taken.0 as f64);
                     (heavier.max(goal), [(heavy, light, *given), (light, heavy, taken)])
@@ -294,7 +296,7 @@ fn weight_to_move(from: Bin, to: Bin, goal: f64) -> f64 {
 }
 
 /// Returns the heaviest item of at most `weight`, followed by the next heavier item.
-fn near(items: &BTreeSet<WeightedItem>, weight: f64) -> impl Iterator<Item = WeightedItem> {
+fn items_near_weight(items: &BTreeSet<WeightedItem>, weight: f64) -> impl Iterator<Item = WeightedItem> {
     let weight = weight.max(0.0) as u64;
     let below = items.range(..=(weight, usize::MAX)).next_back();
     below.into_iter().chain(items.range((weight.saturating_add(1), 0)..).next()).copied()

@@ -17,7 +17,7 @@ impl Weight {
         Weight(u64::try_from(per_second).unwrap_or(u64::MAX))
     }
 
-    /// Returns the weight of each unit when balancing by count.
+    /// Returns the weight of each producer when balancing by count.
     pub fn unit() -> Weight {
         Weight(1_000_000)
     }
@@ -52,7 +52,7 @@ impl std::iter::Sum for Weight {
     }
 }
 
-/// The tolerated imbalance: how far the heaviest load may exceed the optimum before units move just for balance.
+/// The tolerated imbalance: how far the heaviest load may exceed the optimum before producers move just for balance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tolerance {
     /// The tolerance in percent of the optimum.

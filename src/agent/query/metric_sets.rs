@@ -8,17 +8,17 @@ use crate::util::Name;
 
 /// Returns the query for one metric set. The command does not name the producer, because ldmsd can never delete a
 /// producer that this command has named.
-pub(in crate::agent) fn command_for(set: &str) -> Command {
+pub(in crate::agent) fn command_for_set(set: &str) -> Command {
     Command::new(Verb::PrdcrSetStatus).with(Attribute::Instance, set)
 }
 
-/// Parses the responses to [`command_for`], one for each of `names`.
+/// Parses the responses to [`command_for_set`], one for each of `names`.
 pub(in crate::agent) fn parse_named(names: Vec<String>, responses: &[Response]) -> Collected {
     let sets = responses.iter().filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect();
     Collected { sets, queried_sets: Some(names), ..Collected::default() }
 }
 
-/// Returns the queries for all collected metric sets, and optionally for the progress of the storage policies.
+/// Returns the queries for all collected metric sets, and optionally for the write statistics of the storage policies.
 pub(in crate::agent) fn commands_for_all(include_stores: bool, senders: &[Name]) -> Vec<Command> {
     // `daemon_status` comes first because its timeout is short, so a daemon that hangs is noticed sooner.
     let mut commands = vec![Command::new(Verb::DaemonStatus), set_memory_command(), Command::new(Verb::PrdcrSetStatus)];
@@ -53,7 +53,7 @@ mod tests {
     #[test]
     fn query_for_one_set_is_not_hazardous() {
         for numbering in [Numbering::V44, Numbering::V45] {
-            assert_eq!(HazardContext::new(numbering).check([&command_for("n1/meminfo")]), Ok(()));
+            assert_eq!(HazardContext::new(numbering).check([&command_for_set("n1/meminfo")]), Ok(()));
         }
     }
 }

@@ -4,7 +4,8 @@ use super::{Fingerprint, has_producers};
 use crate::agent::Sections;
 use crate::ldmsd::{Command, Response, Verb};
 
-/// Returns the commands of a probe. A plain sampler gets only one, because there can be tens of thousands of samplers.
+/// Returns the commands of a probe. A daemon without producers gets only one, because there can be tens of thousands of
+/// samplers.
 pub(in crate::agent) fn commands(sections: Sections) -> Vec<Command> {
     let verbs: &[Verb] =
         if has_producers(sections) { &[Verb::DaemonStatus, Verb::CfgCntr, Verb::PrdcrStats] } else { &[Verb::CfgCntr] };
@@ -20,8 +21,9 @@ pub(in crate::agent) fn parse(responses: &[Response], sections: Sections) -> Fin
     }
 }
 
-/// Returns whether a probe shows a plain sampler that has never received a command, so that a status query would add
-/// nothing. The responses can then be parsed as the beginning of a [`StatusQuery`](super::StatusQuery).
+/// Returns whether a probe shows a sampler without producers that has never received a configuration command, so that a
+/// status query would add nothing. The responses can then be parsed as the beginning of a
+/// [`StatusQuery`](super::StatusQuery).
 pub(in crate::agent) fn shows_unconfigured_sampler(responses: &[Response], sections: Sections) -> bool {
     !has_producers(sections) && !sections.starts_with && parse(responses, sections).cfg_cntr == Some(0)
 }

@@ -26,9 +26,9 @@ pub(super) enum Purpose {
     SetListing,
     /// A query for everything, or for the parts that may have changed.
     Status(StatusQuery),
-    /// Changes of the current order.
+    /// Changes of the current `ApplyRequest`.
     Changes,
-    /// A query after the changes of the current order.
+    /// A query after the changes of the current `ApplyRequest`.
     ReadBack(StatusQuery),
 }
 
@@ -43,7 +43,8 @@ pub(super) struct Exchange {
     pub(super) waiting_since: MonoTime,
     /// When the grace period at the end of the current timeout began; `None` before that.
     pub(super) grace_since: Option<MonoTime>,
-    /// Whether all responses get the long timeout, whatever the command.
+    /// Whether all responses get `AgentSettings::timeout` instead of the shorter `probe_deadline`, whatever the
+    /// command.
     pub(super) expects_slow_responses: bool,
 }
 

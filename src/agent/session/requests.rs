@@ -67,7 +67,7 @@ impl Session {
         let Some(QueuedRequest { mut order, lease, queued_at }) = self.queued_orders.pop_front() else { return };
         let is_expired = order.within.is_some_and(|within| now > queued_at + within);
         if is_expired {
-            // The changes count as not attempted, so the controller orders them again.
+            // The changes count as not attempted, so the controller requests them again.
             order.changes = Arc::default();
         }
         let mut execution = Execution::new(order, lease, &self.hazards, self.connection.numbering);
@@ -94,7 +94,8 @@ impl Session {
         Some(Request { commands: query.commands(), purpose: Purpose::ReadBack(query) })
     }
 
-    /// Returns a probe. A sampler whose resync is due gets the resync instead, which saves a round trip.
+    /// Returns a probe. A sampler whose periodic full query (resync) is due gets that query instead, which saves a
+    /// round trip.
     fn periodic_request(&mut self, now: MonoTime) -> Request {
         if !self.sections.aggregates && self.schedule.is_resync_due(now) {
             self.schedule.schedule_resync(&self.settings, self.sections, 1.0, now);
@@ -108,7 +109,7 @@ impl Session {
 
     fn probe_request(&self, sets: Vec<String>) -> Request {
         let mut commands = probe::commands(self.sections);
-        commands.extend(sets.iter().map(|set| metric_sets::command_for(set)));
+        commands.extend(sets.iter().map(|set| metric_sets::command_for_set(set)));
         Request { purpose: Purpose::Probe { sets }, commands }
     }
 

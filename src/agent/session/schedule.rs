@@ -30,7 +30,7 @@ pub(super) struct PollSchedule {
     next_resync: MonoTime,
     /// When to check again that the plugins of an aggregator take samples.
     next_plugin_query: MonoTime,
-    /// Until this time, neither a probe nor a resync triggers a status query.
+    /// Until this time, polling triggers no status query, even if a probe shows a change or a resync is due.
     cooldown_end: MonoTime,
     /// The number of status queries so far that were full or that read the plugins' samples.
     plugin_queries: u32,
@@ -68,7 +68,8 @@ impl PollSchedule {
         self.next_probe = MonoTime::ORIGIN;
     }
 
-    /// Schedules the next probe. A sampler's probe comes no later than its next resync, so schedule the resync first.
+    /// Schedules the next probe. A sampler's probe comes no later than its next resync (periodic full query), so
+    /// schedule the resync first.
     pub(super) fn schedule_probe(
         &mut self,
         settings: &AgentSettings,

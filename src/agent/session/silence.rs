@@ -20,9 +20,9 @@ const GRACE_PERIOD: Duration = Duration::from_millis(250);
 /// find out whether the aggregator still works.
 pub(crate) const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
 
-/// What has been reported about the outstanding response.
+/// Which delay of the outstanding response has been reported to the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Responsiveness {
+pub(super) enum ReportedDelay {
     OnTime,
     /// [`Silence::Late`] has been reported.
     Late,
@@ -60,14 +60,14 @@ impl Session {
             return None;
         }
         let text = self.describe_timeout(exchange);
-        let silence = match (self.stage, self.responsiveness) {
+        let silence = match (self.stage, self.reported_delay) {
             (Stage::FirstProbe, _) => return Some(Report::down(DownReason::Unreachable(text))),
-            (Stage::Up, Responsiveness::OnTime) if self.sections.aggregates => {
-                self.responsiveness = Responsiveness::Late;
+            (Stage::Up, ReportedDelay::OnTime) if self.sections.aggregates => {
+                self.reported_delay = ReportedDelay::Late;
                 Silence::Late
             }
-            (Stage::Up, Responsiveness::Late) => {
-                self.responsiveness = Responsiveness::Overdue;
+            (Stage::Up, ReportedDelay::Late) => {
+                self.reported_delay = ReportedDelay::Overdue;
                 Silence::Overdue(DownReason::Silent(text))
             }
             _ => return Some(Report::down(DownReason::Silent(text))),
@@ -80,7 +80,7 @@ impl Session {
     /// Returns `true` once after a late response has arrived. The caller must then report [`Silence::Recovered`], ahead
     /// of any report that the response itself has caused.
     pub fn take_end_of_silence(&mut self) -> bool {
-        std::mem::take(&mut self.has_silence_ended)
+        std::mem::take(&mut self.has_late_response_arrived)
     }
 
     /// Returns how long ago the batch in flight was sent, or zero if there is none.
@@ -97,11 +97,11 @@ impl Session {
         }
     }
 
-    /// Records that a response has arrived, which ends any silence and starts the timeout of the next response.
+    /// Records that a response has arrived, which ends any reported delay and starts the timeout of the next response.
     pub(super) fn record_sign_of_life(&mut self, now: MonoTime) {
-        if self.responsiveness != Responsiveness::OnTime {
-            self.responsiveness = Responsiveness::OnTime;
-            self.has_silence_ended = true;
+        if self.reported_delay != ReportedDelay::OnTime {
+            self.reported_delay = ReportedDelay::OnTime;
+            self.has_late_response_arrived = true;
         }
         self.restart_response_timeout(now);
     }
@@ -121,10 +121,10 @@ impl Session {
         if self.stage != Stage::Up || !self.sections.aggregates {
             return response_timeout;
         }
-        match self.responsiveness {
-            Responsiveness::OnTime => LATE_REPLY_AGE.min(response_timeout),
-            Responsiveness::Late => response_timeout,
-            Responsiveness::Overdue => self.settings.timeout,
+        match self.reported_delay {
+            ReportedDelay::OnTime => LATE_REPLY_AGE.min(response_timeout),
+            ReportedDelay::Late => response_timeout,
+            ReportedDelay::Overdue => self.settings.timeout,
         }
     }
 

@@ -37,7 +37,7 @@ use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
 use crate::placement::{Aggregator, blocks_by};
 use crate::util::Name;
 
-/// The numbering of an ldmsd of 4.5 and later.
+/// The protocol numbering of LDMS 4.5 and later, whose commands the files use.
 const NUMBERING: Numbering = Numbering::V45;
 
 /// The prefix of the first line of every generated file.

@@ -14,7 +14,7 @@ use crate::ldmsd::{Attribute, Command, Verb};
 use crate::util::{Interval, boolean, size};
 
 /// The ldmsd command-line options that a configuration file also accepts.
-const KNOWN: [&str; 17] = [
+const KNOWN_OPTIONS: [&str; 17] = [
     "banner",
     "daemon_name",
     "default_auth",
@@ -40,16 +40,16 @@ const ALIASES: [(&str, &str); 4] =
 
 /// The environment variable that sets the memory for metric sets, if no option does. All LDMS releases read it, whereas
 /// 4.4 exits if its file contains `set_memory`.
-const MEMORY: &str = "LDMSD_MEM_SZ";
+const MEMORY_VARIABLE: &str = "LDMSD_MEM_SZ";
 
 /// Returns the environment variable and value that give a daemon room for many metric sets. The ldmsd default of 512 kB
 /// holds only about 130. Returns `None` if the YAML file specifies the memory, or if the daemon listens on ugni, which
 /// allocates all of that memory immediately.
 pub(crate) fn default_memory_variable(daemon: &Daemon) -> Option<(&'static str, &'static str)> {
     let is_configured = ["memory", "set_memory"].iter().any(|option| daemon.options.contains_key(*option))
-        || daemon.environment.contains_key(MEMORY);
+        || daemon.environment.contains_key(MEMORY_VARIABLE);
     let uses_ugni = daemon.endpoints.iter().any(|endpoint| endpoint.xprt == "ugni");
-    (!is_configured && !uses_ugni).then_some((MEMORY, "1G"))
+    (!is_configured && !uses_ugni).then_some((MEMORY_VARIABLE, "1G"))
 }
 
 /// An option with which the daemon would not start.
@@ -138,8 +138,8 @@ fn command(option: &str, value: &str) -> Result<Command, OptionError> {
     if let Some(verb) = Verb::from_word(option).filter(|verb| has_parameters && !verb.is_query()) {
         return Ok(Command::new(verb).with(Attribute::String, value));
     }
-    let Some(known) = KNOWN.iter().find(|word| **word == known) else {
-        return Err(OptionError::Unknown { option: option.to_owned(), meant: nearest(option, KNOWN) });
+    let Some(known) = KNOWN_OPTIONS.iter().find(|word| **word == known) else {
+        return Err(OptionError::Unknown { option: option.to_owned(), meant: nearest(option, KNOWN_OPTIONS) });
     };
     if value.is_empty() || value.contains(char::is_whitespace) {
         return Err(OptionError::NotAWord { option: option.to_owned(), value: value.to_owned() });

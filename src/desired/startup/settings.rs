@@ -28,13 +28,13 @@ pub(crate) fn inactive_options(
     let found = options.iter().filter_map(|(option, value)| {
         let present = match option.as_str() {
             "memory" | "set_memory" => {
-                let wanted = size_of(value)?;
+                let wanted = parse_size_option(value)?;
                 let kb = observed.at_start.memory_kb?;
                 (wanted / 1024 != kb).then(|| format!("{kb} kB"))?
             }
-            "worker_threads" => other_count(value, observed.at_start.worker_threads)?,
-            "storage_threads" => other_count(value, observed.at_start.storage_threads)?,
-            "credits" | "default_quota" | "quota" => other_quota(size_of(value)?, producers, observed)?,
+            "worker_threads" => differing_count(value, observed.at_start.worker_threads)?,
+            "storage_threads" => differing_count(value, observed.at_start.storage_threads)?,
+            "credits" | "default_quota" | "quota" => differing_quota(parse_size_option(value)?, producers, observed)?,
             _ => return None,
         };
         let (commands, _) = file_commands(&[(option.clone(), value.clone())].into()).ok()?;
@@ -45,17 +45,17 @@ pub(crate) fn inactive_options(
 }
 
 /// Parses `1G` or `size=1G` as a number of bytes.
-fn size_of(value: &str) -> Option<i64> {
+fn parse_size_option(value: &str) -> Option<i64> {
     size::parse(value.rsplit('=').next()?)
 }
 
-fn other_count(value: &str, present: Option<usize>) -> Option<String> {
+fn differing_count(value: &str, present: Option<usize>) -> Option<String> {
     let wanted: usize = value.rsplit('=').next()?.parse().ok()?;
     present.filter(|present| *present != wanted).map(|present| present.to_string())
 }
 
 /// Returns the daemon's default quota if it differs from `wanted`. A producer without a quota reports the default.
-fn other_quota(wanted: i64, producers: &BTreeMap<Name, Producer>, observed: &Observation) -> Option<String> {
+fn differing_quota(wanted: i64, producers: &BTreeMap<Name, Producer>, observed: &Observation) -> Option<String> {
     let mut without = producers.values().filter(|producer| producer.quota.is_none());
     let quota = without.find_map(|producer| observed.producers.get(&producer.name)?.quota.as_ref())?;
     (size::parse(quota)? != wanted).then(|| quota.clone())

@@ -11,7 +11,7 @@ use crate::util::alternation::{MAX_NAMES_PER_ALTERNATION, alternations};
 pub(super) fn start(config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
     for boost in &config.boosts {
         let steps: Vec<Step> = match observed.updaters.get(&boost.name) {
-            None => start_one(boost),
+            None => add_and_start_steps(boost),
             Some(found) if !found.running => {
                 vec![Command::new(Verb::UpdtrStart).with(Attribute::Name, &boost.name).into()]
             }
@@ -30,7 +30,7 @@ pub(super) fn remove_unwanted(config: &DaemonConfig, observed: &Observation, cha
     }
 }
 
-fn start_one(boost: &BoostConfig) -> Vec<Step> {
+fn add_and_start_steps(boost: &BoostConfig) -> Vec<Step> {
     let add =
         Command::new(Verb::UpdtrAdd).with(Attribute::Name, &boost.name).with(Attribute::Interval, boost.interval_us);
     let producers = alternations(boost.producers.iter().map(Name::as_str)).into_iter().map(|regex| {
@@ -41,13 +41,13 @@ fn start_one(boost: &BoostConfig) -> Vec<Step> {
     std::iter::once(add).chain(producers).chain(sets).chain([start]).map(Step::from).collect()
 }
 
-/// The shortest interval.
+/// The shortest interval of a temporary updater.
 ///
 /// A set is first updated at the first tick that is at least a second after the tick that looked it up. Ten intervals
 /// of 105 ms are just more than a second; ten of 100 ms would be just less.
 const MIN_INTERVAL_US: u64 = 105_000;
-/// Every interval is an integer fraction or a multiple of this time, so that a tick falls just after the one-second
-/// delay between the lookup of a set and its first update.
+/// Every interval of a temporary updater is an integer fraction or a multiple of this time, so that a tick falls just
+/// after the one-second delay between the lookup of a set and its first update.
 pub(crate) const JUST_MORE_THAN_A_SECOND_US: u64 = 10 * MIN_INTERVAL_US;
 /// The time that a daemon takes to fetch a set, and to match a set against an alternation of a few hundred names. Both
 /// are at least twice the measured times (4 µs and 0.3 µs at 2,000 sets per second, on the development branch).

@@ -15,10 +15,10 @@ use crate::desired::IndexedCluster;
 use crate::util::words::{are, pluralize};
 use crate::util::{Interval, Name};
 
-/// How long a set is not updated after its lookup.
-const NOT_UPDATED_US: u64 = 1_000_000;
+/// How long an aggregator does not update a metric set after looking it up.
+const LOOKUP_PAUSE_US: u64 = 1_000_000;
 /// The average time from starting a producer until it is connected.
-const CONNECTED_AFTER_US: u64 = 500_000;
+const CONNECT_DELAY_US: u64 = 500_000;
 
 /// The loss that a change causes, ordered by increasing severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -62,19 +62,19 @@ pub(super) fn buffered_us(site: &IndexedCluster) -> u64 {
 
 /// Returns the shortest time that any sampler needs to take `samples(plugin)` samples.
 fn shortest_us(site: &IndexedCluster, samples: impl Fn(&Plugin) -> u64) -> u64 {
-    let time_us = |plugin: &Plugin| Some(us(plugin.interval.as_ref()?)?.saturating_mul(samples(plugin)));
-    site.cluster.plugins.values().filter_map(time_us).min().unwrap_or(NOT_UPDATED_US)
+    let time_us = |plugin: &Plugin| Some(positive_us(plugin.interval.as_ref()?)?.saturating_mul(samples(plugin)));
+    site.cluster.plugins.values().filter_map(time_us).min().unwrap_or(LOOKUP_PAUSE_US)
 }
 
 /// Returns the loss when a daemon re-creates a metric set. `sampled_us` is the sampling interval, or `None` if only the
 /// daemon knows it.
 pub(super) fn of_new_set(site: &IndexedCluster, daemon: &Name, sampled_us: Option<u64>) -> Loss {
-    worst(site, daemon, |tick_us| samples(tick_us, sampled_us.unwrap_or(NOT_UPDATED_US), 0))
+    worst_downstream_loss(site, daemon, |tick_us| samples(tick_us, sampled_us.unwrap_or(LOOKUP_PAUSE_US), 0))
 }
 
 /// Returns the loss when aggregators reconnect to a daemon.
 pub(super) fn of_new_connection(site: &IndexedCluster, daemon: &Name) -> Loss {
-    worst(site, daemon, |tick_us| samples(tick_us, shortest_us(site, |_| 1), CONNECTED_AFTER_US))
+    worst_downstream_loss(site, daemon, |tick_us| samples(tick_us, shortest_us(site, |_| 1), CONNECT_DELAY_US))
 }
 
 /// Returns the loss when aggregators of a group take over producers that another aggregator has just stopped.
@@ -89,17 +89,17 @@ pub(super) fn of_takeover(site: &IndexedCluster, group: &Name) -> Loss {
 pub(super) fn of_handover(site: &IndexedCluster, group: &AggregatorGroup) -> Loss {
     let fastest_us = shortest_us(site, |_| 1);
     let lost = |tick_us: Option<u64>| match tick_us.unwrap_or(0).max(fastest_us) {
-        NOT_UPDATED_US.. => 0,
+        LOOKUP_PAUSE_US.. => 0,
         _ => samples(tick_us, fastest_us, 0),
     };
-    match group.aggregators.first().map(|aggregator| worst(site, aggregator, lost)) {
+    match group.aggregators.first().map(|aggregator| worst_downstream_loss(site, aggregator, lost)) {
         Some(Loss::Samples(count @ 1..)) => Loss::SamplesAbove(count),
         _ => Loss::Nothing,
     }
 }
 
 /// Returns the largest loss at any level downstream of a daemon. `lost` maps an updater's interval to lost samples.
-fn worst(site: &IndexedCluster, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
+fn worst_downstream_loss(site: &IndexedCluster, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
     let mut below = vec![daemon];
     let mut seen = BTreeSet::new();
     let mut worst = None;
@@ -108,7 +108,7 @@ fn worst(site: &IndexedCluster, daemon: &Name, lost: impl Fn(Option<u64>) -> usi
             let AggregatorGroup { updaters, aggregators, .. } = &site.cluster.groups[name];
             let ticks_us = updaters
                 .iter()
-                .map(|updater| if updater.mode == UpdaterMode::Auto { None } else { us(&updater.interval) });
+                .map(|updater| if updater.mode == UpdaterMode::Auto { None } else { positive_us(&updater.interval) });
             worst = worst.max(ticks_us.map(&lost).max());
             below.extend(aggregators.first());
         }
@@ -120,12 +120,12 @@ fn worst(site: &IndexedCluster, daemon: &Name, lost: impl Fn(Option<u64>) -> usi
 /// interval (`tick_us`) uses the interval of the set.
 fn samples(tick_us: Option<u64>, sampled_us: u64, after_us: u64) -> usize {
     let tick_us = tick_us.unwrap_or(sampled_us).max(1);
-    let gap_us = after_us + tick_us + tick_us * (NOT_UPDATED_US / tick_us + 1);
+    let gap_us = after_us + tick_us + tick_us * (LOOKUP_PAUSE_US / tick_us + 1);
     let step_us = tick_us.max(sampled_us);
     usize::try_from((gap_us + step_us / 2) / step_us).unwrap_or(usize::MAX).saturating_sub(1)
 }
 
-fn us(interval: &Interval) -> Option<u64> {
+fn positive_us(interval: &Interval) -> Option<u64> {
     interval.us().and_then(|us| u64::try_from(us).ok()).filter(|us| *us > 0)
 }
 
@@ -137,7 +137,7 @@ mod tests {
     fn estimated_loss_matches_real_daemons() {
         const SECOND_US: u64 = 1_000_000;
         let lost =
-            |tick_us, sampled_us| [0, CONNECTED_AFTER_US].map(|after_us| samples(Some(tick_us), sampled_us, after_us));
+            |tick_us, sampled_us| [0, CONNECT_DELAY_US].map(|after_us| samples(Some(tick_us), sampled_us, after_us));
         assert_eq!(lost(SECOND_US / 5, SECOND_US / 5), [6, 9]);
         assert_eq!(lost(SECOND_US, SECOND_US), [2, 3]);
         assert_eq!(lost(10 * SECOND_US, 10 * SECOND_US), [1, 1]);

@@ -78,7 +78,7 @@ impl Comparison<'_> {
     fn record<'n>(&mut self, daemons: impl IntoIterator<Item = &'n Name>, change: Change) {
         let mut daemons = daemons.into_iter().cloned().peekable();
         if daemons.peek().is_some() {
-            self.merged(change).daemons.extend(daemons);
+            self.get_or_insert(change).daemons.extend(daemons);
         }
     }
 
@@ -86,11 +86,11 @@ impl Comparison<'_> {
     fn record_for_producers<'n>(&mut self, producers: impl IntoIterator<Item = &'n Name>, change: Change) {
         let mut producers = producers.into_iter().cloned().peekable();
         if producers.peek().is_some() {
-            self.merged(change).producers.extend(producers);
+            self.get_or_insert(change).producers.extend(producers);
         }
     }
 
-    fn merged(&mut self, change: Change) -> &mut Change {
+    fn get_or_insert(&mut self, change: Change) -> &mut Change {
         self.changes.entry((Reverse(change.loss), change.text.clone())).or_insert(change)
     }
 }

@@ -22,7 +22,8 @@ impl Comparison<'_> {
         };
         for (group, previous) in self.predecessors.clone() {
             let (was, is) = (&before.cluster.groups[previous].producers, &after.cluster.groups[group].producers);
-            let (were, are) = changed(config(before, previous), config(after, group));
+            let (were, are) =
+                changed_producers(config_with_all_producers(before, previous), config_with_all_producers(after, group));
             let mut new = BTreeMap::new();
             let mut old_names = Vec::new();
             let mut names = NameSet::default();
@@ -61,7 +62,7 @@ impl Comparison<'_> {
 }
 
 /// Returns the desired state of an aggregator of a group, with all producers of the group.
-fn config(site: &IndexedCluster, group: &Name) -> DaemonConfig {
+fn config_with_all_producers(site: &IndexedCluster, group: &Name) -> DaemonConfig {
     let assignment = Arc::new(Assignment { has_all: true, ..Assignment::default() });
     let roles = Roles { assignment, ..Roles::default() };
     let aggregator = site.cluster.groups[group].aggregators.first();
@@ -69,7 +70,7 @@ fn config(site: &IndexedCluster, group: &Name) -> DaemonConfig {
 }
 
 /// Returns the old and new options of the producers that are in both configurations but defined differently.
-fn changed(mut was: DaemonConfig, mut is: DaemonConfig) -> (Objects, Objects) {
+fn changed_producers(mut was: DaemonConfig, mut is: DaemonConfig) -> (Objects, Objects) {
     was.producers.retain(|name, was| {
         let Some(is) = is.producers.get(name) else { return false };
         // If the new configuration omits `cache_ip`, any value is acceptable.

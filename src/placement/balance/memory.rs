@@ -1,4 +1,5 @@
-//! Keeps units off aggregators that lack the memory for them, as long as another aggregator has room.
+//! Keeps units (producers, or shares of them) off aggregators that lack the memory for them, as long as another
+//! aggregator has room.
 
 use super::{Aggregator, Unit};
 
@@ -13,7 +14,7 @@ pub(super) fn enforce_limits(owners: &mut [Option<u16>], units: &[Unit], aggrega
     if !aggregators.iter().any(|each| each.may_collect() && each.max_units.is_some()) {
         return;
     }
-    let most = room(aggregators);
+    let most = unit_limits(aggregators);
     let mut present = vec![0; most.len()];
     let mut given = vec![0; most.len()];
     for place in units.iter().flat_map(Unit::places) {
@@ -50,7 +51,7 @@ pub(super) fn enforce_limits(owners: &mut [Option<u16>], units: &[Unit], aggrega
 
 /// Removes the standbys that do not fit into the memory that remains after each aggregator's own units.
 pub(super) fn drop_excess_standbys(standbys: &mut [Option<u16>], units: &[Unit], aggregators: &[Aggregator]) {
-    let mut room = room(aggregators);
+    let mut room = unit_limits(aggregators);
     for owner in units.iter().filter_map(|unit| unit.owner) {
         if let Some(room) = room.get_mut(usize::from(owner)) {
             *room = room.saturating_sub(1);
@@ -65,6 +66,6 @@ pub(super) fn drop_excess_standbys(standbys: &mut [Option<u16>], units: &[Unit],
     }
 }
 
-fn room(aggregators: &[Aggregator]) -> Vec<u64> {
+fn unit_limits(aggregators: &[Aggregator]) -> Vec<u64> {
     aggregators.iter().map(|aggregator| aggregator.max_units.map_or(u64::MAX, u64::from)).collect()
 }
