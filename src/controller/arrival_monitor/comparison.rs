@@ -1,4 +1,5 @@
-//! Applies the rules of [`crate::controller::data_health`] to the results of a survey.
+//! Applies the rules of [`crate::controller::data_health`] to the results of a survey (a poll of all metric sets on all
+//! aggregators).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,7 +7,7 @@ use std::sync::Arc;
 use crate::controller::daemon::{PluginFault, Reconciler};
 use crate::controller::data_health::{
     Arrived, Cause, Columns, Level, Missing, MissingSets, SetCopies, current_columns, find_missing_sets,
-    group_by_cause, memory_warning, schemas_of,
+    group_by_cause, memory_warning, schema_matcher,
 };
 use crate::controller::state::{ClusterState, Connection};
 use crate::controller::update_schedule::fetch_interval;
@@ -19,7 +20,7 @@ pub(super) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
 pub(super) struct Comparison {
     pub(super) missing: Vec<Missing>,
     pub(super) arrived: ArrivedSets,
-    /// The columns of each aggregator for which they differ from the recorded ones.
+    /// The columns of each aggregator's store tables, if they differ from the recorded ones.
     pub(super) changed_columns: Vec<(Name, Columns)>,
 }
 
@@ -49,9 +50,9 @@ pub(super) fn compare_with_upstream(
         upstream_sets: &upstream_sets,
         fetch_interval: fetch_interval(group),
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
-        wanted_by: &|schema| starved_policy(state, name, schema),
+        starved_policy_for_schema: &|schema| starved_policy(state, name, schema),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
-        metrics_of: &|sampler, set| state.daemons.get(sampler)?.observed().published.get(set)?.metrics,
+        metrics_digest: &|sampler, set| state.daemons.get(sampler)?.observed().published.get(set)?.metrics,
         columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
     };
     let (mut missing, arrived) = find_missing_sets(&level);
@@ -126,7 +127,7 @@ fn starved_policy(state: &ClusterState, group: &Name, schema: &str) -> Option<St
         }
         // A policy that is restricted to certain producers may legitimately receive nothing.
         let mut unrestricted = candidate.stores.values().filter(|policy| policy.producers.is_empty());
-        let Some(policy) = unrestricted.find(|policy| schemas_of(policy)(schema)) else { continue };
+        let Some(policy) = unrestricted.find(|policy| schema_matcher(policy)(schema)) else { continue };
         let mut sets = surveyed_copies(state, name).into_iter().flat_map(|(_, copies)| copies.all());
         if !sets.any(|(_, copy)| copy.is_ready && *copy.schema == *schema) {
             return Some(format!("policy {} of {name}", policy.name));

@@ -1,7 +1,7 @@
 //! Finds metric sets that a sampler has, and that its aggregator is not permitted to see.
 //!
 //! A sampler simply omits such a set from its directory, so only a comparison of both daemons reveals it. That is
-//! possible for the samplers that this instance manages.
+//! possible for the samplers that this maestro instance manages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::controller::view::{CollectionState, DaemonViews};
 use crate::desired::Coverage;
 use crate::util::{MonoTime, Name, WallTime};
 
-/// Since when surveys have lacked each metric set, by group and set name.
+/// Since when each hidden metric set has been missing from its aggregator's list of sets, by group and set name.
 #[derive(Debug, Default)]
 pub(super) struct HiddenSets(BTreeMap<Name, BTreeMap<Arc<str>, MonoTime>>);
 

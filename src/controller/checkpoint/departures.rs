@@ -28,7 +28,8 @@ pub struct Departure {
 }
 
 impl Checkpoint {
-    /// Replaces the record of an aggregator that has left by its inventory. `previous` is the site that it has left.
+    /// Replaces the record of an aggregator that has left the configuration by just the list of objects that maestro
+    /// created on it. `previous` is the configuration that still had it.
     pub(super) fn record_departure(
         &mut self,
         name: &Name,

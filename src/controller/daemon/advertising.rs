@@ -12,7 +12,7 @@ use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::{Observation, ProducerState};
 use crate::util::{MonoTime, Name};
 
-/// An aggregator that has accepted an advertisement is known to be connected within this time.
+/// An aggregator that has accepted an advertisement reports the connection within this time.
 const ACCEPT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// What the aggregators to which a daemon advertises itself report about their connections to it.
@@ -23,7 +23,7 @@ pub(super) struct AdvertiserHealth {
     /// The aggregators that have closed the advertiser's connection, because it was dead.
     closed_by: BTreeSet<Name>,
     /// The advertisers that may be waiting for a long `reconnect` interval, each with the time of that suspicion.
-    to_check: BTreeMap<Name, MonoTime>,
+    awaiting_poll: BTreeMap<Name, MonoTime>,
 }
 
 impl AdvertiserHealth {
@@ -38,14 +38,15 @@ impl AdvertiserHealth {
         self.disconnected_since.retain(|aggregator, _| aggregators.contains(aggregator));
         for aggregator in aggregators {
             if !self.disconnected_since.contains_key(&aggregator) {
-                self.request_check(site, daemon, &aggregator, now);
+                self.request_slow_reconnect_poll(site, daemon, &aggregator, now);
                 self.disconnected_since.insert(aggregator, now);
             }
         }
     }
 
-    /// Requests a poll of the advertisers to an aggregator that reconnect slowly. Returns whether there are any.
-    pub(super) fn request_check(
+    /// Requests a poll of those advertisers from `daemon` to `aggregator` that have a long `reconnect` interval.
+    /// Returns whether there are any.
+    pub(super) fn request_slow_reconnect_poll(
         &mut self,
         site: &IndexedCluster,
         daemon: &Name,
@@ -56,7 +57,7 @@ impl AdvertiserHealth {
         for (advertiser, wanted) in site.advertisers.get(daemon).into_iter().flatten() {
             let target = site.relations.aggregator_at(&wanted.target.host, wanted.target.port);
             if target == Some(aggregator) && if_slow(&wanted.reconnect).is_some() {
-                self.to_check.insert(advertiser.clone(), now);
+                self.awaiting_poll.insert(advertiser.clone(), now);
                 has_any = true;
             }
         }
@@ -64,8 +65,8 @@ impl AdvertiserHealth {
     }
 
     /// Returns the advertisers whose state must be polled soon.
-    pub(super) fn to_check(&self) -> impl Iterator<Item = &Name> {
-        self.to_check.keys()
+    pub(super) fn awaiting_poll(&self) -> impl Iterator<Item = &Name> {
+        self.awaiting_poll.keys()
     }
 
     pub(super) fn on_daemon_up(&mut self) {
@@ -100,11 +101,11 @@ impl AdvertiserHealth {
                 restarts.push(advertiser.clone());
             }
         }
-        for (advertiser, since) in std::mem::take(&mut self.to_check) {
+        for (advertiser, since) in std::mem::take(&mut self.awaiting_poll) {
             let Some(report) = view.producers.get(&advertiser) else { continue };
             let state = observed.producers.get(&advertiser).map(|observed| observed.state);
             if report.seen_at <= Some(since) {
-                self.to_check.insert(advertiser, since);
+                self.awaiting_poll.insert(advertiser, since);
             } else if state == Some(ProducerState::Disconnected) {
                 restarts.push(advertiser);
             }

@@ -17,10 +17,11 @@ use crate::ldmsd::Observation;
 use crate::util::time::micros;
 use crate::util::{MonoTime, Name, Now};
 
-/// How long a boost runs, unless [`MIN_TICKS`] takes longer.
+/// How long a boost (a temporary fast updater) runs, unless [`MIN_TICKS`] takes longer.
 const BOOST_DURATION: Duration = Duration::from_millis(3_500);
 const MIN_TICKS: u32 = 4;
-/// How long a daemon may take to start a boost. A busy daemon takes seconds, and a refusal must not be retried forever.
+/// How long a daemon may take to start a boost (a temporary fast updater). A busy daemon takes seconds, and a refusal
+/// must not be retried forever.
 const START_TIMEOUT: Duration = Duration::from_secs(15);
 /// With more sets than this, a boost selects the same sets as the regular updaters. A long regular expression costs a
 /// daemon more than some unnecessary updates ([`crate::ldmsd::operations::updaters`]).
@@ -28,10 +29,11 @@ const MAX_NAMED_SETS: usize = 500;
 /// From this number of new producers on, a boost is a bulk start, which ticks twice a second instead of ten times. New
 /// producers have no gap to shorten, and all hosts are busy when a large cluster starts.
 const MIN_BULK_PRODUCERS: usize = 100;
-/// The shortest interval of a bulk start. A set is looked up at one tick, and updated at the second tick after that.
+/// The shortest interval of a bulk start (a boost for at least [`MIN_BULK_PRODUCERS`] new producers). A set is looked
+/// up at one tick, and updated at the second tick after that.
 const MIN_BULK_INTERVAL: Duration = Duration::from_micros(JUST_MORE_THAN_A_SECOND_US / 2);
 
-/// The boosts of one daemon.
+/// The boosts (temporary fast updaters) of one daemon.
 #[derive(Debug, Default)]
 pub(super) struct Boosts {
     active: Vec<Boost>,
@@ -47,7 +49,7 @@ struct Boost {
     /// Many new producers may take longer to connect, so a bulk start is extended while more of them become ready.
     is_bulk_start: bool,
     /// The number of producers that had a ready set when the boost was last due to end.
-    ready_producers: Option<usize>,
+    ready_producer_count: Option<usize>,
     /// The boost is not limited to some sets by name.
     has_all_sets: bool,
 }
@@ -97,7 +99,8 @@ impl Boosts {
         }
     }
 
-    /// Like [`Self::add`], for sets that have come back. A large batch ticks no faster than a bulk start.
+    /// Like [`Self::add`], for metric sets that have reappeared. For many sets, the interval is at least
+    /// [`MIN_BULK_INTERVAL`].
     pub(super) fn add_batch(
         &mut self,
         updaters: &[Updater],
@@ -119,7 +122,7 @@ impl Boosts {
         }
     }
 
-    /// Returns whether a boost fetches all sets of a producer until a given time.
+    /// Returns whether a temporary updater fetches all sets of a producer until a given time.
     pub(super) fn covers(&self, producer: &Name, until: MonoTime) -> bool {
         let has_producer = |boost: &&Boost| boost.has_all_sets && boost.config.producers.contains(producer);
         self.active.iter().filter(has_producer).any(|boost| boost.ends_at >= until)
@@ -142,7 +145,7 @@ impl Boosts {
         if named.is_empty() && !sets.is_empty() {
             return;
         }
-        // A share must not fetch the sets of the other shares.
+        // A share (one part of a split sampler) must not fetch the sets of the other shares.
         if named.len() > MAX_NAMED_SETS && producers.iter().all(|producer| parse_share_name(producer).is_none()) {
             named.clear();
         }
@@ -163,12 +166,12 @@ impl Boosts {
             ends_at: now.mono + START_TIMEOUT,
             has_started: false,
             is_bulk_start,
-            ready_producers: None,
+            ready_producer_count: None,
             has_all_sets: named.is_empty(),
         });
     }
 
-    /// Ends the boosts whose time is up, and returns those that the daemon should have now.
+    /// Ends the temporary updaters whose time is up, and returns those that the daemon should have now.
     pub(super) fn poll(&mut self, observed: &Observation, now: MonoTime) -> Vec<BoostConfig> {
         for boost in &mut self.active {
             boost.update_deadline(observed, now);
@@ -187,8 +190,8 @@ impl Boosts {
 }
 
 impl Boost {
-    /// Starts the boost's time when the daemon is first seen to run it, and extends a bulk start that
-    /// is making progress.
+    /// Starts the countdown when the daemon is first seen to run the temporary updater. Extends a bulk start while more
+    /// of its producers become ready.
     fn update_deadline(&mut self, observed: &Observation, now: MonoTime) {
         if !self.has_started && observed.updaters.get(&self.config.name).is_some_and(|updater| updater.running) {
             let interval = Duration::from_micros(self.config.interval_us.unsigned_abs());
@@ -198,8 +201,8 @@ impl Boost {
         if self.is_bulk_start && self.ends_at <= now {
             let producers = self.config.producers.iter().filter_map(|name| observed.producers.get(name));
             let ready = producers.filter(|producer| producer.ready_sets().next().is_some()).count();
-            let has_progressed = self.ready_producers.is_none_or(|previous| previous < ready);
-            self.ready_producers = Some(ready);
+            let has_progressed = self.ready_producer_count.is_none_or(|previous| previous < ready);
+            self.ready_producer_count = Some(ready);
             if has_progressed && ready < self.config.producers.len() {
                 self.ends_at = now + BOOST_DURATION;
             }

@@ -36,7 +36,7 @@ pub(super) struct DueChanges {
     pub(super) reverts_drift: bool,
     /// Other changes may wait for long, because the daemon refused them or another writer reverts them.
     pub(super) is_backing_off: bool,
-    /// Other changes are waiting for a moment between two ticks.
+    /// Other changes are waiting for a moment between two updater ticks.
     pub(super) awaits_tick: bool,
 }
 
@@ -126,7 +126,7 @@ impl Reconciler {
 }
 
 impl ReconcileOutcome {
-    /// Removes the changes that delete metric sets from the order, so that they wait.
+    /// Removes the changes that delete metric sets from the changes to send, so that they wait.
     pub(in crate::controller) fn remove_deletions(&mut self) {
         let Some(order) = &mut self.order else { return };
         order.changes = order.changes.iter().filter(|change| !deletes_sets(change)).cloned().collect();
@@ -148,8 +148,8 @@ pub(super) fn removed_updater(change: &Change) -> Option<Name> {
     first.command.get(Attribute::Name).map(Name::from)
 }
 
-/// Returns how long the removal of an updater must wait, so that it still makes the tick that its successor misses.
-/// Returns zero for any other change.
+/// Returns how long the removal of an updater must wait, so that it still fetches at the tick that its replacement
+/// misses. Returns zero for any other change.
 fn updater_removal_delay(change: &Change, config: &DaemonConfig, now: Now) -> Duration {
     let Some(removed) = removed_updater(change) else { return Duration::ZERO };
     let successors = config.updaters.iter().filter(|wanted| belongs_to(&removed, &wanted.name));

@@ -50,7 +50,7 @@ impl Reconciler {
         sets.filter(|set| set.state.is_ready()).take(1).map(|set| set.instance.clone()).collect()
     }
 
-    /// Records the metric sets that the daemon has listed. Returns the progress of each producer.
+    /// Records the metric sets that the daemon has listed. Returns when each producer last delivered a new sample.
     pub(in crate::controller) fn record_collected(
         &mut self,
         collected: Collected,
@@ -64,7 +64,8 @@ impl Reconciler {
         progress
     }
 
-    /// Sets the flows of some producers. Returns whether one of them has entered or left a stuck state.
+    /// Sets the [`Flow`] (whether new samples arrive) of some producers. Returns whether one of them has entered or
+    /// left a stuck state.
     pub(in crate::controller) fn update_flows(&mut self, flows: Vec<(Name, Flow)>) -> bool {
         let mut has_changed = false;
         for (producer, flow) in flows {
@@ -76,7 +77,8 @@ impl Reconciler {
         has_changed
     }
 
-    /// Forgets the flow of a producer whose daemon is back. Only later polls can show whether its connection is dead.
+    /// Forgets whether samples arrive from a producer whose daemon is up again. Only later polls can show whether its
+    /// connection is dead.
     pub(in crate::controller) fn reset_flow(&mut self, producer: &Name) {
         self.copies.reset_pending_fetches(producer);
         if let Some(view) = self.view.producers.get_mut(producer) {
@@ -95,8 +97,8 @@ impl Reconciler {
         Some((plugin, interval))
     }
 
-    /// Returns the reported refusals of a daemon that is up, except for plugins that have nothing to
-    /// sample on its host.
+    /// Returns the commands that a daemon has refused, if it is up and the refusals were reported. Omits plugins that
+    /// have nothing to sample on its host.
     pub(in crate::controller) fn refusals(
         &self,
         plugin_stats: &PluginStats,

@@ -16,14 +16,15 @@ use crate::ldmsd::{Attribute, Command, Verb};
 use crate::report::catalog::daemon_settings::ConflictingWriter;
 use crate::util::{ExponentialBackoff, MonoTime};
 
-/// The delay of each correction. The first few are free, because they may be due to an operator at work.
+/// The delay of each correction (a revert of another writer's change). The first few are not delayed, because they may
+/// be due to an operator at work.
 const CORRECTION_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
 /// The count of corrections is reset when none has been needed for this long.
 const CONFLICT_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a new assignment or configuration bypasses the backoff.
 const BYPASS_DURATION: Duration = Duration::from_secs(30);
-/// The number of resyncs that are allowed without a pause.
+/// The number of resyncs (resends of the state that a daemon does not report) that are allowed without a pause.
 const RESYNC_BURST: u32 = 3;
 /// The time after which one more resync is allowed.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
@@ -33,7 +34,7 @@ const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
 enum Bypass {
     #[default]
     Off,
-    /// Starts with the next change that stops something.
+    /// The bypass starts with the next change that stops something.
     Armed,
     Until(MonoTime),
 }
@@ -77,7 +78,8 @@ impl ConflictBackoff {
         self.bypass = Bypass::Armed;
     }
 
-    /// Returns whether there is a conflict: the free corrections are used up.
+    /// Returns whether there is a conflict: maestro has reverted another writer so often that it now delays its
+    /// corrections.
     pub(super) fn is_active(&self) -> bool {
         self.corrections > CORRECTION_BACKOFF.free_retries
     }

@@ -28,7 +28,7 @@ pub(super) struct HungPluginGuard {
     pending_stops: LiteMap<Name, MonoTime>,
     /// The plugins that get no changes because they hang.
     hung: BTreeSet<Name>,
-    /// The changes of all samplers wait for another observation.
+    /// The changes of all sampler plugins wait for another observation.
     awaits_observation: bool,
 }
 
@@ -54,28 +54,28 @@ impl HungPluginGuard {
     pub(super) fn withhold(&mut self, changes: &mut Vec<Change>, sampling: &SamplingTracker, now: MonoTime) {
         let previous = std::mem::take(self);
         for change in changes.iter() {
-            let Some(plugin) = sampler_of(change) else { continue };
+            let Some(plugin) = changed_sampler_plugin(change) else { continue };
             if change.steps.iter().any(|step| step.command.verb == Verb::Stop) {
                 let since = previous.pending_stops.get(plugin).copied().unwrap_or(now);
                 self.pending_stops.insert(plugin.clone(), since);
                 self.awaits_observation |= sampling.last_poll() + MAX_OBSERVATION_AGE < since;
             }
-            let unfinished = sampling.unfinished_for(plugin);
+            let unfinished = sampling.unfinished_sample_age(plugin);
             if sampling.runs_without_samples(plugin) || unfinished.is_some_and(|duration| duration >= HANG_TIMEOUT) {
                 self.hung.insert(plugin.clone());
             } else {
                 self.awaits_observation |= unfinished.is_some();
             }
         }
-        // All samplers wait together, because a new plugin may need the set names of one that is being removed.
+        // All sampler plugins wait together, because a new plugin may need the set names of one that is being removed.
         changes.retain(|change| {
-            sampler_of(change).is_none_or(|plugin| !self.awaits_observation && !self.hung.contains(plugin))
+            changed_sampler_plugin(change).is_none_or(|plugin| !self.awaits_observation && !self.hung.contains(plugin))
         });
     }
 }
 
 /// Returns the sampler plugin that a change is for. Every such change stops or starts the plugin.
-fn sampler_of(change: &Change) -> Option<&Name> {
+fn changed_sampler_plugin(change: &Change) -> Option<&Name> {
     let stops_or_starts = change.steps.iter().any(|step| matches!(step.command.verb, Verb::Stop | Verb::Start));
     match &change.subject {
         Subject::Plugin(plugin) if stops_or_starts => Some(plugin),

@@ -59,7 +59,8 @@ impl ProcessIdentity {
         self.command_count.is_some_and(|known| (known..=known + expected).contains(&count))
     }
 
-    /// Returns whether `count` proves that the daemon has received more than `expected` new commands.
+    /// Returns whether the command counter `count` proves that the daemon has received more than `expected` new
+    /// commands.
     pub(super) fn count_exceeds(&self, count: Option<u64>, expected: u64) -> bool {
         self.command_count.zip(count).is_some_and(|(known, count)| count > known + expected)
     }
@@ -97,8 +98,8 @@ impl ProcessIdentity {
     }
 }
 
-/// Returns whether a restart since a record would be noticed. If not, what the record says of the
-/// process is unreliable.
+/// Returns whether a restart of the daemon since its checkpoint record was written would be noticed. If not, what the
+/// record says of the process is unreliable.
 pub(super) fn can_detect_restart(record: &DaemonRecord) -> bool {
     record.pid.is_some() || record.cfg_cntr.is_some()
 }

@@ -13,8 +13,8 @@ use crate::ldmsd::observation::ProducerState;
 use crate::util::time::MonoTime;
 use crate::util::{ExponentialBackoff, Name};
 
-/// For this long after a move, a producer is re-created as soon as it is not connected. This includes the time that
-/// maestro needs to find a dead connection.
+/// For this long after its host has changed address, a producer is re-created as soon as it is not connected. This
+/// includes the time that maestro needs to find a dead connection.
 const RECENT_MOVE_PERIOD: Duration = Duration::from_secs(15);
 /// How long a producer may fail to connect, in addition to its `reconnect` interval, before it is re-created.
 const RETRY_BACKOFF: ExponentialBackoff =
@@ -26,14 +26,14 @@ const MAX_RETRIES: u32 = 8;
 #[derive(Debug, Default)]
 pub(super) struct MovedHosts {
     moves: BTreeMap<Name, Move>,
-    /// The producers among them whose daemons are down.
+    /// The producers in `moves` whose daemons are down.
     down: BTreeSet<Name>,
 }
 
-/// The progress of one producer since its host moved.
+/// The state of one producer since its host changed address.
 #[derive(Debug, Default)]
 struct Move {
-    /// The producer is to be re-created unless it is connected.
+    /// The cached address may be outdated, so the producer is to be re-created unless it is connected.
     is_stale: bool,
     /// A connected producer stops being stale at this time.
     recent_until: Option<MonoTime>,
@@ -44,7 +44,8 @@ struct Move {
 }
 
 impl MovedHosts {
-    /// Records a move that was detected `age` ago. A previous leader has probably handled an old move already.
+    /// Records a change of address that was detected `age` ago. A previous leader has probably handled an old move
+    /// already.
     pub(super) fn insert(&mut self, producer: Name, age: Duration, now: MonoTime) {
         let is_stale = age < RECENT_MOVE_PERIOD;
         self.moves.insert(producer, Move { is_stale, recent_until: Some(now + RECENT_MOVE_PERIOD), ..Move::default() });

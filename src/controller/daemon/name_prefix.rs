@@ -30,7 +30,7 @@ impl Reconciler {
             && self.identity.is_unknown()
             && site.is_second_cluster(self.name(), producers, updaters)
         {
-            let prefix = Name::from(prefix_of(cluster));
+            let prefix = Name::from(name_prefix_for_cluster(cluster));
             event = Some(AggregatorShared { aggregator: self.name().clone(), prefix: prefix.clone() }.into());
             self.identity.set_name_prefix(prefix);
         }
@@ -50,19 +50,20 @@ impl Reconciler {
         event
     }
 
-    /// Adds this cluster's prefix, if it has one, to the object names in an order.
+    /// Adds this cluster's name prefix, if it has one, to the object names in the commands of `order`.
     pub(super) fn add_name_prefix(&self, order: &mut ApplyRequest) {
         let Some(prefix) = self.identity.name_prefix() else { return };
         let mut changes: Vec<Change> = order.changes.to_vec();
         for step in changes.iter_mut().flat_map(|change| &mut change.steps) {
-            add_to_command(&mut step.command, prefix);
+            add_prefix_to_command(&mut step.command, prefix);
         }
         order.changes = changes.into();
     }
 }
 
-/// Returns the prefix of a cluster: `site_` for the cluster `site` or the file `/etc/maestro/site.yaml`.
-fn prefix_of(cluster: &str) -> String {
+/// Returns the prefix for the object names of a cluster: `site_` for the cluster `site` or the file
+/// `/etc/maestro/site.yaml`.
+fn name_prefix_for_cluster(cluster: &str) -> String {
     let name = Path::new(cluster).file_stem().unwrap_or_default().to_string_lossy();
     let name = name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
     format!("{name}_")
@@ -107,7 +108,7 @@ fn strip_from_observation(observed: &mut Observed, prefix: &str) {
     }
 }
 
-fn add_to_command(command: &mut Command, prefix: &str) {
+fn add_prefix_to_command(command: &mut Command, prefix: &str) {
     use Verb::{Config, Load, Start, Stop, StrgpAdd, Term};
     let verb = command.verb;
     let word = verb.to_string();
@@ -128,10 +129,10 @@ mod tests {
 
     #[test]
     fn prefix_is_added_to_updaters_policies_and_plugins_but_not_to_producers() {
-        assert_eq!(prefix_of("/etc/maestro/my site.yaml"), "my-site_");
+        assert_eq!(name_prefix_for_cluster("/etc/maestro/my site.yaml"), "my-site_");
         let prefixed = |line: &str| {
             let mut command = Command::from_words(line.split(" ")).unwrap();
-            add_to_command(&mut command, "b_");
+            add_prefix_to_command(&mut command, "b_");
             command.to_string()
         };
         for (line, expected) in [

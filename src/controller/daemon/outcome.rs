@@ -30,8 +30,8 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) connected: Vec<Name>,
     /// The new samples of the daemon's plugins; `None` if samples were not queried.
     pub(in crate::controller) samples: Option<Vec<NewSample>>,
-    /// Set if a service was enabled, possibly after aggregators had connected. Lists the daemon's own producers, to
-    /// which it may also have connected too early.
+    /// Set if a stream or message service was enabled, possibly after aggregators had connected. Lists the daemon's own
+    /// producers, to which it may also have connected too early.
     pub(in crate::controller) started_before_services: Option<Vec<Name>>,
     /// The daemon went down with changes in flight. The checkpoint must record which of them may have been applied,
     /// because the daemon does not report everything.
@@ -68,9 +68,11 @@ pub(in crate::controller) struct ReconcileOutcome {
     pub(in crate::controller) needs_replan: bool,
     /// Something has changed that the downstream aggregators must know.
     pub(in crate::controller) source_changed: bool,
-    /// The schemas of the metric sets that have come back, by set name. The downstream aggregators must boost them.
+    /// The schemas of the metric sets that have reappeared, by set name. The downstream aggregators must fetch them
+    /// with a temporary fast updater.
     pub(in crate::controller) returned_sets: BTreeMap<String, String>,
-    /// All current findings of the daemon; `None` while it is changing, so that the previous findings stand.
+    /// All current findings (problems for the operator) of the daemon; `None` while it is changing, so that the
+    /// previous findings stand.
     pub(in crate::controller) findings: Option<Vec<Finding>>,
     /// Set if no change is due, so that the checkpoint can record the daemon.
     pub(in crate::controller) checkpoint: Option<Activity>,

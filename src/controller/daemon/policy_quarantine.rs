@@ -20,7 +20,7 @@ const TRIAL_PERIOD: Duration = Duration::from_secs(6);
 pub(super) struct PolicyQuarantine {
     /// When each policy was started in the daemon's current process.
     started_at: BTreeMap<Name, MonoTime>,
-    /// The suspects, each with the number of consecutive crashes during its trial period.
+    /// The policies that are suspected of a crash, each with the number of consecutive crashes during its trial period.
     crashes: BTreeMap<Name, u32>,
     /// When the daemon went down; `None` while it is up.
     down_since: Option<MonoTime>,
@@ -33,7 +33,7 @@ impl PolicyQuarantine {
     }
 
     /// Records that the daemon's outage has a cause that no quarantine can remove, so that no policy is blamed for it.
-    pub(super) fn acquit_all(&mut self) {
+    pub(super) fn clear_suspects(&mut self) {
         self.started_at.clear();
         self.crashes.clear();
     }
@@ -47,7 +47,8 @@ impl PolicyQuarantine {
         self.down_since = None;
     }
 
-    /// Records that the daemon is back as a new process, and blames the policies that were on trial when it went down.
+    /// Records that the daemon is back as a new process, and blames the policies that were started less than
+    /// [`TRIAL_PERIOD`] before it went down.
     pub(super) fn on_restarted(&mut self) {
         let Some(crashed_at) = self.down_since.take() else { return };
         let mut on_trial = Vec::new();
@@ -67,7 +68,8 @@ impl PolicyQuarantine {
         }
     }
 
-    /// Clears the suspects that have passed their trial, and returns the policies that must not run now.
+    /// Stops suspecting the policies that have run for [`TRIAL_PERIOD`] without a crash, and returns the policies that
+    /// must not run now.
     ///
     /// `policies` are the configured ones. `has_lists` returns whether a policy stores metric sets with lists.
     pub(super) fn select_withheld(
@@ -95,7 +97,8 @@ impl PolicyQuarantine {
         untried.into_iter().skip(to_start).chain(&self.quarantined).cloned().collect()
     }
 
-    /// Returns when the current trial ends, and the next suspect may start. A trial begins once its policy has started.
+    /// Returns when the suspected policy that was started last has run for [`TRIAL_PERIOD`], so that the next may
+    /// start. `None` if no suspected policy has started.
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
         let latest_start = self.crashes.keys().filter_map(|policy| self.started_at.get(policy)).max()?;
         Some(*latest_start + TRIAL_PERIOD)

@@ -26,7 +26,7 @@ const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const UNREADY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of unready producers that are polled at a time, unless the group is waiting for their sets.
 const MAX_UNREADY_PER_POLL: usize = 50;
-/// A set becomes ready at a tick, and is polled this much later.
+/// A metric set becomes ready at an updater tick, and is polled this much later.
 const DELAY_AFTER_TICK: Duration = Duration::from_millis(60);
 /// The limits of the poll interval for a producer that is being handed over.
 const MIN_HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -36,13 +36,15 @@ const MAX_BOOSTED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Above this number of producers, one query for all costs less than a query for each.
 const MAX_PRODUCERS_BY_NAME: usize = 250;
-/// Up to this number of producers are queried by name even if they are the majority of a short status.
-const FEW_PRODUCERS: usize = 20;
+/// Up to this number of producers are queried by name, even if they are the majority of a small daemon's producers.
+const ALWAYS_BY_NAME_PRODUCERS: usize = 20;
 /// The number of status entries (producers and sets) in one batch of queries by name.
 const MAX_ENTRIES_PER_BATCH: usize = 5_000;
-/// The longest status that is queried in full instead of in batches. It fits 30,000 producers with one set each.
+/// The most status entries (producers and sets) that are queried in full instead of in batches. That fits 30,000
+/// producers with one set each.
 const MAX_ENTRIES_IN_FULL: usize = 60_000;
-/// The pause after a response, per entry. A daemon needs a few microseconds to report an entry, and has other work.
+/// The pause after a response, per producer or set in it. A daemon needs a few microseconds to report an entry, and has
+/// other work.
 const COOLDOWN_PER_ENTRY: Duration = Duration::from_micros(20);
 
 impl Reconciler {
@@ -56,14 +58,14 @@ impl Reconciler {
         now: Now,
     ) {
         let mut awaited = self.stopping_or_reconnecting_producers();
-        let is_restarting = !awaited.is_empty() || self.advertisers.to_check().next().is_some();
+        let is_restarting = !awaited.is_empty() || self.advertisers.awaiting_poll().next().is_some();
         awaited.extend(assignment.awaited.iter().cloned());
         let is_at_rest = awaited.is_empty();
         outcome.checkpoint = Some(if is_at_rest { Activity::AtRest } else { Activity::Busy });
         awaited.extend(self.unready_producers().cloned());
         awaited.extend(self.advertisers.disconnected(site, self.name()).map(|(advertiser, _)| advertiser.clone()));
 
-        awaited.extend(self.advertisers.to_check().cloned());
+        awaited.extend(self.advertisers.awaiting_poll().cloned());
         let step = if let Some(scope) = self.refresh.take_due(now.mono) {
             PollStep::Query(scope)
         } else {
@@ -71,7 +73,7 @@ impl Reconciler {
                 RESTART_POLL_INTERVAL
             } else if is_at_rest && !self.awaits_sets {
                 UNREADY_POLL_INTERVAL
-            } else if self.awaits_news_between_ticks(assignment) {
+            } else if self.awaits_connection_or_report(assignment) {
                 self.handover_poll_interval(site, now).min(UNREADY_POLL_INTERVAL)
             } else {
                 self.handover_poll_interval(site, now)
@@ -91,7 +93,7 @@ impl Reconciler {
 
     /// Returns whether the plan waits for a producer to connect, or for a first report about it. Unlike a lookup, that
     /// does not depend on a tick.
-    fn awaits_news_between_ticks(&self, assignment: &Assignment) -> bool {
+    fn awaits_connection_or_report(&self, assignment: &Assignment) -> bool {
         let mut awaited = assignment.awaited.iter().filter_map(|producer| self.view.producers.get(producer));
         awaited.any(|view| {
             view.seen_at < Some(self.assigned_at)
@@ -154,10 +156,10 @@ pub(super) struct ProducerPoller {
     next_poll_at: Option<MonoTime>,
     /// The end of the pause after the last response; `None` before the first poll.
     cooldown_until: Option<MonoTime>,
-    /// The last producer that was polled, while a round is incomplete.
+    /// The last producer that was polled, while a round (one pass over all awaited producers) is incomplete.
     cursor: Option<Name>,
     round_started_at: MonoTime,
-    /// When the last complete round started. Before the first round, this is the earliest time.
+    /// When the last complete round started. Before the first round, this is the origin of the clock.
     all_polled_since: MonoTime,
 }
 
@@ -199,7 +201,7 @@ impl ProducerPoller {
     /// Returns a query for as many awaited producers as are allowed at a time, continuing after the previous batch.
     fn next_batch(&mut self, awaited: &BTreeSet<Name>, observed: &Observation, now: MonoTime) -> Batch {
         if is_full_query_cheaper(awaited.len(), observed) {
-            let entries = status_entries(observed);
+            let entries = count_status_entries(observed);
             if entries <= MAX_ENTRIES_IN_FULL {
                 self.cursor = None;
                 self.round_started_at = now;
@@ -242,12 +244,12 @@ fn fill_batch(candidates: &[&Name], observed: &Observation) -> Batch {
 
 /// Returns whether one query for all producers of a daemon costs less than `count` queries by name.
 pub(super) fn is_full_query_cheaper(count: usize, observed: &Observation) -> bool {
-    let is_majority = count > FEW_PRODUCERS.max(observed.producers.len() / 2);
-    count > MAX_PRODUCERS_BY_NAME || (is_majority && status_entries(observed) <= MAX_ENTRIES_PER_BATCH)
+    let is_majority = count > ALWAYS_BY_NAME_PRODUCERS.max(observed.producers.len() / 2);
+    count > MAX_PRODUCERS_BY_NAME || (is_majority && count_status_entries(observed) <= MAX_ENTRIES_PER_BATCH)
 }
 
 /// Counts the producers and sets in a daemon's full producer status.
-fn status_entries(observed: &Observation) -> usize {
+fn count_status_entries(observed: &Observation) -> usize {
     observed.producers.values().map(|producer| 1 + producer.sets.len()).sum()
 }
 

@@ -9,8 +9,8 @@ use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Observation, Verb};
 use crate::util::Name;
 
-/// Returns the parts of a daemon that `changes` may affect on the way from `observed` to `config`.
-pub(super) fn scope_after(changes: &[Change], config: &DaemonConfig, observed: &Observation) -> Scope {
+/// Returns the parts of a daemon's state that `changes` may affect on the way from `observed` to `config`.
+pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observed: &Observation) -> Scope {
     let mut scope = Scope::default();
     let mut producers = BTreeSet::new();
     for change in changes {

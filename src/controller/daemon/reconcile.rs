@@ -39,7 +39,7 @@ impl Reconciler {
         let to_restart = if is_paused { Vec::new() } else { context.disconnected_and_up };
         self.restart_disconnected(site, to_restart, now.mono);
         self.advance_reconnections(&assignment);
-        self.boost_returned(site, schedule, &assignment, &mut outcome, now);
+        self.boost_returned_sets(site, schedule, &assignment, &mut outcome, now);
 
         let config = self.desired_state(site, &assignment, plugin_stats, &mut outcome, now);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
@@ -49,7 +49,7 @@ impl Reconciler {
 
         if !due.changes.is_empty() {
             self.record_store_starts(&due.changes, &config, now.mono);
-            self.order_changes(due, &config, &mut outcome);
+            self.build_apply_request(due, &config, &mut outcome);
         } else if due.awaits_tick {
             // The wait is short, so nothing is queried meanwhile.
             outcome.checkpoint = Some(Activity::Busy);
@@ -67,15 +67,15 @@ impl Reconciler {
         outcome
     }
 
-    /// Marks an order as in flight, and returns it with the object names that the daemon knows.
+    /// Marks a request as in flight, and returns it with this cluster's prefix, if any, added to the object names.
     pub(in crate::controller) fn dispatch(&mut self, mut order: ApplyRequest) -> ApplyRequest {
         self.in_flight = Some(Arc::clone(&order.changes));
         self.add_name_prefix(&mut order);
         order
     }
 
-    /// Invalidates the write-only state after another writer's change, so that it is sent again.
-    /// Resyncs are rate-limited.
+    /// Invalidates the write-only state (what the daemon was sent and does not report) after another writer's change,
+    /// so that it is sent again. Resyncs are rate-limited.
     fn resync_after_drift(&mut self, site: &IndexedCluster, outcome: &mut ReconcileOutcome, now: Now) {
         if self.resync.try_start(now.mono) {
             self.last_applied.invalidate();
@@ -113,7 +113,7 @@ impl Reconciler {
         if self.hung_plugins.awaits_observation() {
             self.refresh.request_set_poll(now.mono);
         }
-        if let Some(due) = self.sampling.next_confirmation() {
+        if let Some(due) = self.sampling.next_recovery_poll_at() {
             self.refresh.request_set_poll(due.max(now.mono));
         }
         let start_is_safe = self.observed.start_is_safe();
@@ -136,11 +136,11 @@ impl Reconciler {
         needed
     }
 
-    fn order_changes(&mut self, due: DueChanges, config: &DaemonConfig, outcome: &mut ReconcileOutcome) {
+    fn build_apply_request(&mut self, due: DueChanges, config: &DaemonConfig, outcome: &mut ReconcileOutcome) {
         self.report_unknown_updaters(&due.changes, outcome);
         self.view.in_sync = false;
         self.is_reverting_drift = due.reverts_drift;
-        let scope = read_back::scope_after(&due.changes, config, &self.observed);
+        let scope = read_back::read_back_scope(&due.changes, config, &self.observed);
         // A deletion that is delayed on its way could run into the next tick.
         let within = due.changes.iter().any(deletes_sets).then_some(DELETION_WINDOW);
         outcome.order = Some(ApplyRequest { session: self.session, changes: due.changes.into(), scope, within });

@@ -23,7 +23,8 @@ pub(super) struct Reconnections {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// The services were enabled at `since`. The next poll shows whether the producer is already connected.
+    /// The stream or message services were enabled at `since`. The next poll shows whether the producer is already
+    /// connected.
     Checking { since: MonoTime },
     /// The producer is being stopped. The assignment then starts it again.
     Stopping,
@@ -50,8 +51,9 @@ impl Stage {
 }
 
 impl Reconnections {
-    /// Restarts a producer if it turns out to be connected, because its services were enabled only at `since`.
-    pub(super) fn request_check(&mut self, producer: Name, since: MonoTime) {
+    /// Restarts a producer if it turns out to be connected, because its stream or message services were enabled only at
+    /// `since`.
+    pub(super) fn restart_if_connected(&mut self, producer: Name, since: MonoTime) {
         // A restart that is under way makes a new connection anyway.
         if !self.is_restarting(&producer) {
             self.pending.insert(producer, Stage::Checking { since });
@@ -107,8 +109,8 @@ impl Reconnections {
     }
 }
 
-/// Returns whether a wanted service may still be disabled. Either the daemon is unconfigured, or its process was never
-/// sent a service that was added to the configuration while no maestro was running.
+/// Returns whether a wanted stream or message service may still be disabled. Either the daemon is unconfigured, or its
+/// process was never sent a service that was added to the configuration while no maestro was running.
 pub(super) fn lacks_services(observed: &Observation, last_applied: &LastApplied, wanted: &BTreeSet<Service>) -> bool {
     let is_unconfigured = observed.plugins.is_empty() && observed.producers.is_empty() && observed.updaters.is_empty();
     let was_never_sent = |service: &Service| !is_enabled(*service, last_applied);
@@ -132,7 +134,7 @@ mod tests {
     fn producer_that_connected_too_early_is_stopped_and_started_again() {
         let assignment = assignment();
         let mut reconnections = Reconnections::default();
-        reconnections.request_check(name("s-1"), at(10).mono);
+        reconnections.restart_if_connected(name("s-1"), at(10).mono);
 
         assert!(!reconnections.advance(&observation(true), &assignment, at(9).mono));
         assert!(reconnections.apply_to(&assignment).stopped.is_empty(), "an older poll proves nothing");
@@ -147,7 +149,7 @@ mod tests {
     #[test]
     fn producer_without_a_connection_is_not_restarted() {
         let mut reconnections = Reconnections::default();
-        reconnections.request_check(name("s-1"), at(10).mono);
+        reconnections.restart_if_connected(name("s-1"), at(10).mono);
         assert!(!reconnections.advance(&observation(false), &assignment(), at(11).mono));
         assert_eq!(reconnections.producers().count(), 0);
     }

@@ -48,7 +48,7 @@ impl Reconciler {
         self.retries.on_desired_state_changed();
     }
 
-    /// Replaces the target by one that differs only in its observed sections.
+    /// Replaces the connection target by one that differs only in which parts of the daemon's state are queried.
     pub(in crate::controller) fn set_target(&mut self, target: Shared<Target>) {
         self.target = target;
     }
@@ -86,7 +86,7 @@ impl Reconciler {
         aggregator: &Name,
         now: Now,
     ) -> bool {
-        self.is_up() && self.advertisers.request_check(site, &self.target.daemon, aggregator, now.mono)
+        self.is_up() && self.advertisers.request_slow_reconnect_poll(site, &self.target.daemon, aggregator, now.mono)
     }
 
     /// Records that the host of a producer lost an address `age` ago.
@@ -99,12 +99,12 @@ impl Reconciler {
         self.reconnections.request_restart(producer.clone());
     }
 
-    /// Requests a check of whether a producer connected before its services were enabled.
+    /// Requests a check of whether a producer connected before the stream or message services were enabled.
     pub(in crate::controller) fn recheck_subscription(&mut self, producer: &Name, now: Now) {
         let is_started = self.observed.producers.get(producer).is_some_and(|observed| observed.state.is_started());
         // Producers are started by regular expression, so a start in flight may include any assigned producer.
         if is_started || (self.is_assigned(producer) && self.has_producer_start_in_flight()) {
-            self.reconnections.request_check(producer.clone(), now.mono);
+            self.reconnections.restart_if_connected(producer.clone(), now.mono);
         }
     }
 

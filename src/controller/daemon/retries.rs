@@ -27,7 +27,7 @@ const MAX_DELAY: Duration = Duration::from_secs(60);
 /// The longest delay of an accepted change that stops something. Each repetition loses samples, so a
 /// minute is too short.
 const MAX_STOP_DELAY: Duration = Duration::from_secs(3_600);
-/// An object that is still busy at this delay is considered permanently busy.
+/// An object that still responds with EBUSY when its retry delay has grown to this is considered permanently busy.
 const PERMANENTLY_BUSY_DELAY: Duration = INITIAL_BUSY_DELAY.saturating_mul(8);
 /// How long a change that is no longer needed is remembered, counted from its retry time.
 const RETENTION: Duration = Duration::from_secs(60);
@@ -48,7 +48,7 @@ pub(super) struct Retries {
 struct Attempt {
     /// The steps themselves would take too much memory with thousands of daemons.
     steps_hash: u64,
-    /// The first command of the change, once the free attempts are used up.
+    /// The first command of the change, once [`FREE_ATTEMPTS`] changes have been sent.
     ineffective_command: Option<Command>,
     reported: Option<Box<ReportedRefusal>>,
     /// The object still needs a change.
@@ -143,7 +143,7 @@ impl RefusedChange<'_> {
     }
 
     /// Records what the refusal reveals about the daemon's current process.
-    fn record_in(&self, last_applied: &mut LastApplied) {
+    fn update_last_applied(&self, last_applied: &mut LastApplied) {
         match self.subject {
             Subject::Producer(producer) if self.is_permanently_busy && self.has_verb(Verb::PrdcrDel) => {
                 last_applied.enter(undeletable(producer));
@@ -262,7 +262,7 @@ impl Retries {
                     text: &text,
                     is_permanently_busy: code == EBUSY && attempt.delay >= PERMANENTLY_BUSY_DELAY,
                 };
-                refused.record_in(last_applied);
+                refused.update_last_applied(last_applied);
                 self.report_refusal(daemon, &refused, &mut attempt, now)
             }
         };

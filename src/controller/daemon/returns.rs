@@ -1,8 +1,10 @@
-//! Speeds up the first samples of metric sets that appear outside a move, for example after a daemon has restarted.
+//! Speeds up the first samples of metric sets that appear without a handover or failover, for example after a daemon
+//! has restarted.
 //!
 //! Each level looks a new set up at one tick and fetches it at the next, so with long intervals the first samples would
-//! reach no store ([`crate::ldmsd::operations::ticks`]). An aggregator therefore boosts the producers whose sets have
-//! come back, and passes the names of the sets on to the next level, which does the same.
+//! reach no store ([`crate::ldmsd::operations::ticks`]). An aggregator therefore runs a temporary fast updater (a
+//! boost) for the producers whose sets have come back, and passes the names of the sets on to the next level, which
+//! does the same.
 //!
 //! Thousands of nodes may boot together, so an aggregator starts these boosts in batches.
 
@@ -15,21 +17,22 @@ use crate::controller::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::util::{MonoTime, Name, Now};
 
-/// The minimum time between two batches.
+/// The minimum time between two batches of boosts (temporary fast updaters).
 const BATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a boost takes to look a set up and to fetch it.
+/// How long a temporary fast updater takes to look a set up and to fetch it.
 const FIRST_FETCH_TIME: Duration = Duration::from_millis(1_500);
 
-/// The metric sets that one aggregator has yet to boost.
+/// The metric sets that have reappeared, and that one aggregator has yet to fetch with a boost (a temporary fast
+/// updater).
 #[derive(Debug, Default)]
 pub(super) struct Returns {
     /// The producers that need a boost as soon as they offer sets.
     expected: BTreeSet<Name>,
     /// The producers that stand for upstream aggregators to which sets have come back.
     upstream: BTreeSet<Name>,
-    /// The schemas of these sets, by set name.
-    upstream_sets: BTreeMap<String, String>,
-    next_batch: MonoTime,
+    /// The schemas of the sets that have come back upstream, by set name.
+    schema_by_upstream_set: BTreeMap<String, String>,
+    next_batch_at: MonoTime,
 }
 
 impl Returns {
@@ -39,13 +42,14 @@ impl Returns {
     }
 
     /// Forgets the producers whose sets are ready when maestro connects to the aggregator. These sets are not new.
-    pub(super) fn keep_unready(&mut self, aggregator: &DaemonView) {
+    pub(super) fn forget_ready_producers(&mut self, aggregator: &DaemonView) {
         self.expected.retain(|producer| aggregator.producers.get(producer).is_some_and(|view| view.ready == 0));
     }
 }
 
 impl Reconciler {
-    /// Adds sets that have come back to the upstream aggregator behind `producer` to the next batch.
+    /// Adds sets that have come back to the upstream aggregator behind `producer` to the next batch of temporary fast
+    /// updaters.
     pub(in crate::controller) fn on_upstream_sets_returned(
         &mut self,
         producer: &Name,
@@ -53,12 +57,13 @@ impl Reconciler {
     ) {
         if self.is_up() {
             self.returns.upstream.insert(producer.clone());
-            self.returns.upstream_sets.extend(sets.clone());
+            self.returns.schema_by_upstream_set.extend(sets.clone());
         }
     }
 
-    /// Starts the next batch of boosts if it is due. Adds its sets to `outcome`, because the next level must boost them.
-    pub(super) fn boost_returned(
+    /// Starts the next batch of boosts (temporary fast updaters) if it is due. Adds its sets to `outcome`, because the
+    /// next level must boost them.
+    pub(super) fn boost_returned_sets(
         &mut self,
         site: &IndexedCluster,
         schedule: &UpdateSchedule,
@@ -74,24 +79,24 @@ impl Reconciler {
         if returned.is_empty() && self.returns.upstream.is_empty() {
             return;
         }
-        if now.mono < self.returns.next_batch {
-            outcome.requeue_by(self.returns.next_batch);
+        if now.mono < self.returns.next_batch_at {
+            outcome.requeue_by(self.returns.next_batch_at);
             return;
         }
-        self.returns.next_batch = now.mono + BATCH_INTERVAL;
+        self.returns.next_batch_at = now.mono + BATCH_INTERVAL;
 
         let mut upstream = std::mem::take(&mut self.returns.upstream);
         let is_covered = |producer: &Name| self.boosts.covers(producer, now.mono + FIRST_FETCH_TIME);
         upstream.retain(|producer| collects(assignment, producer) && !is_covered(producer));
-        let mut sets = std::mem::take(&mut self.returns.upstream_sets);
-        let offered = self.offered_by(&upstream);
+        let mut sets = std::mem::take(&mut self.returns.schema_by_upstream_set);
+        let offered = self.count_offered_sets(&upstream);
         self.boosts.add_batch(&group.updaters, upstream, &sets, offered, now);
 
         let mut whole = BTreeSet::new();
         for producer in returned {
             self.returns.expected.remove(&producer);
             if let Some(share) = group.producers.get(&producer).and_then(|config| config.share.as_ref()) {
-                // Only the sets of the share may be fetched.
+                // The sampler is split, and only the sets of this part may be fetched.
                 self.boosts.add_batch(&group.updaters, [producer].into(), &share.sets, share.sets.len(), now);
                 sets.extend(BTreeMap::clone(&share.sets));
             } else {
@@ -100,7 +105,7 @@ impl Reconciler {
                 whole.insert(producer);
             }
         }
-        let offered = self.offered_by(&whole);
+        let offered = self.count_offered_sets(&whole);
         self.boosts.add_batch(&group.updaters, whole, &BTreeMap::new(), offered, now);
         outcome.returned_sets = sets;
     }
@@ -128,7 +133,7 @@ impl Reconciler {
         returned
     }
 
-    fn offered_by(&self, producers: &BTreeSet<Name>) -> usize {
+    fn count_offered_sets(&self, producers: &BTreeSet<Name>) -> usize {
         producers.iter().filter_map(|producer| self.view.producers.get(producer)).map(|view| view.offered).sum()
     }
 }

@@ -19,11 +19,11 @@ const MAX_RECONNECT_WAIT: Duration = Duration::from_secs(2);
 const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// A producer is restarted only on a report that is this recent, because it may have connected since.
 const MAX_REPORT_AGE: Duration = Duration::from_millis(500);
-/// Restarts end once this delay has outgrown the `reconnect` interval.
+/// The delay between restarts of a producer. Restarts end once it has outgrown the `reconnect` interval.
 const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: FIRST_ATTEMPT_TIMEOUT, max: Duration::MAX };
 
-/// The state of the restarts on one aggregator.
+/// Tracks the producers that one aggregator restarts instead of waiting for their `reconnect` interval.
 #[derive(Debug, Default)]
 pub(super) struct SlowReconnects {
     /// The producers that have not been polled since their daemons returned, each with the time of the return.

@@ -16,7 +16,7 @@ impl Reconciler {
             let delays = observed.sets.iter().filter_map(|set| self.missed_fetch_delay(site, plugin, &set.instance));
             let delays: Vec<Duration> = delays.collect();
             let fetch_delay = *delays.iter().max()?;
-            let delayed = self.sampling.sharing_thread_with(plugin).cloned().collect();
+            let delayed = self.sampling.plugins_sharing_thread(plugin).cloned().collect();
             let plugin = plugin.clone();
             let finding = Finding::new(move |all| PluginTooSlow {
                 plugin: plugin.clone(),

@@ -18,9 +18,9 @@ const FIRST_ROW_MARGIN: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Default)]
 pub(super) struct StoreState {
-    /// Outlives the ldmsd process, as the containers do.
+    /// The columns of the tables that the daemon writes to. They outlive the ldmsd process, as the containers do.
     pub(super) columns: Columns,
-    /// The last order, if it stopped a storage policy and the daemon did not respond to it.
+    /// The last batch of changes, if it stopped a storage policy and the daemon did not respond to it.
     unanswered: Option<Arc<[Change]>>,
     /// Until when an unresponsive daemon suggests that a container is locked.
     lock_suspected_until: Option<MonoTime>,
@@ -38,12 +38,12 @@ impl Reconciler {
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
     pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
         let policies =
-            self.policies_with(StoreProperty::ReportsSentRows).filter(|_| self.observed.is_development_branch);
+            self.running_policies_with_property(StoreProperty::ReportsSentRows).filter(|_| self.observed.is_development_branch);
         let prefix = self.identity.name_prefix().unwrap_or_default();
         policies.map(|policy| format!("{prefix}{}", policy.name).into()).collect()
     }
 
-    /// Records whether an order opens a container that may be locked. The daemon can block before it responds.
+    /// Records whether `changes` open a store container that may be locked. The daemon can block before it responds.
     pub(super) fn record_store_starts(&mut self, changes: &[Change], config: &DaemonConfig, now: MonoTime) {
         let opens_lockable = |change: &Change| {
             let Subject::StoragePolicy(policy) = &change.subject else { return false };
@@ -56,16 +56,16 @@ impl Reconciler {
         }
     }
 
-    /// Remembers an interrupted order that stops a policy. Stopping can block ldmsd for minutes, after which it still
-    /// executes the rest of the order.
+    /// Remembers an interrupted order (a batch of changes) that stops a storage policy. Stopping can block ldmsd for
+    /// minutes, after which it still executes the rest of the order.
     pub(super) fn record_unanswered(&mut self, changes: Arc<[Change]>) {
         if changes.iter().any(|change| change.sends(Verb::StrgpStop)) {
             self.stores.unanswered = Some(changes);
         }
     }
 
-    /// Counts the unanswered order as sent if the command counter shows that the daemon has executed all of it.
-    /// Repeating the order would block the daemon again.
+    /// Counts the batch of changes that got no response as sent, if the command counter shows that the daemon has
+    /// executed all of it. Repeating it would block the daemon again.
     pub(super) fn settle_unanswered(&mut self, has_restarted: bool, cfg_cntr: Option<u64>) {
         let Some(changes) = self.stores.unanswered.take() else { return };
         let sent = || changes.iter().filter(|change| !change.is_withheld());
@@ -81,28 +81,29 @@ impl Reconciler {
 
     /// Returns the findings that may explain why the daemon has stopped responding. If there are any, a restart that
     /// follows does not count as a crash.
-    pub(super) fn explain_silence(&mut self, now: MonoTime) -> Vec<Finding> {
+    pub(super) fn explain_unresponsiveness(&mut self, now: MonoTime) -> Vec<Finding> {
         let mut findings = Vec::new();
-        if self.is_stopping_queue() {
+        if self.is_stopping_queued_policy() {
             findings.push(Finding::new(|all| StoreChangeBlocked { aggregators: all.places }));
         } else if self.stores.lock_suspected_until.is_some_and(|until| now < until) {
             findings.push(Finding::new(|all| StoreLocked { aggregators: all.places }));
         }
         if !findings.is_empty() {
-            self.quarantine.acquit_all();
+            self.quarantine.clear_suspects();
         }
         findings
     }
 
-    /// Returns whether the unanswered order stops a policy that first delivers its queued rows.
-    fn is_stopping_queue(&self) -> bool {
+    /// Returns whether the batch of changes that got no response stops a storage policy that first delivers its queued
+    /// rows.
+    fn is_stopping_queued_policy(&self) -> bool {
         let steps = self.stores.unanswered.iter().flat_map(|changes| changes.iter()).flat_map(|change| &change.steps);
         let stops = steps.filter(|step| step.command.verb == Verb::StrgpStop);
         let stopped: Vec<&str> = stops.filter_map(|step| step.command.get(Attribute::Name)).collect();
-        self.policies_with(StoreProperty::StopWaitsForQueue).any(|policy| stopped.contains(&policy.name.as_str()))
+        self.running_policies_with_property(StoreProperty::StopWaitsForQueue).any(|policy| stopped.contains(&policy.name.as_str()))
     }
 
-    fn policies_with(&self, property: StoreProperty) -> impl Iterator<Item = &ObservedPolicy> {
+    fn running_policies_with_property(&self, property: StoreProperty) -> impl Iterator<Item = &ObservedPolicy> {
         self.observed.policies.values().filter(move |policy| {
             // LDMS 4.4 reports `store_sos` as `sos`.
             let library = format!("store_{}", policy.plugin.trim_start_matches("store_"));

@@ -10,7 +10,7 @@ pub(crate) enum Cause {
     SameName,
     /// The aggregator may not read the set, so the sampler does not offer it.
     NotPermitted { access: SetAccess },
-    /// No updater matches the set, although this storage policy does.
+    /// No updater matches the set, although the storage policy `policy` does.
     NotFetched { policy: String },
     /// The aggregator has no memory left for metric sets.
     NoMemory { aggregator: Name },
@@ -58,7 +58,7 @@ pub(crate) enum StoreFault {
     Refuses,
     /// The store plugin takes no samples, and its container may be locked.
     Locked,
-    /// The policy lacks this key, without which its plugin stores nothing.
+    /// The policy lacks this YAML key, without which its plugin stores nothing.
     LacksKey(&'static str),
     /// The store plugin takes samples, but its own statistics show that it sends none to its server.
     NotSent,
@@ -66,9 +66,9 @@ pub(crate) enum StoreFault {
     OtherColumns,
     /// The policy stores other sets of the same schema, which have different metrics.
     OtherMetrics,
-    /// The sets of the schema differ in their metrics, so the policy can store only the kind that arrived first. This
-    /// is a prediction, for daemons that do not report the progress of each set.
-    OneKind,
+    /// The sets of the schema differ in their metrics, so the policy can store only those with the same metrics as the
+    /// first set to arrive. This is a prediction, for daemons that do not report the stored samples of each set.
+    PredictedOtherMetrics,
     /// The policy selects metrics by name, and the set lacks one of them.
     NoSuchMetric,
     /// The policy's decomposition produces no row for the set.

@@ -46,13 +46,13 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
             missing.extend(check.diagnose_stale(newest, sampler));
             continue;
         }
-        let previous_sample = if newest.copy.is_known { newest.copy.previous_sample } else { None };
-        arrived.push((Arc::clone(set), Arrived { sampler: sampler.clone(), previous_sample }));
+        let previous_sampled_at = if newest.copy.is_known { newest.copy.previous_sampled_at } else { None };
+        arrived.push((Arc::clone(set), Arrived { sampler: sampler.clone(), previous_sampled_at }));
     }
     (missing, arrived.into_iter().collect())
 }
 
-/// A copy of a set, with the aggregator that holds it.
+/// An aggregator's copy of a metric set, together with that aggregator.
 struct LocatedCopy<'a> {
     set: &'a Arc<str>,
     copy: &'a SetCopy,
@@ -78,7 +78,7 @@ fn copies_sorted_by_set<'a>(level: &Level<'a>) -> Vec<LocatedCopy<'a>> {
     copies
 }
 
-/// Everything that is needed to check one set name in a group.
+/// Everything that is needed to check one metric set name in a group.
 struct SetCheck<'a> {
     level: &'a Level<'a>,
     set: &'a Arc<str>,
@@ -88,8 +88,8 @@ struct SetCheck<'a> {
 }
 
 impl SetCheck<'_> {
-    /// Returns the daemon that samples a copy. Returns `None` for a set that the upstream group has lost or has only
-    /// just received, and for a producer that maestro did not create.
+    /// Returns the daemon that samples the set of which an aggregator holds `copy`. Returns `None` for a set that the
+    /// upstream group has lost or has only just received, and for a producer that maestro did not create.
     fn sampler_of<'c>(&'c self, copy: &'c SetCopy) -> Option<&'c Name> {
         if self.level.upstream_aggregators.contains(&copy.producer) {
             return self.upstream.map(|upstream| &upstream.sampler);
@@ -129,7 +129,7 @@ impl SetCheck<'_> {
     }
 
     fn is_behind_upstream(&self, copy: &SetCopy) -> bool {
-        self.upstream.is_some_and(|upstream| copy.sampled_at < upstream.previous_sample)
+        self.upstream.is_some_and(|upstream| copy.sampled_at < upstream.previous_sampled_at)
     }
 
     /// Reports a set that is behind the upstream group, once its next sample is overdue.
@@ -152,7 +152,7 @@ impl SetCheck<'_> {
         let has_updater =
             coverages.iter().any(|coverage| coverage.has(&copy.producer) && coverage.may_fetch(self.set, &copy.schema));
         if !has_updater {
-            let policy = (self.level.wanted_by)(&copy.schema)?;
+            let policy = (self.level.starved_policy_for_schema)(&copy.schema)?;
             return self.missing(Cause::NotFetched { policy }, copy);
         }
         let aggregator = located.aggregator.clone();

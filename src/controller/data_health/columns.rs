@@ -27,7 +27,7 @@ pub(crate) fn current_columns(
 ) -> Columns {
     let recorded = level.columns.get(aggregator).copied().cloned().unwrap_or_default();
     let columns_of = |policy: &StoragePolicy| {
-        let table = table_of(level, aggregator, policy)?;
+        let table = fixed_column_table(level, aggregator, policy)?;
         let digest = recorded.get(&table).copied().or_else(|| {
             let mut digests = row_digests(level, copies, policy, arrived).into_iter().map(|(_, _, digest)| digest);
             digests.next().filter(|first| digests.all(|digest| digest == *first))
@@ -50,14 +50,14 @@ pub(super) fn mismatched_sets<'c>(
     arrived: &BTreeMap<Arc<str>, Arrived>,
 ) -> Vec<(&'c Arc<str>, &'c SetCopy)> {
     let recorded =
-        table_of(level, aggregator, policy).and_then(|table| level.columns.get(aggregator)?.get(&table).copied());
+        fixed_column_table(level, aggregator, policy).and_then(|table| level.columns.get(aggregator)?.get(&table).copied());
     let Some(recorded) = recorded else { return Vec::new() };
     let sets = row_digests(level, copies, policy, arrived).into_iter();
     sets.filter(|(_, _, digest)| *digest != recorded).map(|(set, copy, _)| (set, copy)).collect()
 }
 
 /// Names the table of a policy, if that table keeps its columns. A decomposition creates a table for each kind of row.
-fn table_of(level: &Level<'_>, aggregator: &Name, policy: &StoragePolicy) -> Option<String> {
+fn fixed_column_table(level: &Level<'_>, aggregator: &Name, policy: &StoragePolicy) -> Option<String> {
     let plugin = level.cluster.plugins.get(&policy.plugin)?;
     if !plugin.store_library().has(StoreProperty::KeepsColumns) || policy.decomposition.is_some() {
         return None;
@@ -75,7 +75,7 @@ fn row_digests<'c>(
 ) -> Vec<(&'c Arc<str>, &'c SetCopy, u64)> {
     let selected = (!policy.metrics.is_empty()).then(|| digest_of_names(&policy.metrics));
     let filter = PolicyFilter::new(policy.schema.as_deref(), None, &policy.producers);
-    let digest_of = |set: &Arc<str>| selected.or_else(|| (level.metrics_of)(&arrived.get(set)?.sampler, set));
+    let digest_of = |set: &Arc<str>| selected.or_else(|| (level.metrics_digest)(&arrived.get(set)?.sampler, set));
     let sets = copies.all().filter(|(_, copy)| copy.is_ready && filter.matches(&copy.schema, &copy.producer));
     sets.filter_map(|(set, copy)| Some((set, copy, digest_of(set)?))).collect()
 }

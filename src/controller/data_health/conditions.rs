@@ -112,7 +112,7 @@ fn store_fault(fault: StoreFault, site: StoreSite, sets: AffectedSets) -> Condit
         StoreFault::NotSent => StoreNotSending { site, sets }.into(),
         StoreFault::OtherColumns => StoreColumnsChanged { site, sets }.into(),
         StoreFault::OtherMetrics => SchemaMismatch { site, sets, is_confirmed: true }.into(),
-        StoreFault::OneKind => SchemaMismatch { site, sets, is_confirmed: false }.into(),
+        StoreFault::PredictedOtherMetrics => SchemaMismatch { site, sets, is_confirmed: false }.into(),
         StoreFault::NoSuchMetric => StoreMetricMissing { site, sets }.into(),
         StoreFault::NoRows => DecompositionNoRows { site, sets }.into(),
         StoreFault::Lists => DecompositionRequired { site, sets }.into(),

@@ -34,7 +34,7 @@ pub(crate) struct SetCopy {
     /// The timestamp of the newest sample, by the sampler's clock.
     pub sampled_at: Option<WallTime>,
     /// The value of `sampled_at` at the previous poll.
-    pub previous_sample: Option<WallTime>,
+    pub previous_sampled_at: Option<WallTime>,
     /// Since when polls have shown the same readiness and the same sample.
     pub since: MonoTime,
     /// The time of the last poll that included this copy.
@@ -56,7 +56,7 @@ impl SetCopy {
             schema,
             is_ready: polled.state.is_ready(),
             sampled_at: WallTime::from_timestamp(polled.sampled_us()),
-            previous_sample: None,
+            previous_sampled_at: None,
             since: now,
             seen_at: now,
             fetched_after: None,
@@ -65,7 +65,7 @@ impl SetCopy {
         };
         let Some(previous) = previous else { return copy };
         copy.producer = previous.producer;
-        copy.previous_sample = previous.sampled_at;
+        copy.previous_sampled_at = previous.sampled_at;
         copy.is_known = true;
 
         let has_newer_sample = previous.is_ready
@@ -99,7 +99,7 @@ pub(crate) struct ProducerProgress {
     pub since: MonoTime,
     /// The aggregator has fetched a new sample after this time; `None` if no fetch has been observed.
     pub fetched_after: Option<MonoTime>,
-    /// The first and the last of the sets that have been unchanged exactly since `since`.
+    /// The first and the last of the producer's sets that have been unchanged exactly since `since`.
     freshest_sets: Vec<Arc<str>>,
 }
 
@@ -145,16 +145,17 @@ pub(crate) struct SetCopies {
     pub memory: Option<SetMemory>,
     /// The time of the last full poll.
     pub polled_at: Option<MonoTime>,
-    /// The progress of each running storage policy, by policy name and set name.
+    /// The stored samples of each running storage policy, by policy name and set name.
     pub(super) store_progress: BTreeMap<Name, HashMap<Arc<str>, StoreProgress>>,
     /// Whether the daemon reports the stored samples of each set, rather than one total per policy.
     pub(super) reports_progress_per_set: bool,
-    /// The progress of the storage policies that report their sent rows.
+    /// Whether each storage policy that reports its sent rows is still sending, by policy name.
     pub(super) senders: BTreeMap<Name, SenderProgress>,
 }
 
 impl SetCopies {
-    /// Records the result of a full or partial poll. Returns the progress of each producer that has a ready set in it.
+    /// Records the result of a full or partial poll. Returns when each producer with a ready set in the poll last
+    /// delivered a new sample.
     pub(crate) fn record(&mut self, collected: Collected, now: MonoTime) -> BTreeMap<Name, ProducerProgress> {
         let is_full_poll = collected.queried_sets.is_none();
         let previous_sets = match &collected.queried_sets {
@@ -184,7 +185,7 @@ impl SetCopies {
         progress_by_producer
     }
 
-    /// A policy without statistics has just been started, or is gone.
+    /// Records the sent rows of each storage policy. A policy without statistics has just been started, or is gone.
     fn record_senders(&mut self, reports: BTreeMap<Name, SenderStats>) {
         self.senders.retain(|policy, _| reports.contains_key(policy));
         for (policy, report) in reports {
@@ -223,8 +224,8 @@ impl SetCopies {
         progress_by_producer
     }
 
-    /// Records the progress of the running `policies`. Call this after [`SetCopies::record`] for the same poll. A
-    /// policy that has stored nothing may be absent from `stored`.
+    /// Records how many samples the running `policies` have stored. Call this after [`SetCopies::record`] for the same
+    /// poll. A policy that has stored nothing may be absent from `stored`.
     pub(crate) fn record_stored(
         &mut self,
         policies: &BTreeMap<Name, ObservedPolicy>,
@@ -246,7 +247,8 @@ impl SetCopies {
         }
     }
 
-    /// Resets the count of polls that found a fetch in progress, for the watched sets of a producer.
+    /// Resets the count of polls that found a fetch in progress, for the sets that represent a producer in partial
+    /// polls.
     pub(crate) fn reset_pending_fetches(&mut self, producer: &Name) {
         for set in self.watched.get(producer).into_iter().flatten() {
             let Some(copies) = self.sets.get_mut(set) else { continue };

@@ -16,7 +16,7 @@ pub(crate) type Columns = BTreeMap<String, u64>;
 pub(crate) struct Level<'a> {
     pub cluster: &'a Cluster,
     pub group: &'a AggregatorGroup,
-    /// The daemon behind each advertised producer that has been identified.
+    /// The daemon behind each advertised producer, by producer name, where it is known.
     pub advertisers: &'a BTreeMap<&'a Name, &'a Name>,
     /// The members that have been polled, each with its metric sets.
     pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
@@ -31,11 +31,11 @@ pub(crate) struct Level<'a> {
     /// Takes a sampler, a set name and a schema, and returns the set's sampling interval if it is known.
     pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
     /// Takes a schema, and names a storage policy, here or downstream, that matches it but receives no set of it.
-    pub wanted_by: &'a dyn Fn(&str) -> Option<String>,
+    pub starved_policy_for_schema: &'a dyn Fn(&str) -> Option<String>,
     /// Takes a schema, and returns whether its sets contain lists.
     pub has_lists: &'a dyn Fn(&str) -> bool,
     /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
-    pub metrics_of: &'a dyn Fn(&Name, &str) -> Option<u64>,
+    pub metrics_digest: &'a dyn Fn(&Name, &str) -> Option<u64>,
     /// The recorded columns of each aggregator's tables.
     pub columns: BTreeMap<&'a Name, &'a Columns>,
 }
@@ -73,7 +73,7 @@ pub(crate) struct Arrived {
     /// The daemon that samples the set.
     pub sampler: Name,
     /// The timestamp of the sample that the group had one poll ago. Downstream groups must have at least this sample.
-    pub previous_sample: Option<WallTime>,
+    pub previous_sampled_at: Option<WallTime>,
 }
 
 /// A metric set that is absent where it is expected, receives no new samples there, or is not stored.

@@ -38,7 +38,7 @@ pub(crate) use level::{Arrived, Columns, Missing};
 pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
 pub(crate) use memory::{memory_warning, producer_limits};
 pub(crate) use plugin_stats::{NewSample, PluginStats};
-pub(crate) use policy_filter::schemas_of;
+pub(crate) use policy_filter::schema_matcher;
 pub(crate) use sampling::Restart;
 pub(crate) use sampling::{OverduePlugin, SamplingTracker};
 

@@ -1,5 +1,5 @@
-//! Learns from all samplers of this instance how each plugin behaves: whether it samples periodically or only on
-//! events, and which schemas exist.
+//! Learns from all samplers of this maestro instance how each plugin behaves: whether it samples periodically or only
+//! on events, and which schemas exist.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ const MIN_SAMPLES_PER_OUTLIER: u32 = 4;
 /// A plugin's counts are halved when their sum exceeds this limit, so that older samples weigh less.
 const MAX_COUNTED_SAMPLES: u32 = 200;
 
-/// Statistics on plugins and schemas, over all samplers of this instance.
+/// Statistics on plugins and schemas, over all samplers of this maestro instance.
 #[derive(Debug, Default)]
 pub(crate) struct PluginStats {
     counts_by_plugin: BTreeMap<Name, SampleCounts>,

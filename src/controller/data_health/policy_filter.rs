@@ -50,7 +50,7 @@ impl<'a> PolicyFilter<'a> {
 
 /// Returns a predicate for the schemas that a storage policy matches. Variables in the policy are not expanded, because
 /// only the daemon knows their values.
-pub(crate) fn schemas_of(policy: &StoragePolicy) -> impl Fn(&str) -> bool {
+pub(crate) fn schema_matcher(policy: &StoragePolicy) -> impl Fn(&str) -> bool {
     let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &[]);
     move |schema| filter.matches_schema(schema)
 }

@@ -39,7 +39,7 @@ fn is_late(stalled_for: Duration, interval: Duration) -> bool {
     stalled_for > 2 * interval + LATE_MARGIN
 }
 
-/// How an interrupted plugin is restarted.
+/// How a plugin that has stopped sampling is restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Restart {
     /// Send `start`.
@@ -48,7 +48,7 @@ pub(crate) enum Restart {
     Reload,
 }
 
-/// A plugin that should have sampled.
+/// A plugin that should have taken a sample by now, and has not.
 #[derive(Debug)]
 pub(crate) struct OverduePlugin<'a> {
     pub name: &'a Name,
@@ -183,7 +183,7 @@ impl SamplingTracker {
         }
         if !was_running {
             plugin.run_state = RunState::Stopped;
-            plugin.failed_sample = plugin.first_sample.take().map(|first| first.sampled_at).or(plugin.failed_sample);
+            plugin.failed_sample_at = plugin.first_sample.take().map(|first| first.sampled_at).or(plugin.failed_sample_at);
             if let Some(sample) = self.unfinished.get_mut(name) {
                 sample.has_failed = true;
             }
@@ -192,8 +192,8 @@ impl SamplingTracker {
         }
     }
 
-    /// Marks a plugin as interrupted, and decides whether to restart it now. Returns `None` to wait. A plugin that has
-    /// never sampled is left alone.
+    /// Marks a plugin as interrupted (no longer sampling), and decides whether to restart it now. Returns `None` to
+    /// wait. A plugin that has never sampled is left alone.
     ///
     /// Unless `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped is
     /// restarted.
@@ -283,7 +283,7 @@ impl SamplingTracker {
 
     fn is_hung(&self, name: &Name, plugin: &PluginState) -> bool {
         plugin.run_state != RunState::Stopped
-            && self.unfinished_for(name).is_some_and(|duration| is_late(duration, plugin.interval))
+            && self.unfinished_sample_age(name).is_some_and(|duration| is_late(duration, plugin.interval))
     }
 
     /// Returns whether a plugin that seems to have `apparent_fault` is really waiting for its thread.
@@ -295,7 +295,7 @@ impl SamplingTracker {
             if apparent_fault == SamplingFault::Stopped {
                 // A blocked plugin can be late one poll before the hang is confirmed. It must not count as stopped
                 // then.
-                other.run_state != RunState::Stopped && self.unfinished_for(other_name).is_some()
+                other.run_state != RunState::Stopped && self.unfinished_sample_age(other_name).is_some()
             } else {
                 self.is_hung(other_name, other)
             }
@@ -317,7 +317,7 @@ impl SamplingTracker {
     }
 
     /// Returns how long polls have shown a plugin in the same sample; `None` if nothing suggests that it hangs there.
-    pub(crate) fn unfinished_for(&self, plugin: &Name) -> Option<Duration> {
+    pub(crate) fn unfinished_sample_age(&self, plugin: &Name) -> Option<Duration> {
         let sample = self.unfinished.get(plugin)?;
         let polled_at = self.polled_at?;
         if sample.has_failed || sample.shows_progress(polled_at) {
@@ -341,8 +341,9 @@ impl SamplingTracker {
         self.plugins.get(plugin)?.resumed_at.filter(|resumed_at| *resumed_at > stopped_at)
     }
 
-    /// Returns when to poll for the second sample of an interrupted plugin, unless none is expected any more.
-    pub(crate) fn next_confirmation(&self) -> Option<MonoTime> {
+    /// Returns when to poll for a restarted plugin's second sample, which confirms its recovery, unless none is
+    /// expected any more.
+    pub(crate) fn next_recovery_poll_at(&self) -> Option<MonoTime> {
         let last_poll = self.last_poll();
         let plugins = self.plugins.values().filter(|plugin| plugin.first_sample.is_some());
         let expected = plugins.filter(|plugin| !is_late(last_poll - plugin.waiting_since, plugin.interval));
@@ -366,7 +367,7 @@ impl SamplingTracker {
     }
 
     /// Returns the other plugins that may have to wait while a plugin samples.
-    pub(crate) fn sharing_thread_with(&self, plugin: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn plugins_sharing_thread(&self, plugin: &Name) -> impl Iterator<Item = &Name> {
         let shares = |plugin: &PluginState| !plugin.has_exclusive_thread;
         let is_shared = self.plugins.get(plugin).is_some_and(shares);
         let others = self.plugins.iter().filter(move |(name, other)| is_shared && *name != plugin && shares(other));

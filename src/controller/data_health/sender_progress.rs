@@ -5,8 +5,8 @@
 
 use crate::ldmsd::status::SenderStats;
 
-/// The number of consecutive reports without progress that prove a fault. One can be due to a report that was made
-/// just before a burst of rows left.
+/// The number of consecutive reports without more sent rows that prove a fault. One can be due to a report that was
+/// made just before a burst of rows left.
 const STALLED_REPORT_THRESHOLD: u32 = 2;
 
 #[derive(Debug)]

@@ -33,7 +33,7 @@ struct PolicyCheck<'a> {
 
 impl PolicyCheck<'_> {
     /// Returns the sets that the aggregator reports as not stored. Falls back to a prediction if the aggregator does
-    /// not report the progress of each set.
+    /// not report the stored samples of each set.
     fn unstored_sets(&self) -> Vec<Missing> {
         let policy = self.policy;
         let lacking = self.level.cluster.store_library_of(policy).missing_keys(policy).next();
@@ -57,7 +57,7 @@ impl PolicyCheck<'_> {
         self.predicted_faults()
     }
 
-    /// Diagnoses the sets on which the policy makes no progress. The result is sorted by set name.
+    /// Diagnoses the sets of which the policy stores no new samples. The result is sorted by set name.
     fn observed_faults(&self, progress_by_set: &HashMap<Arc<str>, StoreProgress>) -> Vec<Missing> {
         let stored_schemas =
             self.schemas_where(progress_by_set, |progress| !progress.is_stalled() && progress.stored_samples() > 0);
@@ -116,8 +116,8 @@ impl PolicyCheck<'_> {
     }
 
     /// Predicts the sets that are not stored because their metrics differ. Without a decomposition, a policy stores
-    /// only the sets that have the same metrics as the first set to arrive. That set is assumed to be of the most
-    /// common kind.
+    /// only the sets that have the same metrics as the first set to arrive. That set is assumed to have the most common
+    /// list of metrics.
     fn predicted_faults(&self) -> Vec<Missing> {
         let policy = self.policy;
         if policy.decomposition.is_some() {
@@ -127,7 +127,7 @@ impl PolicyCheck<'_> {
         let mut sets_by_metrics: BTreeMap<u64, Vec<(&Arc<str>, &SetCopy)>> = BTreeMap::new();
         for (set, copy) in self.copies.ready_matching(&filter) {
             let Some(arrived) = self.arrived.get(set) else { continue };
-            if let Some(metrics) = (self.level.metrics_of)(&arrived.sampler, set) {
+            if let Some(metrics) = (self.level.metrics_digest)(&arrived.sampler, set) {
                 sets_by_metrics.entry(metrics).or_default().push((set, copy));
             }
         }
@@ -137,7 +137,7 @@ impl PolicyCheck<'_> {
         sets_by_metrics
             .into_values()
             .flatten()
-            .filter_map(|(set, copy)| self.missing(set, copy, StoreFault::OneKind))
+            .filter_map(|(set, copy)| self.missing(set, copy, StoreFault::PredictedOtherMetrics))
             .collect()
     }
 

@@ -6,7 +6,7 @@ use crate::util::time::WallTime;
 /// A set counts as not stored after this many polls that show newer samples while the stored count stays the same.
 const STALLED_POLL_THRESHOLD: u32 = 2;
 
-/// The progress of one storage policy on one metric set.
+/// How many samples of one metric set a storage policy has stored, and for how many polls it has stored none.
 #[derive(Debug)]
 pub(super) struct StoreProgress {
     /// `None` if the policy takes no samples of the set.
@@ -18,7 +18,7 @@ pub(super) struct StoreProgress {
 }
 
 impl StoreProgress {
-    /// Combines the result of a poll with the progress at the previous poll.
+    /// Combines the result of a poll with the state at the previous poll.
     pub(super) fn after_poll(
         previous: Option<&StoreProgress>,
         stored: Option<StoredSet>,

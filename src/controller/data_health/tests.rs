@@ -75,8 +75,8 @@ impl Fixture {
         self.problems_with_metrics(&|_, _| None)
     }
 
-    /// Checks both groups, with `metrics_of` as [`Level::metrics_of`].
-    fn problems_with_metrics(&self, metrics_of: &dyn Fn(&Name, &str) -> Option<u64>) -> Vec<MissingSets> {
+    /// Checks both groups, with `metrics_digest` as [`Level::metrics_digest`].
+    fn problems_with_metrics(&self, metrics_digest: &dyn Fn(&Name, &str) -> Option<u64>) -> Vec<MissingSets> {
         let mut problems = Vec::new();
         let mut upstream_sets = BTreeMap::new();
         for name in ["agg-[1-2]", "top"].map(Name::from) {
@@ -96,8 +96,8 @@ impl Fixture {
                 fetch_interval: Some(SECOND),
                 sampling_interval: &|_, _, _| Some(SECOND),
                 has_lists: &|_| true,
-                metrics_of,
-                wanted_by: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
+                metrics_digest,
+                starved_policy_for_schema: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
             });
             problems.extend(group_by_cause(&name, missing, &aggregators));
             upstream_sets = arrived;

@@ -18,8 +18,8 @@ struct Location<'a> {
 
 /// Sets the owners and standbys from the producers that are running.
 ///
-/// The homes come from the checkpoint. Without a checkpoint they are inferred, except in a group that is balanced by
-/// metric sets: there the balancer assumes that each producer's home is where it runs.
+/// The homes (preferred aggregators) come from the checkpoint. Without a checkpoint they are inferred, except in a
+/// group that is balanced by metric sets: there the balancer assumes that each producer's home is where it runs.
 pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
     let has_standbys = standbys::are_enabled(context);
     let mut views = context.up().flat_map(|(_, daemon)| daemon.producers.values());
@@ -56,7 +56,8 @@ fn started_producers(context: PlanContext<'_>) -> BTreeMap<&Name, Vec<Location<'
     started
 }
 
-/// Infers the homes from the owners, by comparing them with an even distribution in blocks.
+/// Infers each producer's home (preferred aggregator) from the current owners, by comparing them with an even
+/// distribution in blocks.
 ///
 /// If the aggregator of a producer's block collects its fair number of producers, the producer's home is where it runs.
 /// Otherwise that aggregator must have been down, and it is the producer's home.

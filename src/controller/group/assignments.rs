@@ -79,7 +79,7 @@ fn add_owned(
         } else if is_blocked_by_whole_producer(state, context, producer, owner) {
             assignment.standbys.insert(producer.clone());
         } else if waits_for_services && !are_services_ready(context, producer) {
-            // If an earlier instance has already started the producer, it keeps running.
+            // If an earlier maestro instance has already started the producer, it keeps running.
             assignment.kept.insert(producer.clone());
         } else {
             assignment.started.insert(producer.clone());
@@ -174,8 +174,8 @@ pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, c
         && context.views.running(collector, producer).is_none_or(|view| is_stuck(view) || has_no_ready_sets(view))
 }
 
-/// Returns whether a share must wait because its whole producer still runs on the same aggregator. A daemon has each
-/// set only once.
+/// Returns whether a share (one part of a split producer) must wait because the unsplit producer still runs on the same
+/// aggregator. A daemon has each set only once.
 fn is_blocked_by_whole_producer(state: &GroupState, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
     !state.handovers.is_empty()
         && context

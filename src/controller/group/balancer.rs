@@ -13,11 +13,11 @@ use crate::util::{Name, Now};
 /// Metric sets are balanced only when every sampler that is up has reported its own, or this long after the first
 /// placement. Before that, each report would move sets back and forth.
 const WEIGHTS_TIMEOUT: Duration = Duration::from_secs(60);
-/// How often the group is planned while it waits for weights.
+/// How often the group is planned while it waits for samplers to report the weights of their metric sets.
 const WEIGHTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the group is planned while an aggregator waits for a downstream connection.
 const DOWNSTREAM_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A band so wide that only producers without an aggregator are placed.
+/// A load tolerance so wide that only producers without an aggregator are placed.
 const NO_BALANCING: Tolerance = Tolerance { percent: 10_000 };
 
 impl GroupPlanner {
@@ -39,8 +39,8 @@ impl GroupPlanner {
     }
 }
 
-/// Runs the placement algorithm, and records the homes. Returns the owner that it has chosen for each advertised
-/// producer, and for each configured producer that should move.
+/// Runs the placement algorithm, and records the preferred aggregators. Returns the owner that it has chosen for each
+/// advertised producer, and for each configured producer that should move.
 pub(super) fn choose_owners(
     state: &mut GroupState,
     situation: &PlacementInput,
@@ -93,8 +93,8 @@ pub(super) fn are_weights_known(context: PlanContext<'_>) -> bool {
     !context.is_weighed || samplers.all(|view| view.source.sets.is_some() || view.health == Health::Down)
 }
 
-/// Returns the configured producers that need an owner, in order: all except bridges, and those that have been split
-/// into shares.
+/// Returns the configured producers that need an owner, in order: all except bridges and split producers, whose parts
+/// (shares) are listed instead.
 pub(super) fn placeable_producers(context: PlanContext<'_>) -> Vec<&Name> {
     let split: BTreeSet<&Name> =
         context.group.producers.values().filter_map(|producer| Some(&producer.share.as_ref()?.of)).collect();

@@ -31,11 +31,12 @@ pub(super) struct Problem<'a> {
     pub(super) since: MonoTime,
 }
 
-/// The daemons that should advertise themselves to a group, and for which no producer has been identified.
+/// The daemons that should advertise themselves to a group, and that maestro cannot match to any advertised producer.
 #[derive(Default)]
 pub(super) struct AbsentAdvertisers<'a> {
     pub(super) daemons: Vec<&'a Name>,
-    /// The unidentified producers that these daemons have left behind. The daemons are reported instead.
+    /// Disconnected advertised producers that match no known daemon, and are assumed to belong to `daemons`. The status
+    /// lists `daemons` instead of these producers.
     pub(super) producers: BTreeSet<&'a Name>,
 }
 
@@ -202,8 +203,9 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns the daemons that should advertise themselves to the group, but have not been seen. Daemons for which
-    /// unidentified producers can account are left out, unless those producers are abandoned.
+    /// Returns the daemons that should advertise themselves to the group, but have not been seen. Daemons that may be
+    /// behind an unidentified producer (an advertised producer that matches no known daemon) are left out, unless such
+    /// producers are [abandoned](Self::is_abandoned).
     ///
     /// An abandoned producer has no metric sets that could identify its daemon. It need not be matched to one daemon
     /// either: if there are enough missing daemons for all abandoned producers, these daemons are reported by name.
@@ -219,7 +221,7 @@ impl<'a> Diagnosis<'a> {
         let unidentified: Vec<&Name> = advertised.filter(|name| !self.daemon_by_producer.contains_key(name)).collect();
         let abandoned: BTreeSet<&Name> = unidentified.iter().copied().filter(|name| self.is_abandoned(name)).collect();
         // Any daemon that is running may be behind an unidentified producer that is not abandoned.
-        let is_missing = |daemon: &&Name| abandoned.len() == unidentified.len() || self.is_off(daemon);
+        let is_missing = |daemon: &&Name| abandoned.len() == unidentified.len() || self.is_presumed_down(daemon);
         let missing: Vec<&Name> = absent.iter().copied().filter(is_missing).collect();
 
         let producers = if abandoned.len() <= missing.len() { abandoned } else { BTreeSet::new() };
@@ -233,8 +235,8 @@ impl<'a> Diagnosis<'a> {
         AbsentAdvertisers { daemons, producers }
     }
 
-    /// Returns whether aggregators list an advertised producer that this instance has never seen connected. Its daemon
-    /// went off before this instance began to manage the group.
+    /// Returns whether aggregators list an advertised producer that this maestro instance has never seen connected. Its
+    /// daemon went down before this instance began to manage the group.
     fn is_abandoned(&self, producer: &Name) -> bool {
         let mut views = self.context.up().filter_map(|(_, daemon)| daemon.producers.get(producer)).peekable();
         views.peek().is_some()
@@ -242,8 +244,8 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns whether a daemon is down. A drained daemon counts as down if its health is unknown, as it usually is for
-    /// a sampler of another instance.
-    fn is_off(&self, daemon: &Name) -> bool {
+    /// a sampler of another maestro instance.
+    fn is_presumed_down(&self, daemon: &Name) -> bool {
         self.down_reason(daemon).is_some() || (self.is_drained(daemon) && !self.context.views.is_up(daemon))
     }
 
@@ -277,7 +279,8 @@ impl<'a> Diagnosis<'a> {
         self.context.drains.commanded_drain(self.daemon_of(name).unwrap_or(name)).is_some()
     }
 
-    /// Returns whether a producer is being collected. A share is also collected through its whole producer.
+    /// Returns whether a producer is being collected. A share (one part of a split producer) also counts while the
+    /// unsplit producer is collected.
     fn is_collected(&self, name: &Name) -> bool {
         self.collected.contains(name)
             || self.context.share(name).is_some_and(|share| self.collected.contains(&share.of))

@@ -32,8 +32,8 @@ enum DrainPhase {
 }
 
 impl DrainEvents {
-    /// Adds an event for each drain that has changed. An aggregator whose drain has ended is marked as returned.
-    /// `has_spare` says whether any aggregator can take over from a drained one.
+    /// Adds an event for each drain that has changed. An aggregator whose drain has ended is marked as due to get its
+    /// producers back. `has_spare` says whether any aggregator can take over from a drained one.
     pub(super) fn report(
         &mut self,
         state: &mut GroupState,
@@ -87,7 +87,7 @@ impl DrainEvents {
         let refill = if context.drains.is_paused(aggregator) {
             Refill::Paused
         } else if context.views.is_up(aggregator) {
-            Refill::Returning { paused_owners: context.paused_among(state.stand_ins_for(aggregator)) }
+            Refill::Returning { paused_owners: context.paused_among(state.substitute_owners(aggregator)) }
         } else {
             Refill::Down
         };
@@ -101,8 +101,8 @@ impl DrainEvents {
     }
 }
 
-/// Returns the event for a drain that has just begun, or that began before this instance started. The aggregator has
-/// `remaining` producers.
+/// Returns the event for a drain that has just begun, or that began before this maestro instance started. The
+/// aggregator has `remaining` producers.
 fn started_event(
     context: PlanContext<'_>,
     aggregator: &Name,

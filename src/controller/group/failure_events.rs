@@ -7,7 +7,8 @@ use crate::report::catalog::events::failover::{AggregatorFailed, LastAggregatorF
 use crate::report::{ClusterEvent, Moving};
 use crate::util::Name;
 
-/// Adds one event per failure to `outcome`. An aggregator that others take over from no longer counts as returned.
+/// Adds one event per failure to `outcome`. An aggregator that others take over from is removed from the aggregators
+/// that are waiting to get their producers back.
 pub(super) fn report(
     state: &mut GroupState,
     context: PlanContext<'_>,

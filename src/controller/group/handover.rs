@@ -136,7 +136,7 @@ pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
 }
 
 /// Returns until when a move is not worth trying, because `to` has recently failed to collect a producer. A drain, and
-/// a return to the producer's home, are always tried.
+/// a return to the producer's preferred aggregator, are always tried.
 fn avoided_until(
     state: &GroupState,
     context: PlanContext<'_>,
@@ -159,7 +159,7 @@ fn postpone_if_needed(
     if context.drains.is_paused(from) {
         return true;
     }
-    if context.views.running(from, producer).is_some() && awaits_pause(state, context, from, outcome) {
+    if context.views.running(from, producer).is_some() && awaits_paused_downstream(state, context, from, outcome) {
         return true;
     }
     if must_finish_handover(state, context, producer, from) {
@@ -186,7 +186,7 @@ fn must_finish_handover(state: &GroupState, context: PlanContext<'_>, producer: 
 }
 
 /// Returns whether handovers from an aggregator must wait because an aggregator downstream is paused, and records that.
-pub(super) fn awaits_pause(
+pub(super) fn awaits_paused_downstream(
     state: &mut GroupState,
     context: PlanContext<'_>,
     from: &Name,
@@ -201,8 +201,8 @@ pub(super) fn awaits_pause(
     true
 }
 
-/// Returns until when a producer stays on `from`, because it is pinned or has only just been started there. Moving a
-/// producer that has just been taken over would lose as many samples again.
+/// Returns until when a producer stays on `from`, because it is pinned after a failed handover or has only just been
+/// started there. Moving a producer that has just been taken over would lose as many samples again.
 fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<MonoTime> {
     let pinned_until = state.pinned.get(producer).copied();
     let unready = context.views.running(from, producer).filter(|view| view.ready == 0);
@@ -223,7 +223,7 @@ fn redirect_handovers(state: &mut GroupState, producer: &Name, new_owner: &Name,
 /// Ends the handovers from aggregators that are down. Those whose new owner was not ready yet become failovers.
 fn fail_over_interrupted_handovers(state: &mut GroupState, context: PlanContext<'_>, failovers: &mut Moves) {
     for from in context.group.aggregators.iter().filter(|aggregator| !context.views.is_up(aggregator)) {
-        for (producer, to) in state.handed_over_by(context.group, from) {
+        for (producer, to) in state.pending_handovers(context.group, from) {
             failovers.add(from, to, producer);
         }
     }

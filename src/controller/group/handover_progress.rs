@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::handover::{awaits_pause, needs_boost};
+use super::handover::{awaits_paused_downstream, needs_boost};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
@@ -65,7 +65,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
         if is_ending && context.drains.is_paused(&key.from) {
             continue;
         }
-        if is_planned && is_ending && awaits_pause(state, context, &key.from, outcome) {
+        if is_planned && is_ending && awaits_paused_downstream(state, context, &key.from, outcome) {
             continue;
         }
         match step {
@@ -96,7 +96,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
     outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
 }
 
-/// Gives a producer back to its previous owner, and pins it there.
+/// Gives a producer back to its previous owner, and keeps it there for [`PIN_DURATION`].
 fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, outcome: &mut PlanOutcome) {
     let HandoverKey { producer, from } = key;
     state.handovers.remove(key);
@@ -117,8 +117,9 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
     outcome.requeue_by(pinned_until);
 }
 
-/// Records the producers whose sets are now boosted downstream. If such a producer moves again, its stop waits for the
-/// end of the boost: no moment is far enough from the ticks of a temporary updater.
+/// Records the producers whose sets are now fetched downstream by a boost (a temporary fast updater). If such a
+/// producer moves again, its stop waits for the end of the boost: no moment is far enough from the ticks of a temporary
+/// updater.
 pub(super) fn record_downstream_boosts(state: &mut GroupState, now: Now, moved: &[(MovePhase, Moving)]) {
     state.boosted.retain(|_, until| *until > now.mono);
     for (_, moving) in moved.iter().filter(|(phase, _)| *phase != MovePhase::Starting) {
@@ -183,8 +184,8 @@ impl PendingHandover<'_> {
         self.handover.since + HANDOVER_TIMEOUT
     }
 
-    /// Returns since when the producer, or each of its shares, has been ready on its new owner; `None` if one is not
-    /// ready, or if a new owner lacks its downstream connection.
+    /// Returns since when the producer, or each of its parts if it is split, has been ready on its new owner; `None` if
+    /// one is not ready, or if a new owner lacks its downstream connection.
     fn successors_ready_since(&self) -> Option<MonoTime> {
         let successors = self.state.successors(self.context.group, &self.key.producer);
         let mut latest = None;
@@ -253,8 +254,8 @@ impl PendingHandover<'_> {
         }
     }
 
-    /// Returns the first time, from now on, at which the new owner has updated the sets and no boost is running
-    /// downstream.
+    /// Returns the first time, from now on, at which the new owner has updated the sets and no temporary fast updater
+    /// is running downstream.
     fn earliest_stop(&self, ready_since: MonoTime) -> MonoTime {
         let context = self.context;
         let mut earliest = self.first_update_at(ready_since).max(context.now.mono);
@@ -282,7 +283,8 @@ impl PendingHandover<'_> {
         }
     }
 
-    /// Returns whether a survey has shown a sample of the producer, or of each of its shares, on the new owner.
+    /// Returns whether a poll of metric sets has shown a sample of the producer, or of each of its parts if it is
+    /// split, on the new owner.
     fn have_successors_samples(&self) -> bool {
         let successors = self.state.successors(self.context.group, &self.key.producer);
         let mut views = successors.iter().map(|(successor, owner)| self.context.views.running(owner, successor));

@@ -25,7 +25,7 @@ pub(super) struct Readiness {
 
 #[derive(Debug, Clone, Copy)]
 struct Progress {
-    /// The lowest number of pending producers so far.
+    /// The lowest number so far of producers that have yet to become ready.
     pending: usize,
     /// When that number was reached.
     since: MonoTime,
@@ -90,7 +90,7 @@ fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContex
     let awaits_connection = |aggregator: &Name| {
         context.views.is_up(aggregator)
             && !context.is_connected_downstream(aggregator)
-            && state.stand_ins_for(aggregator).next().is_some()
+            && state.substitute_owners(aggregator).next().is_some()
     };
     state.handovers.is_empty()
         && state.awaited_pauses.is_empty()

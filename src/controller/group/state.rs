@@ -23,7 +23,7 @@ pub(super) struct GroupState {
     pub(super) avoided: BTreeMap<Name, MonoTime>,
     /// The producers that have advertised themselves, and when each was first seen.
     pub(super) advertised: BTreeMap<Name, MonoTime>,
-    /// The advertised producer of each daemon that has been identified.
+    /// The advertised producer of each daemon, by daemon name, if maestro could match the two.
     pub(super) advertisers: BTreeMap<Name, Name>,
     /// The aggregators that are back from an outage or a drain, and may not have all their producers yet.
     pub(super) returned: BTreeSet<Name>,
@@ -31,7 +31,7 @@ pub(super) struct GroupState {
     pub(super) boosted: BTreeMap<Name, MonoTime>,
     /// The paused downstream aggregators for which the latest plan has delayed a handover.
     pub(super) awaited_pauses: NameSet,
-    /// Whether the aggregators already had ready metric sets when this instance began to manage the group.
+    /// Whether the aggregators already had ready metric sets when this maestro instance began to manage the group.
     pub(super) was_collecting: bool,
     /// Whether the group has finished starting: every producer has delivered a sample since the group was placed. One
     /// producer is enough if the group was already collecting.
@@ -58,7 +58,8 @@ impl HandoverKey {
 pub(super) struct Handover {
     /// When the current owner was asked to take over.
     pub(super) since: MonoTime,
-    /// The planner chose this move, so it is reported to operators. `false` for a misplaced producer.
+    /// The planner chose this move, so it is reported to operators. `false` for a producer that was found running on
+    /// the wrong aggregator.
     pub(super) is_planned: bool,
     /// The new owner first fetches the sets with a temporary fast updater.
     pub(super) is_boosted: bool,
@@ -102,8 +103,9 @@ impl GroupState {
         self.owners.iter().filter(move |(_, owner)| *owner == aggregator).map(|(producer, _)| producer)
     }
 
-    /// Returns the other aggregators that own producers whose home is `home`, once for each such producer.
-    pub(super) fn stand_ins_for(&self, home: &Name) -> impl Iterator<Item = &Name> {
+    /// Returns the other aggregators that own producers whose preferred aggregator is `home`, once for each such
+    /// producer.
+    pub(super) fn substitute_owners(&self, home: &Name) -> impl Iterator<Item = &Name> {
         let producers = self.homes.iter().filter(move |(_, aggregator)| *aggregator == home);
         producers.filter_map(|(producer, _)| self.owners.get(producer)).filter(move |owner| *owner != home)
     }
@@ -121,7 +123,7 @@ impl GroupState {
 
     /// Returns the producers that `from` collects until their owners are ready, each with its owner. If `from` fails,
     /// these producers may be uncollected for a moment.
-    pub(super) fn handed_over_by<'a>(
+    pub(super) fn pending_handovers<'a>(
         &'a self,
         group: &'a AggregatorGroup,
         from: &Name,
@@ -131,7 +133,7 @@ impl GroupState {
     }
 
     /// Returns what takes over from a producer, as pairs of a producer and its owner: the producer itself or, if it has
-    /// been split, its shares.
+    /// been split, its shares (the parts).
     pub(super) fn successors<'a>(&'a self, group: &'a AggregatorGroup, producer: &Name) -> Vec<(&'a Name, &'a Name)> {
         match self.owners.get_key_value(producer) {
             Some(owned) => vec![owned],
@@ -140,7 +142,8 @@ impl GroupState {
     }
 }
 
-/// Returns the shares into which a producer has been split. They follow it in the order of names.
+/// Returns the shares of a split producer: the producers that each collect some of its metric sets. Their names sort
+/// after the split producer's name.
 pub(in crate::controller) fn shares_of<'g>(
     group: &'g AggregatorGroup,
     whole: &Name,
@@ -150,7 +153,8 @@ pub(in crate::controller) fn shares_of<'g>(
     following.take_while(move |producer| producer.share.as_ref().is_some_and(|share| share.of == whole))
 }
 
-/// Returns whether a producer has been split into shares. Such a producer has no owner; only its shares do.
+/// Returns whether a producer has been split into shares, each with some of its metric sets. Such a producer has no
+/// owner; only its shares do.
 pub(super) fn is_split(group: &AggregatorGroup, producer: &Name) -> bool {
     shares_of(group, producer).next().is_some()
 }

@@ -185,7 +185,7 @@ fn health_since_ms(view: &DaemonView, now: Now) -> Option<u64> {
 /// Counts the metric sets that an aggregator collects.
 fn count_sets(context: PlanContext<'_>, aggregator: &DaemonView) -> usize {
     let with_sets = aggregator.producers.iter().filter(|(_, view)| view.state().has_sets());
-    // A share offers all sets of its sampler, but only its own are collected.
+    // A share (one part of a split sampler) offers all sets of the sampler, but only its own are collected.
     with_sets.map(|(producer, view)| context.share(producer).map_or(view.offered, |share| share.sets.len())).sum()
 }
 

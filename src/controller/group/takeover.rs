@@ -31,7 +31,7 @@ struct Takeover {
     /// advertised producers until they connect again.
     advertisers: BTreeMap<Name, Name>,
     attempts: Attempts,
-    /// The timeout has passed, and has been reported.
+    /// [`TAKEOVER_TIMEOUT`] has passed, and that has been reported.
     is_overdue: bool,
 }
 
@@ -44,7 +44,7 @@ enum Progress {
 impl Takeovers {
     /// Starts to follow the producers of a failed aggregator. Call this before they get new owners.
     pub(super) fn begin(&mut self, state: &GroupState, context: PlanContext<'_>, aggregator: &Name) {
-        let leaving = state.handed_over_by(context.group, aggregator).map(|(producer, _)| producer);
+        let leaving = state.pending_handovers(context.group, aggregator).map(|(producer, _)| producer);
         // A producer that has not been collected since an earlier failure stays with that takeover.
         let is_still_pending = |producer: &Name| {
             let mut others = self.0.iter().filter(|takeover| takeover.aggregator != *aggregator);
@@ -82,7 +82,7 @@ impl Takeovers {
         }
     }
 
-    /// Reports the takeovers that have completed or become overdue, and forgets the completed ones.
+    /// Reports the takeovers that have completed or exceeded [`TAKEOVER_TIMEOUT`], and forgets the completed ones.
     pub(super) fn poll(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
         self.0.retain_mut(|takeover| takeover.poll(state, context, outcome) == Progress::Ongoing);
     }
@@ -162,7 +162,7 @@ impl Takeover {
                 let is_renamed = state.advertisers.get(*daemon).is_some_and(|current| current != producer);
                 !is_renamed && should_advertise_sets(context, daemon)
             } else {
-                // Only a connection shows that an unidentified daemon is running.
+                // The daemon behind this producer is unknown, so only a connection shows that it is running.
                 let mut views = context.up().filter_map(|(_, aggregator)| aggregator.producers.get(producer));
                 state.owners.contains_key(producer) && views.any(|view| view.is_connected || view.is_waiting)
             }

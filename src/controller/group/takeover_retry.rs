@@ -15,7 +15,8 @@ use crate::report::Moving;
 use crate::report::catalog::events::failover::{FailoverRetried, Stall};
 use crate::util::{ExponentialBackoff, MonoTime, Name};
 
-/// How long each owner in turn may take to connect, counted from the last progress of the takeover.
+/// How long each owner in turn may take to connect, counted from when a producer of the takeover last became ready or
+/// got another owner.
 const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
 /// The additional time for starting a producer or looking up its sets, beyond one update interval.
@@ -23,7 +24,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long balancing avoids an aggregator that has failed to collect a producer.
 const AVOID_DURATION: Duration = Duration::from_secs(300);
 
-/// The attempts of one takeover.
+/// The attempts to find a working owner for each producer of one failed aggregator.
 #[derive(Debug)]
 pub(super) struct Attempts {
     failed: Name,
@@ -55,7 +56,8 @@ impl Attempts {
         Attempts { failed: failed.clone(), pending, last_progress: context.now.mono, retries: 0 }
     }
 
-    /// Gives the overdue producers to other owners. `expected` lists the producers for which the takeover still waits.
+    /// Gives the producers that are not collected by their deadline to other owners. `expected` lists the producers for
+    /// which the takeover still waits.
     pub(super) fn poll(
         &mut self,
         expected: &BTreeSet<Name>,
@@ -141,7 +143,7 @@ impl Attempts {
         moves
     }
 
-    /// Adds the event and the boosts for a retry to `outcome`.
+    /// Adds the event for a retry, and the move that needs temporary fast updaters, to `outcome`.
     fn report(&self, moving: Moving, stall: Stall, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
         // The failed aggregator's last report names the sets that need a boost.
         outcome.moved.push((MovePhase::Lost, Moving { from: self.failed.clone(), ..moving.clone() }));

@@ -1,4 +1,4 @@
-//! Routes changes of what this instance has to do: a new configuration, a new shard, and drains or pauses.
+//! Routes changes of what this maestro instance has to do: a new configuration, a new shard, and drains or pauses.
 
 use std::sync::Arc;
 
@@ -83,7 +83,7 @@ impl Controller {
         self.emit(removal_event(&removed.names, &removed.labels));
     }
 
-    /// Gives each group of this instance a planner, and queues the group. A renamed group keeps its planner.
+    /// Gives each group of this maestro instance a planner, and queues the group. A renamed group keeps its planner.
     fn sync_planners(&mut self, previous: &Cluster, now: Now) {
         let cluster = Arc::clone(&self.state.site.cluster);
         let mut unused = std::mem::take(&mut self.state.planners);
@@ -105,7 +105,7 @@ impl Controller {
         self.scheduler.retain_groups(&self.state);
     }
 
-    /// Connects to the daemons that this instance now manages and queues them, and releases the others.
+    /// Connects to the daemons that this maestro instance now manages and queues them, and releases the others.
     fn sync_daemons(&mut self, now: Now) {
         let targets = targets::all(&self.state, &self.checkpoint);
         let released: Vec<Name> =

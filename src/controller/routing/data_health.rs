@@ -8,8 +8,8 @@ use crate::controller::{Action, Controller, plan_context, sample_flow};
 use crate::util::{Name, Now};
 
 impl Controller {
-    /// Handles an aggregator's response to a probe or a survey: updates the `Flow` of its producers, which the failure
-    /// detector and the connection repair read.
+    /// Handles an aggregator's response to a probe (of some metric sets) or a survey (of all): updates the `Flow` of
+    /// its producers, which the failure detector and the connection repair read.
     pub(super) fn on_sets_listed(&mut self, aggregator: &Name, session: u64, collected: Collected, now: Now) {
         let Some(reconciler) = self.state.daemons.get_mut(aggregator) else { return };
         if reconciler.session() != session {
@@ -75,7 +75,7 @@ impl Controller {
         }
     }
 
-    /// Discards the results of all surveys, which a suspended instance cannot keep up to date.
+    /// Discards the results of all surveys of metric sets, which a suspended maestro instance cannot keep up to date.
     pub(in crate::controller) fn reset_data_health(&mut self) {
         self.gap_tracker.reset();
         self.takeover_arrivals.reset();

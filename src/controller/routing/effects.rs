@@ -30,8 +30,8 @@ impl Controller {
         }
     }
 
-    /// Updates the checkpoint after a daemon has gone down or come up. A suspended instance writes nothing, because
-    /// another instance may have the daemon by now. A pause of all daemons does not have that effect.
+    /// Updates the checkpoint after a daemon has gone down or come up. A suspended maestro instance writes nothing,
+    /// because another instance may have the daemon by now. A pause of all daemons does not have that effect.
     pub(super) fn record_outage(&mut self, daemon: &Name) {
         if !self.assigned_shard.is_suspended {
             self.checkpoint.record_outage(&self.state.daemons, daemon);
@@ -60,7 +60,7 @@ impl Controller {
         self.probe_samples(aggregator, &producers, Urgency::WithNextProbe);
     }
 
-    /// Reports the takeovers whose samples have arrived on the last level.
+    /// Reports the failovers whose samples have arrived on the last level of aggregators.
     pub(super) fn poll_takeover_arrivals(&mut self, now: Now) {
         for set in self.takeover_arrivals.awaited_sets() {
             self.arrival_monitor.skip_loss_count(set, now.mono);
@@ -79,7 +79,7 @@ impl Controller {
     }
 
     /// Informs the daemons that advertise to an aggregator that it has begun to accept advertisements.
-    pub(super) fn on_listening(&mut self, aggregator: &Name, now: Now) {
+    pub(super) fn on_accepting_advertisements(&mut self, aggregator: &Name, now: Now) {
         let site = &self.state.site;
         let Some(group) = site.relations.group_of(aggregator) else { return };
         for daemon in site.relations.advertising_to(group) {
@@ -182,7 +182,7 @@ impl Controller {
         }
     }
 
-    /// Passes a change of a daemon's `SourceView` on to the planners and to the other instances.
+    /// Passes a change of a daemon's `SourceView` on to the planners and to the other maestro instances.
     pub(super) fn on_source_changed(&mut self, daemon: &Name, now: Now) {
         self.plan_dependent_groups(daemon, now);
         self.actions.extend(self.source_publisher.update(&self.state, daemon));
@@ -213,8 +213,8 @@ impl Controller {
         }
     }
 
-    /// Rechecks the connections that may predate the services of `source`. `started` lists its own producers that were
-    /// already running.
+    /// Rechecks the connections that may have been made before `source` enabled its stream or message services.
+    /// `started` lists its own producers that were already running.
     pub(super) fn on_services_enabled(&mut self, source: &Name, started: &[Name], now: Now) {
         for Connection { aggregator, producer } in subscriptions::connections_to_recheck(&self.state, source, started) {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {

@@ -2,7 +2,7 @@
 //!
 //! When an aggregator hangs:
 //!
-//! 1. Its agent reports a late reply, which arrives at [`Controller::on_silence`].
+//! 1. Its agent reports a late reply, which arrives at [`Controller::on_responsiveness_changed`].
 //! 2. [`Controller::poll_failure_detector`] probes the downstream aggregator. Each response arrives at
 //!    [`Controller::on_sets_listed`], which counts the polls that see the same fetch from the suspect in progress.
 //!    After two such polls the fetch is *stuck*, and a third confirms that.
@@ -26,8 +26,8 @@ use crate::controller::{Action, Controller, boosting, sample_flow};
 use crate::util::{MonoTime, Name, Now};
 
 impl Controller {
-    /// Handles a late reply, a timeout or a belated response on a connection that is still open.
-    pub(super) fn on_silence(&mut self, daemon: &Name, silence: Silence, now: Now) {
+    /// Handles a change in how a connected aggregator responds: a reply is late, has timed out, or has finally arrived.
+    pub(super) fn on_responsiveness_changed(&mut self, daemon: &Name, silence: Silence, now: Now) {
         let event = self.failure_detector.on_silence(&self.state.site, &self.state.daemons, daemon, silence, now.mono);
         self.emit(event);
     }
@@ -47,7 +47,8 @@ impl Controller {
         self.emit(event);
     }
 
-    /// Marks the aggregators as down that have failed, and probes downstream about suspects and recent failures.
+    /// Marks the aggregators that have failed as down. Asks the downstream aggregators whether samples still arrive
+    /// from those that are unresponsive or have just failed.
     pub(in crate::controller) fn poll_failure_detector(&mut self, now: Now) {
         let verdicts = self.failure_detector.poll(&self.state.site, &self.state.daemons, now.mono);
         for failure in verdicts.failures {
@@ -59,13 +60,13 @@ impl Controller {
         }
         for (suspect, since) in verdicts.to_probe {
             for connection in self.state.connections_to(&suspect) {
-                self.probe_witness(connection, since);
+                self.probe_downstream_aggregator(connection, since);
             }
         }
     }
 
     /// Queries a downstream aggregator about a producer that has been unresponsive since `since`.
-    fn probe_witness(&mut self, connection: Connection, since: MonoTime) {
+    fn probe_downstream_aggregator(&mut self, connection: Connection, since: MonoTime) {
         let Some(reconciler) = self.state.daemons.get(&connection.aggregator) else { return };
         let sets = sample_flow::witness_sets(&self.state, &connection, since);
         if !sets.is_empty() {

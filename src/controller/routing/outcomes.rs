@@ -20,7 +20,7 @@ impl Controller {
             self.on_services_enabled(daemon, started, now);
         }
         if outcome.has_begun_listening {
-            self.on_listening(daemon, now);
+            self.on_accepting_advertisements(daemon, now);
         }
         if outcome.order_interrupted {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);

@@ -68,7 +68,7 @@ impl Controller {
             self.scheduler.plan_downstream_now(&self.state, &aggregator, "has been replaced, or is back", now.mono);
             self.scheduler.plan_soon(&self.state, group, (&aggregator, "has been replaced, or is back"), now.mono);
         }
-        self.update_members(group, outcome.awaits_sets, now);
+        self.update_member_reconcilers(group, outcome.awaits_sets, now);
         self.apply_plan(group, outcome, now);
         if has_finished_handovers {
             for neighbor in plan_context::neighbors(&self.state, group) {
@@ -78,7 +78,7 @@ impl Controller {
     }
 
     /// Tells the aggregators of a group whether the plan waits for metric sets, and which advertisers they have lost.
-    fn update_members(&mut self, group: &Name, awaits_sets: bool, now: Now) {
+    fn update_member_reconcilers(&mut self, group: &Name, awaits_sets: bool, now: Now) {
         for aggregator in self.state.members(group).to_vec() {
             let disconnected = advertisements::disconnected_from(&self.state, &aggregator);
             let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };

@@ -1,4 +1,4 @@
-//! Dispatches the reports of this instance's agents, and the publications of other instances.
+//! Dispatches the reports of this maestro instance's agents, and the publications of other instances.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -31,7 +31,7 @@ impl Controller {
                 self.apply_observation(daemon, outcome, now);
             }
             Report::Sets { session, collected } => self.on_sets_listed(daemon, session, collected, now),
-            Report::Silence(silence) => self.on_silence(daemon, silence, now),
+            Report::Silence(silence) => self.on_responsiveness_changed(daemon, silence, now),
             Report::Down { reason, kind } => self.on_disconnected(daemon, reason, kind, now),
         }
     }
@@ -73,7 +73,8 @@ impl Controller {
         }
     }
 
-    /// Handles what another instance has published about one of its daemons, with the effects of a local report.
+    /// Handles what another maestro instance has published about one of its daemons, with the effects of a local
+    /// report.
     pub(in crate::controller) fn on_peer_report(&mut self, daemon: &Name, source: SourceView, now: Now) {
         let changes = source.changes_since(self.state.daemons.remote(daemon));
         let previous = self.state.daemons.set_remote(daemon, source);
@@ -85,7 +86,7 @@ impl Controller {
             self.on_services_enabled(daemon, &[], now);
         }
         if changes.has_begun_listening {
-            self.on_listening(daemon, now);
+            self.on_accepting_advertisements(daemon, now);
         }
         if changes.has_returned {
             self.on_source_returned(daemon, now);

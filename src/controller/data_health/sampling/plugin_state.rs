@@ -43,19 +43,19 @@ pub(super) struct PluginState {
     pub(super) is_event_driven: bool,
     /// Whether the newest sample began on a tick of the configured schedule.
     pub(super) is_on_tick: bool,
-    /// How long a sample takes. This follows the samples only when two of them agree.
+    /// How long a sample takes. The value changes only when two consecutive samples are both longer or both shorter.
     pub(super) duration_us: u64,
     pub(super) last_duration_us: u64,
     /// The first sample after a restart. A failed sample has a new timestamp too, so only a second one is a
     /// recovery.
     pub(super) first_sample: Option<FirstSample>,
-    /// The timestamp of the last first sample that no second one followed.
-    pub(super) failed_sample: Option<WallTime>,
+    /// The timestamp of the most recent `first_sample` that no second sample followed, so that it must have failed.
+    pub(super) failed_sample_at: Option<WallTime>,
     /// Whether the last poll showed a metric set of the plugin.
     pub(super) has_sets: bool,
-    /// Whether the last poll showed a sample in one of those sets.
+    /// Whether the last poll showed a sample in one of the plugin's metric sets.
     pub(super) has_samples: bool,
-    /// The timestamp of the newest sample, by the daemon's clock; `None` if this instance has not seen one.
+    /// The timestamp of the newest sample, by the daemon's clock; `None` if this maestro instance has not seen one.
     pub(super) sampled_at: Option<WallTime>,
     /// An estimate of `sampled_at` on maestro's clock. Lost samples are counted from this time.
     pub(super) estimated_sampled_at: MonoTime,
@@ -66,7 +66,7 @@ pub(super) struct PluginState {
     pub(super) finished_at: Option<MonoTime>,
     /// When the plugin resumed sampling after its last interruption.
     pub(super) resumed_at: Option<MonoTime>,
-    /// Whether the plugin has been found interrupted and has not sampled since.
+    /// Whether the plugin has been found to have stopped sampling, and has not sampled since.
     pub(super) is_interrupted: bool,
     pub(super) run_state: RunState,
     /// The number of `start` commands since the newest sample.
@@ -115,7 +115,7 @@ impl PluginState {
         if let Some(first) = self.first_sample {
             return first.sampled_at != sampled_at;
         }
-        if self.failed_sample != Some(sampled_at) {
+        if self.failed_sample_at != Some(sampled_at) {
             self.first_sample =
                 Some(FirstSample { sampled_at, estimated_at: self.estimate_resumption(previous_poll, now) });
             self.waiting_since = now;

@@ -74,7 +74,7 @@ fn slow_plugin_is_not_hung_if_each_poll_finds_it_in_a_new_sample() {
         tracker.record_poll(&unfinished_sample((1_000 + second) * SECOND_US), at(second));
         assert_eq!(tracker.faults(&PluginStats::default(), &BTreeSet::new()).count(), 0);
     }
-    assert_eq!(tracker.unfinished_for(&plugin()), None, "its configuration can be changed");
+    assert_eq!(tracker.unfinished_sample_age(&plugin()), None, "its configuration can be changed");
 }
 
 /// The plugin stops between two polls. maestro restarts it without success, and later an operator starts it.
