@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::config::model::{AggregatorGroup, MatchField, StoragePolicy, Updater};
 use crate::config::yaml::diagnostic::nearest;
-use crate::controller::data_health::schemas_of;
+use crate::controller::data_health::schema_matcher;
 use crate::controller::finding::Finding;
 use crate::desired::Coverage;
 use crate::ldmsd::Observation;
@@ -43,7 +43,7 @@ pub(super) fn find(
         let mismatch = missing_producers(policy, group).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
         let Some(mismatch) = mismatch else { continue };
         let unstored_sets = match (mismatch.field, mismatch.suggestion.as_deref()) {
-            (MatchedField::Schema, Some(schema)) if !group.stores.values().any(|other| schemas_of(other)(schema)) => {
+            (MatchedField::Schema, Some(schema)) if !group.stores.values().any(|other| schema_matcher(other)(schema)) => {
                 sets().filter(|set| *set.schema == *schema).count()
             }
             _ => 0,
