@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::model::Cluster;
 
-/// The maximum number of editions that are kept per cluster.
+/// The maximum number of editions (saved configuration versions) that are kept per cluster.
 const MAX_EDITIONS: usize = 20;
 
-/// The maximum total size of the YAML files of all editions.
+/// The maximum total size of the YAML files of all editions (saved configuration versions).
 const MAX_TOTAL_BYTES: usize = 16 << 20;
 
-/// The number of editions that are kept regardless of their size, so that a rollback is always possible.
+/// The number of saved configuration versions that are kept regardless of size, so that a rollback is always possible.
 const MIN_EDITIONS: usize = 2;
 
 /// One saved version of a configuration.
@@ -28,7 +28,7 @@ pub struct Edition {
     pub origin: Origin,
     /// A short description of the changes.
     pub summary: String,
-    /// The number of keys whose value changed.
+    /// The number of etcd keys whose value changed.
     pub changed: usize,
     pub added: usize,
     pub removed: usize,
@@ -49,7 +49,7 @@ pub struct Origin {
     pub back_to: Option<u32>,
 }
 
-/// The edition that a load creates, before it has a number.
+/// The [`Edition`] (saved configuration version) that a load creates, before it has a number.
 #[derive(Debug, Clone)]
 pub struct EditionDraft<'a> {
     pub origin: Origin,
@@ -58,8 +58,8 @@ pub struct EditionDraft<'a> {
     pub cluster: &'a Cluster,
 }
 
-/// Returns the number of the oldest edition to keep. `editions` must be sorted newest first.
-pub(super) fn oldest_kept<'e>(editions: impl IntoIterator<Item = &'e Edition>) -> u32 {
+/// Returns the number of the oldest [`Edition`] to keep. `editions` must be sorted newest first.
+pub(super) fn oldest_number_to_keep<'e>(editions: impl IntoIterator<Item = &'e Edition>) -> u32 {
     let mut bytes = 0;
     let is_kept = |(index, edition): &(usize, &Edition)| {
         bytes += edition.yaml_bytes;
@@ -76,12 +76,12 @@ mod tests {
     fn retention_is_limited_by_count_and_size() {
         let oldest = |yaml_bytes: &dyn Fn(u32) -> usize| {
             let edition = |number| Edition { number, yaml_bytes: yaml_bytes(number), ..Edition::default() };
-            oldest_kept(&(1..=30).rev().map(edition).collect::<Vec<_>>())
+            oldest_number_to_keep(&(1..=30).rev().map(edition).collect::<Vec<_>>())
         };
         assert_eq!(oldest(&|_| 1_000), 11);
         assert_eq!(oldest(&|_| MAX_TOTAL_BYTES / 4), 27);
         assert_eq!(oldest(&|_| MAX_TOTAL_BYTES), 29);
         assert_eq!(oldest(&|number| if number == 20 { MAX_TOTAL_BYTES } else { 1 }), 21);
-        assert_eq!(oldest_kept(&[]), 0);
+        assert_eq!(oldest_number_to_keep(&[]), 0);
     }
 }

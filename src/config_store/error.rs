@@ -15,7 +15,7 @@ pub enum StoreError {
 
     #[error("etcd at {members} is unreachable: {cause}")]
     Unreachable {
-        /// All members, separated by commas.
+        /// The endpoints of all etcd members, separated by commas.
         members: String,
         cause: Cause,
     },
@@ -23,7 +23,7 @@ pub enum StoreError {
     #[error("etcd at {member} denied access: {cause}")]
     Denied { member: String, cause: Cause },
 
-    /// The request failed in a way that retrying on another member cannot fix.
+    /// The request failed in a way that retrying on another etcd member cannot fix.
     #[error("etcd at {member} returned an error: {cause}")]
     Failed { member: String, cause: Cause },
 
@@ -63,7 +63,7 @@ pub enum StoreError {
     )]
     AnotherSave {
         prefix: String,
-        /// The description that the other program stored in the lock.
+        /// The process that holds the save lock, as it described itself in the lock.
         owner: String,
     },
 
@@ -95,7 +95,7 @@ pub enum StoreError {
 
 impl StoreError {
     /// Returns the message for a running maestro, which adds a hint to reload after editing etcd.yaml.
-    pub(super) fn while_running(&self) -> String {
+    pub(super) fn message_with_reload_hint(&self) -> String {
         match self {
             StoreError::Denied { .. } => format!("{self} (if you edit etcd.yaml, run `systemctl reload maestro`)"),
             _ => self.to_string(),

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::StoreError;
 use super::tree::{escape, unescape};
 
-/// The kind of a state entry. Its key is under `/maestro/PREFIX/KIND/`.
+/// The category of an entry in the state that maestro keeps for itself. Its etcd key is under `/maestro/PREFIX/KIND/`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum StateKind {
     /// What maestro must remember about each daemon because the daemon does not report it.
@@ -45,7 +45,7 @@ impl StateKind {
         StateKind::Told,
     ];
 
-    /// Returns the key segment for this kind.
+    /// Returns the etcd key segment for this category of state.
     pub(crate) fn word(self) -> &'static str {
         match self {
             StateKind::Daemons => "daemons",
@@ -74,11 +74,11 @@ pub struct StateKey {
 const INTERNAL_ROOT: &str = "maestro";
 
 /// The segments of a cluster's internal keys other than state and membership keys.
-const OTHER_SEGMENTS: [&str; 5] = ["save-lock", "unfinished-save", "max-removed", "editions", "yaml"];
-const INSTANCES: &str = "instances";
+const OTHER_INTERNAL_SEGMENTS: [&str; 5] = ["save-lock", "unfinished-save", "max-removed", "editions", "yaml"];
+const INSTANCES_SEGMENT: &str = "instances";
 
 /// The first segments of configuration keys.
-const SECTIONS: [&str; 9] = [
+const CONFIGURATION_SECTIONS: [&str; 9] = [
     "advertisers",
     "aggregators",
     "daemons",
@@ -92,7 +92,7 @@ const SECTIONS: [&str; 9] = [
 
 /// Returns the segments of all of a cluster's internal keys except the membership keys.
 fn internal_segments() -> impl Iterator<Item = &'static str> {
-    StateKind::ALL.into_iter().map(StateKind::word).chain(OTHER_SEGMENTS)
+    StateKind::ALL.into_iter().map(StateKind::word).chain(OTHER_INTERNAL_SEGMENTS)
 }
 
 /// The only key under the cluster's prefix that is not configuration. It is written last, and marks a save as complete.
@@ -130,85 +130,85 @@ impl ClusterKeys {
     }
 
     /// Returns the key range that contains only the configuration, or `None` for a cluster named `maestro`.
-    pub(super) fn range(&self) -> Option<(String, String)> {
+    pub(super) fn configuration_range(&self) -> Option<(String, String)> {
         (self.prefix != INTERNAL_ROOT).then(|| (self.root.clone(), prefix_end(&self.root)))
     }
 
     /// Strips the root from a configuration key. Returns `None` for any other key.
-    pub(super) fn relative<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
+    pub(super) fn relative_key<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
         let relative = key.strip_prefix(self.root.as_bytes())?;
         let mut segments =
             relative.split(|byte| *byte == b'/').map(|segment| str::from_utf8(segment).unwrap_or_default());
         let (section, name) = (segments.next().unwrap_or_default(), segments.next().unwrap_or_default());
-        let is_internal = || name == INSTANCES || internal_segments().any(|word| word == name);
-        let is_configuration = self.prefix != INTERNAL_ROOT || (SECTIONS.contains(&section) && !is_internal());
+        let is_internal = || name == INSTANCES_SEGMENT || internal_segments().any(|word| word == name);
+        let is_configuration = self.prefix != INTERNAL_ROOT || (CONFIGURATION_SECTIONS.contains(&section) && !is_internal());
         is_configuration.then_some(relative)
     }
 
     /// The key that is written when a save is complete.
-    pub(super) fn last_updated(&self) -> String {
+    pub(super) fn last_updated_key(&self) -> String {
         format!("{}{LAST_UPDATED}", self.root)
     }
 
-    /// Returns the internal key with the suffix `rest`.
+    /// Returns the internal etcd key `/maestro/PREFIX/REST`, where `REST` is `rest`.
     fn internal_key(&self, rest: &str) -> String {
         format!("/{INTERNAL_ROOT}/{}/{rest}", self.prefix)
     }
 
     /// This key exists, bound to a lease, while a save is running.
-    pub(super) fn save_lock(&self) -> String {
+    pub(super) fn save_lock_key(&self) -> String {
         self.internal_key("save-lock")
     }
 
     /// This key exists from the first change of a save to its completion. It stays if the save dies in between.
-    pub(super) fn unfinished_save(&self) -> String {
+    pub(super) fn unfinished_save_key(&self) -> String {
         self.internal_key("unfinished-save")
     }
 
     /// This key holds the percentage that may be removed by the configuration saved at the same revision as the key.
-    pub(super) fn max_removed(&self) -> String {
+    pub(super) fn max_removed_key(&self) -> String {
         self.internal_key("max-removed")
     }
 
-    /// Returns the prefix of all state keys of a kind.
+    /// Returns the prefix of all etcd keys of one [`StateKind`].
     pub(super) fn state_root(&self, kind: StateKind) -> String {
         self.internal_key(kind.word()) + "/"
     }
 
-    pub(super) fn state_entry(&self, key: &StateKey) -> String {
+    pub(super) fn state_etcd_key(&self, key: &StateKey) -> String {
         let part = key.part.map(|part| format!("/{part:03}")).unwrap_or_default();
         format!("{}{}{part}", self.state_root(key.kind), escape(&key.name))
     }
 
     /// Parses a state key. Returns `None` unless the key is exactly as maestro would have written it.
-    pub(super) fn read_state_entry(&self, kind: StateKind, key: &[u8]) -> Option<StateKey> {
+    pub(super) fn parse_state_key(&self, kind: StateKind, key: &[u8]) -> Option<StateKey> {
         let rest = std::str::from_utf8(key).ok()?.strip_prefix(&self.state_root(kind))?;
         let (name, part) = match rest.split_once('/') {
             Some((name, part)) => (name, Some(part.parse().ok()?)),
             None => (rest, None),
         };
         let entry = StateKey { kind, name: unescape(name).into_owned(), part };
-        (self.state_entry(&entry).as_bytes() == key).then_some(entry)
+        (self.state_etcd_key(&entry).as_bytes() == key).then_some(entry)
     }
 
-    /// Returns the prefix of all edition keys.
-    pub(super) fn editions(&self) -> String {
+    /// Returns the prefix of the etcd keys of all editions (saved configuration versions).
+    pub(super) fn editions_root(&self) -> String {
         self.internal_key("editions/")
     }
 
-    /// Returns the key of an edition. Zero padding makes the keys sort by number.
-    pub(super) fn edition(&self, number: u32) -> String {
-        format!("{}{number:08}", self.editions())
+    /// Returns the etcd key of an edition (saved configuration version). Zero padding makes the keys sort by number.
+    pub(super) fn edition_key(&self, number: u32) -> String {
+        format!("{}{number:08}", self.editions_root())
     }
 
-    /// Returns the prefix of the YAML files of all editions.
-    pub(super) fn yamls(&self) -> String {
+    /// Returns the prefix of the YAML files of all editions (saved configuration versions).
+    pub(super) fn yaml_files_root(&self) -> String {
         self.internal_key("yaml/")
     }
 
-    /// Returns the prefix of the parts of an edition's YAML file.
-    pub(super) fn yaml(&self, edition: u32) -> String {
-        format!("{}{edition:08}/", self.yamls())
+    /// Returns the etcd key prefix of the parts of the YAML file of one saved configuration version.
+    pub(super) fn yaml_parts_root(&self, edition: u32) -> String {
+        format!("{}{edition:08}/", self.yaml_files_root())
     }
 
     /// Returns the half-open ranges of all internal keys except the membership keys.
@@ -217,16 +217,16 @@ impl ClusterKeys {
     }
 
     /// Returns the prefix of all membership keys.
-    pub(super) fn instances(&self) -> String {
-        self.internal_key(INSTANCES) + "/"
+    pub(super) fn instances_root(&self) -> String {
+        self.internal_key(INSTANCES_SEGMENT) + "/"
     }
 
-    /// Returns the prefix of the live keys of all instances.
-    pub(super) fn live(&self) -> String {
+    /// Returns the prefix of the etcd keys that mark maestro instances as alive.
+    pub(super) fn live_keys_root(&self) -> String {
         self.internal_key("instances/live/")
     }
 
-    pub(super) fn absolute(&self, relative: &str) -> String {
+    pub(super) fn absolute_key(&self, relative: &str) -> String {
         format!("{}{relative}", self.root)
     }
 
@@ -236,8 +236,8 @@ impl ClusterKeys {
     ///
     /// [`StoreError::InvalidKey`]
     pub(super) fn check(&self, relative: &str) -> Result<(), StoreError> {
-        let key = self.absolute(relative);
-        if relative.is_empty() || relative == LAST_UPDATED || self.relative(key.as_bytes()).is_none() {
+        let key = self.absolute_key(relative);
+        if relative.is_empty() || relative == LAST_UPDATED || self.relative_key(key.as_bytes()).is_none() {
             return Err(StoreError::InvalidKey { key });
         }
         Ok(())
@@ -268,26 +268,26 @@ mod tests {
         let entries = [("agg-1", None), ("a/b%2F", None), ("agg-[1-3]", Some(7)), ("x/001", Some(1))];
         for (name, part) in entries {
             let entry = StateKey { kind: StateKind::Producers, name: name.to_owned(), part };
-            let key = keys.state_entry(&entry);
-            assert_eq!(keys.read_state_entry(StateKind::Producers, key.as_bytes()), Some(entry), "{key}");
-            assert_eq!(keys.read_state_entry(StateKind::Daemons, key.as_bytes()), None, "{key}");
+            let key = keys.state_etcd_key(&entry);
+            assert_eq!(keys.parse_state_key(StateKind::Producers, key.as_bytes()), Some(entry), "{key}");
+            assert_eq!(keys.parse_state_key(StateKind::Daemons, key.as_bytes()), None, "{key}");
         }
         let slash = StateKey { kind: StateKind::Daemons, name: "a/b".to_owned(), part: None };
-        assert_eq!(keys.state_entry(&slash), "/maestro/orion/daemons/a%2Fb");
+        assert_eq!(keys.state_etcd_key(&slash), "/maestro/orion/daemons/a%2Fb");
         for key in ["/maestro/orion/daemons/a/b", "/maestro/orion/daemons/a/7", "/maestro/orion2/daemons/a", "\u{fe}"] {
-            assert_eq!(keys.read_state_entry(StateKind::Daemons, key.as_bytes()), None, "{key}");
+            assert_eq!(keys.parse_state_key(StateKind::Daemons, key.as_bytes()), None, "{key}");
         }
     }
 
     #[test]
     fn cluster_named_maestro_excludes_internal_keys() {
         let keys = ClusterKeys::new("maestro").unwrap();
-        let relative = |key: &str| keys.relative(key.as_bytes()).map(|rest| String::from_utf8_lossy(rest).into_owned());
+        let relative = |key: &str| keys.relative_key(key.as_bytes()).map(|rest| String::from_utf8_lossy(rest).into_owned());
         assert_eq!(relative("/maestro/daemons/node-1/host").as_deref(), Some("daemons/node-1/host"));
         for cluster in ["orion", "daemons", "plugins", "maestro"] {
             let keys = ClusterKeys::new(cluster).unwrap();
             let daemon = StateKey { kind: StateKind::Daemons, name: "node-1".into(), part: None };
-            for key in [keys.save_lock(), keys.yaml(7), keys.live(), keys.state_entry(&daemon)] {
+            for key in [keys.save_lock_key(), keys.yaml_parts_root(7), keys.live_keys_root(), keys.state_etcd_key(&daemon)] {
                 assert_eq!(relative(&key), None, "{key}");
             }
         }

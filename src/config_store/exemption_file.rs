@@ -24,7 +24,7 @@ pub(crate) struct ExemptionFile {
 pub(crate) struct UnreadableFile {
     pub path: PathBuf,
     pub cause: io::Error,
-    /// The entries before the damage.
+    /// The drains or pauses that precede the damaged part of the file.
     pub salvaged: ExemptionMap,
 }
 
@@ -69,7 +69,7 @@ impl ExemptionFile {
         self.copies.replace(&self.path, &serde_json::to_vec(entries)?)
     }
 
-    /// Waits for the lock that every release holds between reading and writing the file.
+    /// Waits for the lock that every maestro release holds between reading and writing the file.
     ///
     /// # Errors
     /// The state directory cannot be opened.

@@ -12,21 +12,21 @@ use crate::config::model::Exemption;
 use crate::util::Name;
 use crate::util::words::LATEST_MS;
 
-/// The new exemption of each daemon. `None` removes the exemption.
+/// The new exemption (drain or pause) of each daemon. `None` removes the exemption.
 pub(crate) type ExemptionChanges = BTreeMap<Name, Option<Exemption>>;
 
 pub(crate) fn read_exemptions(state: &State) -> BTreeMap<Name, Exemption> {
     state.entries.iter().map(|(key, text)| (Name::from(key.name.as_str()), parse_exemption(text))).collect()
 }
 
-/// Converts exemption changes into etcd state changes. `kind` is [`StateKind::Drained`] or [`StateKind::Paused`].
+/// Converts drain or pause changes into etcd writes. `kind` is [`StateKind::Drained`] or [`StateKind::Paused`].
 pub(crate) fn write_exemptions(kind: StateKind, changes: &ExemptionChanges) -> StateChanges {
     let key = |daemon: &Name| StateKey { kind, name: daemon.to_string(), part: None };
     let text = |exemption: &Exemption| serde_json::to_string(exemption).unwrap_or_default();
     changes.iter().map(|(daemon, exemption)| (key(daemon), exemption.as_ref().map(text))).collect()
 }
 
-/// Parses an exemption from etcd. Values from earlier releases or manual edits may be only a start time, or empty.
+/// Parses a drain or pause from etcd. Values from earlier releases or manual edits may be only a start time, or empty.
 pub(super) fn parse_exemption(text: &str) -> Exemption {
     clamp_times(serde_json::from_str(text).unwrap_or_else(|_| {
         let since = humantime::parse_rfc3339(text).ok().and_then(|since| since.duration_since(UNIX_EPOCH).ok());
@@ -35,7 +35,7 @@ pub(super) fn parse_exemption(text: &str) -> Exemption {
     }))
 }
 
-/// Parses an exemption from a file. Entries from earlier releases may be only a start time, or null.
+/// Parses a drain or pause from a file. Entries from earlier releases may be only a start time, or null.
 pub(super) fn parse_file_exemption(value: Value) -> Exemption {
     let since_ms = value.as_u64();
     clamp_times(serde_json::from_value(value).unwrap_or_else(|_| Exemption { since_ms, ..Exemption::default() }))

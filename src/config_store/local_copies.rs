@@ -15,17 +15,17 @@ use sha2::{Digest, Sha256};
 use super::{StateKey, Tree};
 
 /// The extension of configuration copies. The file stem is the cluster name.
-const EXTENSION: &str = "json";
+const COPY_EXTENSION: &str = "json";
 
 /// The extension of the checkpoint files of clusters without etcd.
-const CHECKPOINT: &str = "checkpoint";
-const DAMAGED_CHECKPOINT: &str = "damaged";
+const CHECKPOINT_EXTENSION: &str = "checkpoint";
+const DAMAGED_CHECKPOINT_EXTENSION: &str = "damaged";
 
 /// The extension of the files that list the etcd endpoints of a cluster. Earlier releases did not write these files.
-const ETCD: &str = "etcd";
+const ENDPOINTS_EXTENSION: &str = "etcd";
 
 /// The subdirectory for clusters that have the same name but are in another etcd cluster. It can be nested.
-const ANOTHER_ETCD: &str = "another-etcd";
+const ANOTHER_ETCD_DIRECTORY: &str = "another-etcd";
 
 /// A directory with a file for each cluster. Only its owner can read the files, since a configuration may hold secrets.
 #[derive(Debug, Clone)]
@@ -52,14 +52,14 @@ impl LocalCopies {
         let mut directory = self.directory.clone();
         while let Ok(files) = fs::read_dir(&directory) {
             for path in
-                files.flatten().map(|file| file.path()).filter(|path| path.extension().is_some_and(|e| e == ETCD))
+                files.flatten().map(|file| file.path()).filter(|path| path.extension().is_some_and(|e| e == ENDPOINTS_EXTENSION))
             {
-                if addresses_in(&path).iter().any(|address| before.contains(address)) {
+                if read_etcd_endpoints(&path).iter().any(|address| before.contains(address)) {
                     // If the directory is not writable, the next write of a copy reports the error.
                     let _ = self.replace(&path, &serde_json::to_vec(addresses).unwrap_or_default());
                 }
             }
-            directory.push(ANOTHER_ETCD);
+            directory.push(ANOTHER_ETCD_DIRECTORY);
         }
     }
 
@@ -72,11 +72,11 @@ impl LocalCopies {
         let etcd = self.etcd();
         let mut directory = self.directory.clone();
         let is_of_another = |directory: &Path| {
-            let recorded = addresses_in(&directory.join(format!("{cluster}.{ETCD}")));
+            let recorded = read_etcd_endpoints(&directory.join(format!("{cluster}.{ENDPOINTS_EXTENSION}")));
             !recorded.is_empty() && !recorded.iter().any(|address| etcd.contains(address))
         };
         while !etcd.is_empty() && is_of_another(&directory) {
-            directory.push(ANOTHER_ETCD);
+            directory.push(ANOTHER_ETCD_DIRECTORY);
         }
         directory
     }
@@ -91,44 +91,44 @@ impl LocalCopies {
         &self.directory
     }
 
-    /// Returns the cluster name if exactly one cluster has a copy.
+    /// Returns the cluster name if exactly one cluster has a local copy of its configuration.
     pub(crate) fn only_cluster(&self) -> Option<String> {
         let [only] = self.clusters().try_into().ok()?;
         Some(only)
     }
 
-    /// The names of the clusters that have a copy.
+    /// The names of the clusters that have a local copy of their configuration.
     pub(crate) fn clusters(&self) -> Vec<String> {
         let mut found = Vec::new();
         let mut directory = self.directory.clone();
         while let Ok(files) = fs::read_dir(&directory) {
             let copies = files.flatten().map(|entry| entry.path());
-            let copies = copies.filter(|path| path.extension().is_some_and(|extension| extension == EXTENSION));
+            let copies = copies.filter(|path| path.extension().is_some_and(|extension| extension == COPY_EXTENSION));
             let names = copies.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned()));
             found.extend(names.filter(|name| self.cluster_directory(name) == directory));
-            directory.push(ANOTHER_ETCD);
+            directory.push(ANOTHER_ETCD_DIRECTORY);
         }
         found
     }
 
-    /// Reads the copy of a cluster's configuration. Returns `None` if it is missing or unreadable.
+    /// Reads the local copy of a cluster's configuration. Returns `None` if it is missing or unreadable.
     pub(crate) fn read(&self, cluster: &str) -> Option<Tree> {
         read_copy(&self.path_of(cluster)).ok()
     }
 
     /// Returns the path of the copy of a cluster's configuration.
     pub(crate) fn path_of(&self, cluster: &str) -> PathBuf {
-        self.path(cluster, EXTENSION)
+        self.path(cluster, COPY_EXTENSION)
     }
 
-    /// Replaces the copy of a cluster's configuration atomically.
+    /// Replaces the local copy of a cluster's configuration atomically.
     ///
     /// # Errors
     /// The directory cannot be created, or the file cannot be written.
     pub(crate) fn write(&self, cluster: &str, tree: &Tree) -> io::Result<()> {
-        let recorded = self.path(cluster, ETCD);
+        let recorded = self.path(cluster, ENDPOINTS_EXTENSION);
         let etcd = self.etcd().clone();
-        if !etcd.is_empty() && addresses_in(&recorded) != etcd {
+        if !etcd.is_empty() && read_etcd_endpoints(&recorded) != etcd {
             self.replace(&recorded, &serde_json::to_vec(&etcd)?)?;
         }
         self.replace(&self.path_of(cluster), &to_json(tree))
@@ -136,7 +136,7 @@ impl LocalCopies {
 
     /// Reads the checkpoint of a cluster without etcd, skipping invalid lines.
     pub(crate) fn read_checkpoint(&self, cluster: &str) -> BTreeMap<StateKey, String> {
-        let text = fs::read(self.path(cluster, CHECKPOINT)).unwrap_or_default();
+        let text = fs::read(self.path(cluster, CHECKPOINT_EXTENSION)).unwrap_or_default();
         text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
     }
 
@@ -146,12 +146,12 @@ impl LocalCopies {
     /// # Errors
     /// The errors of [`LocalCopies::write`].
     pub(crate) fn preserve_damaged_checkpoint(&self, cluster: &str) -> io::Result<Option<PathBuf>> {
-        let text = fs::read(self.path(cluster, CHECKPOINT)).unwrap_or_default();
+        let text = fs::read(self.path(cluster, CHECKPOINT_EXTENSION)).unwrap_or_default();
         let is_intact = |line: &[u8]| line.is_empty() || serde_json::from_slice::<IgnoredAny>(line).is_ok();
         if text.split(|byte| *byte == b'\n').all(is_intact) {
             return Ok(None);
         }
-        let preserved = self.path(cluster, DAMAGED_CHECKPOINT);
+        let preserved = self.path(cluster, DAMAGED_CHECKPOINT_EXTENSION);
         self.replace(&preserved, &text)?;
         Ok(Some(preserved))
     }
@@ -166,7 +166,7 @@ impl LocalCopies {
             serde_json::to_writer(&mut text, &entry)?;
             text.push(b'\n');
         }
-        self.replace(&self.path(cluster, CHECKPOINT), &text)
+        self.replace(&self.path(cluster, CHECKPOINT_EXTENSION), &text)
     }
 
     /// Replaces a file in the directory atomically.
@@ -191,7 +191,7 @@ impl LocalCopies {
 }
 
 /// Reads the etcd endpoints from a file. Returns an empty list if the file is unreadable.
-fn addresses_in(path: &Path) -> Vec<String> {
+fn read_etcd_endpoints(path: &Path) -> Vec<String> {
     fs::read(path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }
 

@@ -66,11 +66,11 @@ pub(crate) fn unflatten<'t>(
         if key.matches('/').count() >= MAX_DEPTH {
             return Err(TreeError::TooDeep(key.chars().take(200).collect()));
         }
-        let path = path_of(key);
+        let path = parent_path(key);
         let branch = branch_at(&mut root, path).ok_or_else(|| TreeError::ValueAndBranch(key.clone()))?;
         insert(branch, key, value)?;
         // Most keys have the same parent as the previous key.
-        while let Some((key, value)) = entries.next_if(|(next, _)| path_of(next) == path) {
+        while let Some((key, value)) = entries.next_if(|(next, _)| parent_path(next) == path) {
             insert(branch, key, value)?;
         }
     }
@@ -78,7 +78,7 @@ pub(crate) fn unflatten<'t>(
 }
 
 /// Returns a key without its last segment, or `None` if it has only one segment.
-fn path_of(key: &str) -> Option<&str> {
+fn parent_path(key: &str) -> Option<&str> {
     key.rsplit_once('/').map(|(path, _)| path)
 }
 

@@ -10,7 +10,7 @@ use crate::report::catalog::instances::InstanceNotRegistered;
 /// The reason when a request to etcd has neither succeeded nor failed yet.
 pub(crate) const NO_RESPONSE: &str = "etcd has not responded in time";
 
-/// The state of a standalone instance's claim.
+/// Whether a standalone maestro instance may manage its cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ClaimState {
     /// The instance is waiting for etcd to report whether another instance manages the cluster.
@@ -20,7 +20,7 @@ pub(crate) enum ClaimState {
     Waiting,
 }
 
-/// The claim of a standalone instance on its cluster.
+/// The claim of a standalone maestro instance to be the only one that manages its cluster.
 #[derive(Debug)]
 pub(crate) struct Claim {
     /// The name of the cluster.

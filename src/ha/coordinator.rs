@@ -18,7 +18,7 @@ use crate::report::EventRecorder;
 use crate::report::catalog::instances::mismatch_id;
 use crate::util::Name;
 
-/// A snapshot of the membership in etcd.
+/// A snapshot of which maestro instances are registered in etcd.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Liveness {
     /// The etcd revision since which this instance has been alive without interruption; 0 while it is not alive.
@@ -28,10 +28,10 @@ pub struct Liveness {
     pub doubt: Option<Absence>,
 }
 
-/// The record that a member publishes about itself.
+/// The record that a maestro instance publishes about itself in etcd.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberRecord {
-    /// The member is isolated: it reaches none of its daemons.
+    /// The maestro instance is isolated: it reaches none of its daemons.
     pub blind: bool,
     pub members: Vec<Name>,
     /// The options that must be the same for all members, as they are written on a command line.
@@ -44,16 +44,16 @@ pub struct MemberRecord {
 pub struct CoordinatorActions {
     /// Events that the controller must handle before any other.
     pub events: Vec<Event>,
-    /// The record to publish under the current registration.
+    /// The record about this maestro instance to publish in etcd, under its current registration.
     pub statement: Option<MemberRecord>,
-    /// Newly assigned daemons, whose checkpoint must be read and passed to [`Coordinator::recall`].
+    /// Newly assigned daemons, whose checkpoint must be read and passed to [`Coordinator::adopt_checkpoint`].
     pub arrivals: Option<BTreeSet<Name>>,
 }
 
-/// The number of consecutive successful probes after which an instance is no longer isolated.
+/// The number of consecutive successful probes after which a maestro instance counts as reaching its daemons again.
 const REQUIRED_PROBE_SUCCESSES: u32 = 3;
 
-/// The interval between two probes of an isolated instance.
+/// The interval between two connection probes by a maestro instance that reaches none of its daemons.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Tracks the role and the daemons of this instance among its peers.
@@ -69,14 +69,14 @@ pub struct Coordinator {
     pub(super) daemons: BTreeSet<Name>,
     /// The [`Liveness::since_revision`] to which this role and these daemons belong.
     since_revision: i64,
-    /// The daemons that this instance should manage. `shared_among` lists the members that they were computed for.
+    /// The daemons that this instance should manage. `shard_computed_for` lists the members they were split among.
     shard: BTreeSet<Name>,
-    shared_among: Option<Vec<Name>>,
+    shard_computed_for: Option<Vec<Name>>,
     /// Whether the checkpoint of newly assigned daemons must be read before this instance manages them.
     needs_checkpoint: bool,
     pub(super) reachability: Reachability,
-    /// The number of consecutive successful probes.
-    successes: u32,
+    /// The number of consecutive successful connection probes of the daemons that this instance could not reach.
+    probe_successes: u32,
     /// The last published record, with the revision of the registration under which it was published.
     published: Option<(i64, MemberRecord)>,
     /// The members whose record in etcd says that they are isolated. This instance is included only once its record is
@@ -92,7 +92,7 @@ pub(super) struct LoggedState {
     /// `None` until the first role is logged.
     pub(super) role: Option<Role>,
     pub(super) live: BTreeSet<Name>,
-    /// The kind of [`Liveness::doubt`]. Its text may differ with each attempt to reach etcd.
+    /// The variant of [`Liveness::doubt`]. Its text may differ with each attempt to reach etcd.
     pub(super) doubt: Option<Discriminant<Absence>>,
     pub(super) is_isolated: bool,
 }
@@ -111,10 +111,10 @@ impl Coordinator {
             daemons: BTreeSet::new(),
             since_revision: 0,
             shard: BTreeSet::new(),
-            shared_among: None,
+            shard_computed_for: None,
             needs_checkpoint: false,
             reachability: Reachability::default(),
-            successes: 0,
+            probe_successes: 0,
             published: None,
             blind: BTreeSet::new(),
             recorder,
@@ -136,7 +136,7 @@ impl Coordinator {
     pub fn configure(&mut self, cluster: &Arc<Cluster>) {
         self.cluster = Arc::clone(cluster);
         self.relations = Relations::of(cluster);
-        self.shared_among = None;
+        self.shard_computed_for = None;
         self.reachability.retain_configured(|daemon| cluster.daemons.contains_key(daemon));
     }
 
@@ -147,9 +147,9 @@ impl Coordinator {
 
     /// Records the result of probing an address from [`Coordinator::probe_targets`].
     pub fn on_probe_result(&mut self, is_reached: bool) {
-        self.successes = if is_reached { self.successes + 1 } else { 0 };
-        if self.successes == REQUIRED_PROBE_SUCCESSES {
-            self.successes = 0;
+        self.probe_successes = if is_reached { self.probe_successes + 1 } else { 0 };
+        if self.probe_successes == REQUIRED_PROBE_SUCCESSES {
+            self.probe_successes = 0;
             self.reachability.end_isolation();
         }
     }
@@ -191,7 +191,7 @@ impl Coordinator {
     }
 
     /// Returns the record that this instance publishes about itself.
-    pub(super) fn statement(&self) -> MemberRecord {
+    pub(super) fn own_record(&self) -> MemberRecord {
         MemberRecord {
             blind: self.reachability.is_isolated(),
             members: self.members.clone(),
@@ -201,12 +201,12 @@ impl Coordinator {
 
     /// Updates the role and the daemons of this instance from the current membership.
     ///
-    /// This instance manages a newly assigned daemon only after [`Coordinator::recall`] has received its checkpoint.
+    /// A newly assigned daemon is managed only after [`Coordinator::adopt_checkpoint`] has received its checkpoint.
     pub fn review(&mut self, seen: &Liveness) -> CoordinatorActions {
         let events = self.decide(seen);
         let arrivals =
             std::mem::take(&mut self.needs_checkpoint).then(|| self.shard.difference(&self.daemons).cloned().collect());
-        let now = (self.since_revision, self.statement());
+        let now = (self.since_revision, self.own_record());
         let has_changed = self.role != Role::Suspended && self.published.as_ref() != Some(&now);
         let statement = has_changed.then(|| now.1.clone());
         if has_changed {
@@ -234,7 +234,7 @@ impl Coordinator {
         if seen.since_revision != self.since_revision {
             // Other instances have managed these daemons meanwhile, so start over as after a restart.
             self.since_revision = seen.since_revision;
-            self.shared_among = None;
+            self.shard_computed_for = None;
             if !self.daemons.is_empty() {
                 self.role = Role::Suspended;
                 self.set_daemons(BTreeSet::new());
@@ -249,14 +249,14 @@ impl Coordinator {
         events
     }
 
-    /// Distributes the daemons among the members in `able`, if that list has changed. Returns whether this instance
+    /// Distributes the daemons among the members in `eligible`, if that list has changed. Returns whether this instance
     /// lost daemons.
     fn distribute_among(&mut self, eligible: Vec<Name>) -> bool {
-        if self.shared_among.as_ref() == Some(&eligible) {
+        if self.shard_computed_for.as_ref() == Some(&eligible) {
             return false;
         }
         self.shard = daemons_of(&self.cluster, &self.relations, &self.members, &eligible, &self.me);
-        self.shared_among = Some(eligible);
+        self.shard_computed_for = Some(eligible);
         self.needs_checkpoint = !self.shard.is_subset(&self.daemons);
         let has_lost_some = !self.daemons.is_subset(&self.shard);
         if has_lost_some {
@@ -282,7 +282,7 @@ impl Coordinator {
 
     fn set_daemons(&mut self, daemons: BTreeSet<Name>) {
         self.daemons = daemons;
-        self.successes = 0;
+        self.probe_successes = 0;
         let is_aggregator = |daemon: &&Name| self.relations.group_of(daemon).is_some();
         let aggregators: BTreeSet<Name> = self.daemons.iter().filter(is_aggregator).cloned().collect();
         let indicators = if aggregators.is_empty() { self.daemons.clone() } else { aggregators };

@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 use crate::agent::{Report, Silence};
 use crate::util::Name;
 
-/// A single daemon that is down says nothing about the network.
-const MIN_INDICATORS: usize = 2;
+/// The minimum number of unreachable daemons from which a maestro instance concludes that it is isolated. A single
+/// daemon that is down says nothing about the network.
+const MIN_ISOLATION_INDICATORS: usize = 2;
 
 /// Which daemons this instance can reach.
 #[derive(Debug, Default)]
@@ -18,7 +19,7 @@ pub(super) struct Reachability {
     /// The daemons that indicate isolation: the aggregators of this instance, or its samplers if it has none.
     indicators: BTreeSet<Name>,
     unreachable: BTreeSet<Name>,
-    /// The indicators at the time when all were unreachable. The instance is isolated until it reaches one of them.
+    /// The daemons in `indicators` when all of them became unreachable. This instance is isolated until it reaches one.
     lost: BTreeSet<Name>,
 }
 
@@ -41,7 +42,7 @@ impl Reachability {
             Report::Down { .. } | Report::Silence(Silence::Overdue(_)) => {
                 self.unreachable.insert(daemon.clone());
                 let is_lost = |daemon: &Name| self.unreachable.contains(daemon);
-                if !self.is_isolated() && self.indicators.len() >= MIN_INDICATORS && self.indicators.iter().all(is_lost)
+                if !self.is_isolated() && self.indicators.len() >= MIN_ISOLATION_INDICATORS && self.indicators.iter().all(is_lost)
                 {
                     self.lost = self.indicators.clone();
                 }
@@ -50,7 +51,7 @@ impl Reachability {
         }
     }
 
-    /// Returns whether all indicators were unreachable and none has been reached since.
+    /// Returns whether all daemons in `indicators` were unreachable and none has been reached since.
     pub(super) fn is_isolated(&self) -> bool {
         !self.lost.is_empty()
     }
@@ -60,12 +61,12 @@ impl Reachability {
         &self.lost
     }
 
-    /// Ends the isolation, because one of the lost daemons has been reached.
+    /// Ends the isolation, because one of the daemons whose loss caused it has been reached.
     pub(super) fn end_isolation(&mut self) {
         self.lost.clear();
     }
 
-    /// Forgets the lost daemons that are no longer configured, because they can never be reached again.
+    /// Forgets the daemons in `lost` that are no longer configured, because they can never be reached again.
     pub(super) fn retain_configured(&mut self, exists: impl Fn(&Name) -> bool) {
         self.lost.retain(|daemon| exists(daemon));
     }

@@ -1,4 +1,4 @@
-//! Decides whether a member leads, follows or is suspended.
+//! Decides whether a member (a maestro instance) leads, follows or is suspended.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::fmt;
 use crate::config_store::LiveMember;
 use crate::util::Name;
 
-/// The role of a member. It is displayed as the word that scripts look for in the log.
+/// The role of a maestro instance. It is displayed as the word that scripts look for in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// Manages the first aggregator tree, which is usually the only one, and a block of samplers.
@@ -27,7 +27,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// Returns how many members must be alive before any of them may send commands.
+/// Returns how many maestro instances must be alive before any of them may send commands.
 pub fn majority(members: usize) -> usize {
     members / 2 + 1
 }

@@ -1,4 +1,4 @@
-//! Assigns daemons to members.
+//! Assigns daemons to members (maestro instances).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,13 +7,13 @@ use crate::placement::blocks_among;
 use crate::util::Name;
 
 /// Returns the daemons that member `me` connects to and configures. All daemons are distributed among the members in
-/// `able`, which is sorted longest-running first.
+/// `eligible`, which is sorted longest-running first.
 ///
 /// A *tree* consists of groups that collect from each other. One member manages all aggregators of a tree, so that it
 /// decides based on its own observations. Trees are assigned round-robin, starting with the leader.
 ///
 /// The other daemons are split, in natural order, into one block for each of `members`. The block of a member that is
-/// not in `able` is spread evenly over the others. The member gets its block back when it returns.
+/// not in `eligible` is spread evenly over the others. The member gets its block back when it returns.
 pub fn daemons_of(
     cluster: &Cluster,
     relations: &Relations,
@@ -24,7 +24,7 @@ pub fn daemons_of(
     let managed = cluster.daemons.iter().filter(|(_, daemon)| daemon.control_endpoint().is_some());
     let (aggregators, others): (Vec<Name>, Vec<Name>) =
         managed.map(|(name, _)| name.clone()).partition(|name| relations.group_of(name).is_some());
-    let trees = trees(cluster, relations);
+    let trees = tree_numbers_by_group(cluster, relations);
     let holder = |aggregator: &Name| {
         let tree = trees.get(relations.group_of(aggregator)?)?;
         eligible.get(tree % eligible.len().max(1))
@@ -39,7 +39,7 @@ pub fn daemons_of(
 }
 
 /// Returns the tree number of each group. Two groups are in the same tree if either collects from the other.
-fn trees<'c>(cluster: &'c Cluster, relations: &Relations) -> BTreeMap<&'c Name, usize> {
+fn tree_numbers_by_group<'c>(cluster: &'c Cluster, relations: &Relations) -> BTreeMap<&'c Name, usize> {
     let mut neighbours: BTreeMap<&Name, BTreeSet<&Name>> = BTreeMap::new();
     for (above, group) in &cluster.groups {
         let below = group.producers.values().filter_map(|producer| relations.group_of(&producer.daemon));

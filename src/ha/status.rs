@@ -28,35 +28,35 @@ impl Coordinator {
             is_alive: seen.live.iter().any(|live| live.name == *member),
             leads: self.role != Role::Suspended
                 && super::role(&self.members, &seen.live, &self.blind, member) == Role::Leader,
-            suspended: self.suspended(seen, member),
+            suspended: self.inactivity_reason(seen, member),
             silent: None,
         };
         (self.me.clone(), self.members.iter().map(status).collect())
     }
 
-    /// Returns why a member is inactive, as far as this instance knows.
-    fn suspended(&self, seen: &Liveness, member: &Name) -> Option<String> {
+    /// Returns why the maestro instance `member` is inactive, as far as this instance knows.
+    fn inactivity_reason(&self, seen: &Liveness, member: &Name) -> Option<String> {
         if *member == self.me && self.role == Role::Suspended {
-            return Some(self.reason(seen));
+            return Some(self.suspension_reason(seen));
         }
         let is_isolated = self.blind.contains(member);
         is_isolated.then(|| "the instance cannot reach any of its daemons".to_owned())
     }
 
     /// Returns why this instance is suspended.
-    fn reason(&self, seen: &Liveness) -> String {
+    fn suspension_reason(&self, seen: &Liveness) -> String {
         match &seen.doubt {
             Some(Absence::Starting) => "the instance is starting".to_owned(),
             Some(absence) => absence.to_string(),
             None => {
-                let up = self.live(seen).len();
+                let up = self.live_member_names(seen).len();
                 let all = self.members.len();
                 format!("{up} of {all} instances {} up, but at least {} must be up", are(up), majority(all))
             }
         }
     }
 
-    fn live(&self, seen: &Liveness) -> BTreeSet<Name> {
+    fn live_member_names(&self, seen: &Liveness) -> BTreeSet<Name> {
         configured(&self.members, &seen.live).into_iter().map(|member| member.name.clone()).collect()
     }
 
@@ -74,7 +74,7 @@ impl Coordinator {
         if seen.doubt == Some(Absence::Starting) {
             return;
         }
-        let live = self.live(seen);
+        let live = self.live_member_names(seen);
         let before = self.logged.role.map_or_else(|| "STARTING".to_owned(), |role| role.to_string());
         let instance = self.me.clone();
         let up = live.len();
@@ -82,9 +82,9 @@ impl Coordinator {
         let doubt = seen.doubt.as_ref().map(discriminant);
         if role == Role::Suspended {
             if self.logged.role != Some(Role::Suspended) {
-                log(Suspended { instance, before, reason: self.reason(seen) });
+                log(Suspended { instance, before, reason: self.suspension_reason(seen) });
             } else if self.logged.doubt != doubt {
-                log(StillSuspended { instance, reason: self.reason(seen) });
+                log(StillSuspended { instance, reason: self.suspension_reason(seen) });
             }
         } else if self.logged.role != Some(role) {
             log(RoleChanged { instance, before, after: role.to_string(), up, all });
@@ -106,7 +106,7 @@ impl Coordinator {
             (true, false) => log(InstanceReconnected { instance: member.clone() }),
             _ => {}
         }
-        let ours = self.statement();
+        let ours = self.own_record();
         // Both instances report the same condition, so that the joined status has it once.
         if theirs.members != ours.members {
             let members = BTreeMap::from([(member.clone(), theirs.members.clone()), (self.me.clone(), ours.members)]);

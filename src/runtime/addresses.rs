@@ -20,9 +20,9 @@ use crate::util::Name;
 
 /// How long a daemon may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The time limit for one round of probes.
+/// The time limit for one round of probes, which try to connect to daemons at their newly configured endpoints.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
-/// The delay between two rounds of probes.
+/// The delay between two rounds of attempts to connect to daemons at their newly configured endpoints.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_CONCURRENT_PROBES: usize = 250;
 
@@ -30,13 +30,13 @@ const MAX_CONCURRENT_PROBES: usize = 250;
 pub(super) struct AddressChanges {
     recorder: EventRecorder,
     /// The `host:port` of each daemon according to the checkpoint. Used only for the first configuration.
-    checkpointed: BTreeMap<Name, String>,
+    checkpointed_addresses: BTreeMap<Name, String>,
     configured: Arc<Cluster>,
     /// The previous endpoints of the daemons that do not respond at their configured ones yet.
     previous: BTreeMap<Name, Endpoint>,
     /// The current round of probes. Yields the daemons that responded at their configured endpoints.
     probing: Task<Vec<Name>>,
-    /// Whether the configuration is waiting for its first round of probes.
+    /// Whether the configuration is waiting for the first attempt to connect to the daemons' new endpoints.
     awaits_first_round: bool,
 }
 
@@ -46,7 +46,7 @@ impl AddressChanges {
     }
 
     pub(super) fn load_checkpoint(&mut self, entries: &CheckpointEntries) {
-        self.checkpointed =
+        self.checkpointed_addresses =
             entries.daemons.iter().map(|(name, record)| (name.clone(), record.address.clone())).collect();
     }
 
@@ -54,13 +54,13 @@ impl AddressChanges {
     /// return it after probing.
     pub(super) fn configure(&mut self, cluster: Arc<Cluster>) -> Option<Arc<Cluster>> {
         let before = std::mem::replace(&mut self.configured, cluster);
-        let checkpointed = std::mem::take(&mut self.checkpointed);
+        let checkpointed_addresses = std::mem::take(&mut self.checkpointed_addresses);
         let previous = std::mem::take(&mut self.previous);
         let daemons = &self.configured.daemons;
         let known = |(name, daemon): (&Name, &Daemon)| {
             let control = daemon.control_endpoint()?;
             let from_checkpoint = || {
-                let (host, port) = checkpointed.get(name)?.rsplit_once(':')?;
+                let (host, port) = checkpointed_addresses.get(name)?.rsplit_once(':')?;
                 Some(Endpoint { host: Some(host.to_owned()), port: port.parse().ok()?, ..control.clone() })
             };
             let as_configured = || control_endpoint_with_host(before.daemons.get(name)?);
@@ -85,7 +85,7 @@ impl AddressChanges {
         if self.awaits_first_round {
             return None;
         }
-        self.report_pending();
+        self.report_pending_changes();
         Some(Arc::clone(&self.configured))
     }
 
@@ -97,7 +97,7 @@ impl AddressChanges {
             self.previous.retain(|name, _| !found.contains(name));
             self.schedule_probes(ROUND_INTERVAL);
             if std::mem::take(&mut self.awaits_first_round) || !found.is_empty() {
-                self.report_pending();
+                self.report_pending_changes();
                 return if self.previous.is_empty() {
                     Arc::clone(&self.configured)
                 } else {
@@ -124,7 +124,7 @@ impl AddressChanges {
         };
     }
 
-    fn report_pending(&self) {
+    fn report_pending_changes(&self) {
         let names = || self.previous.keys();
         let Some((host, port, _)) = names().find_map(|name| self.configured.daemons.get(name)?.address()) else {
             return self.recorder.clear(AddressChangePending::CODE);

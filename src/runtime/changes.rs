@@ -10,7 +10,7 @@ use crate::report::EventRecorder;
 use crate::report::catalog::events::configuration::{ConfigChangeEffect, ConfigChangesOmitted};
 use crate::util::Name;
 
-/// Operators would not read a longer list. The most severe effects come first.
+/// The maximum number of reported effects of a configuration change, most severe first. Operators would not read more.
 const MAX_REPORTED_EFFECTS: usize = 20;
 
 /// Compares two configurations and emits the effects as events. Runs in the background, because the comparison takes

@@ -41,7 +41,7 @@ fn report_damage(copies: &LocalCopies, cluster: &str, recorder: &EventRecorder) 
     recorder.emit(CheckpointDamaged { directory: copies.directory().to_owned(), backup });
 }
 
-/// Ends the `--until-up` drains of samplers that are up again. Returns whether that is stored.
+/// Ends the `--until-up` drains of samplers that are up again. Returns whether the change was saved.
 async fn end_drains(store: &ExemptionStore, samplers: &BTreeSet<Name>) -> bool {
     let decide = |stored: &ExemptionMap| {
         let ended = samplers.iter().filter(|name| stored.get(*name).is_some_and(|drain| drain.until_up));

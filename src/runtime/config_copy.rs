@@ -21,7 +21,7 @@ pub(super) struct ConfigCopy {
     cluster: String,
     host: Name,
     recorder: EventRecorder,
-    /// Determines what fails while the copy is out of date.
+    /// Whether the configuration comes from etcd, which determines the reported effect of an outdated local copy.
     uses_etcd: bool,
     /// The configuration that could not be written, and when to retry.
     pending: Option<(Arc<Tree>, Instant)>,
@@ -39,7 +39,7 @@ impl ConfigCopy {
         ConfigCopy { copies, cluster, host, recorder, uses_etcd, pending: None, failures: 0 }
     }
 
-    /// Replaces the copy. A failure is reported until a later write succeeds.
+    /// Replaces the local copy of the configuration. A failure is reported until a later write succeeds.
     pub(super) async fn write(&mut self, tree: Arc<Tree>) {
         self.pending = None;
         let Some(copies) = self.copies.clone() else { return };

@@ -57,7 +57,7 @@ impl EtcdSource {
     pub(crate) async fn follow(&self) -> anyhow::Result<Source> {
         let (prefix, snapshot) = load(&self.store, self.prefix.clone()).await?;
         let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
-        let mut reader = layout::Reader::default();
+        let mut reader = layout::IncrementalReader::default();
         let current = reader.read(&snapshot.tree, None).with_context(|| origin.to_string())?;
         let (entries, checkpoint_writer) =
             match CheckpointWriter::open(&self.store, &prefix, self.event_log.clone()).await {
@@ -224,7 +224,7 @@ struct ConfigFollower {
     store: EtcdStore,
     prefix: String,
     guard: RemovalGuard,
-    reader: layout::Reader,
+    reader: layout::IncrementalReader,
     /// Whether the configuration was last reported as unusable.
     is_unusable: bool,
     /// Receives each configuration that becomes active, and records it for the next run.
@@ -267,7 +267,7 @@ impl ConfigFollower {
 
     async fn on_configuration(&mut self, snapshot: Snapshot, cluster: Arc<Cluster>) -> Option<ConfigEvent> {
         if let Some(removal) = self.guard.excessive_removal(&cluster) {
-            let allowed = self.confirmed_removal(snapshot.revision).await;
+            let allowed = self.confirmed_removal_percent(snapshot.revision).await;
             if allowed.is_none_or(|percent| removal.exceeds(percent)) {
                 return self.guard.hold_back(cluster, removal);
             }
@@ -279,7 +279,7 @@ impl ConfigFollower {
     }
 
     /// Returns the percentage that the configuration at `revision` may remove, if the operator has specified one.
-    async fn confirmed_removal(&self, revision: i64) -> Option<u8> {
+    async fn confirmed_removal_percent(&self, revision: i64) -> Option<u8> {
         loop {
             match self.store.max_removed(&self.prefix, revision).await {
                 Ok(allowed) => return allowed,

@@ -16,10 +16,10 @@ use crate::report::{EventRecorder, LoggedEvent};
 /// names.
 const MAX_EVENT_BYTES: usize = 32 << 10;
 
-/// The timeout for reading the events of other instances.
+/// The timeout for reading the events of other maestro instances.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Moves the event log of one instance to and from etcd.
+/// Moves the event log of one maestro instance to and from etcd.
 #[derive(Debug, Clone)]
 pub struct EventLogWriter {
     /// The source of the events.

@@ -22,7 +22,7 @@ const HISTORY_LENGTH: usize = 1_000;
 const CONFLICT_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_millis(20), max: Duration::from_secs(2) };
 
-/// How long an update is retried.
+/// How long an update of drains or pauses is retried while other commands keep changing them.
 const CONFLICT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A `drain`, `undrain`, `pause` or `resume` command in the history.
@@ -54,7 +54,7 @@ pub struct Update {
     pub changes: ExemptionChanges,
     /// The entry for `maestro_ctrl history`, which only etcd has.
     pub command: Option<HistoryEntry>,
-    /// Whether the decision depends on the entries of other daemons than those that it changes.
+    /// Whether the decision depends on the drains or pauses of daemons that are not in `changes`.
     pub depends_on_others: bool,
 }
 

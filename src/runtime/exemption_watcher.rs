@@ -21,38 +21,38 @@ use crate::report::catalog::host::{ExemptionKind, StateFileUnreadable};
 use crate::report::{ConditionId, EventRecorder, now_ms};
 use crate::util::{Name, NameSet};
 
-const KINDS: [StateKind; 2] = [StateKind::Drained, StateKind::Paused];
+const EXEMPTION_KINDS: [StateKind; 2] = [StateKind::Drained, StateKind::Paused];
 
-/// How often the files of the state directory are read.
+/// How often the drain and pause files in the state directory are read.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The least time between two attempts to write expiries and renames to the store.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A distant expiry is awaited in steps of this length, which timers can always represent.
+/// The distant expiry of a drain or pause is awaited in steps of this length, which timers can always represent.
 const LONGEST_SLEEP: Duration = Duration::from_hours(24);
 
 /// The new names of renamed daemons, by their previous names.
 type Renames = BTreeMap<Name, Name>;
 
-type Reading = (StateKind, Result<ExemptionMap, UnreadableFile>);
+type StoreReading = (StateKind, Result<ExemptionMap, UnreadableFile>);
 
 pub(super) struct ExemptionWatcher {
     store: ExemptionStore,
     recorder: EventRecorder,
-    /// With etcd, where a copy is kept for a start while etcd is down.
+    /// With etcd, the directory that keeps a copy of the drains and pauses, for a start while etcd is down.
     mirror: Option<LocalCopies>,
-    /// The latest entries of the store. While a file is unreadable, its earlier entries stay.
+    /// The latest stored drains and pauses. While a file is unreadable, its earlier entries stay.
     stored: Exemptions,
     cluster: Option<Arc<Cluster>>,
-    /// The renames that the store does not reflect yet.
+    /// The daemon renames that the stored drains and pauses do not reflect yet.
     renames: Renames,
-    /// The entries that were last sent to the controller.
+    /// The drains and pauses that were last sent to the controller.
     sent: Option<Exemptions>,
 }
 
 impl ExemptionWatcher {
-    /// Starts from entries that were just read from etcd.
+    /// Starts from drains and pauses that were just read from etcd.
     pub(super) fn of_etcd(
         store: ExemptionStore,
         stored: Exemptions,
@@ -62,7 +62,7 @@ impl ExemptionWatcher {
         ExemptionWatcher { store, recorder, mirror, stored, cluster: None, renames: Renames::new(), sent: None }
     }
 
-    /// Reads the files of the state directory.
+    /// Starts from the drain and pause files in the state directory.
     pub(super) fn of_files(copies: LocalCopies, cluster: String, recorder: EventRecorder) -> ExemptionWatcher {
         let readings = read_files(&copies, &cluster);
         let store = ExemptionStore::Files { copies, cluster };
@@ -91,8 +91,8 @@ impl ExemptionWatcher {
                 () = events.closed() => {}
                 _ = self.run(source, &events) => {}
             }
-            for kind in KINDS {
-                self.recorder.withdraw(unreadable_id(kind));
+            for kind in EXEMPTION_KINDS {
+                self.recorder.withdraw(unreadable_condition_id(kind));
             }
         });
         receiver
@@ -136,13 +136,13 @@ impl ExemptionWatcher {
         }
     }
 
-    /// Returns the entries that are in effect now, under the current names of their daemons.
+    /// Returns the drains and pauses that are in effect now, under the current names of their daemons.
     fn current(&self) -> Exemptions {
         let now_ms = now_ms();
         let Exemptions { drained, paused } = &self.stored;
         Exemptions {
-            drained: effective(drained, &self.renames, now_ms),
-            paused: effective(paused, &self.renames, now_ms),
+            drained: unexpired_entries(drained, &self.renames, now_ms),
+            paused: unexpired_entries(paused, &self.renames, now_ms),
         }
     }
 
@@ -161,12 +161,12 @@ impl ExemptionWatcher {
         events.send(ConfigEvent::Exempted(exemptions)).await
     }
 
-    fn record(&mut self, (kind, reading): Reading) {
+    fn record(&mut self, (kind, reading): StoreReading) {
         let entries = if kind == StateKind::Paused { &mut self.stored.paused } else { &mut self.stored.drained };
         match reading {
             Ok(read) => {
                 *entries = read;
-                self.recorder.clear(unreadable_id(kind));
+                self.recorder.clear(unreadable_condition_id(kind));
             }
             Err(UnreadableFile { path, cause, salvaged }) => {
                 entries.extend(salvaged);
@@ -179,7 +179,7 @@ impl ExemptionWatcher {
     fn configure(&mut self, cluster: &Arc<Cluster>) {
         let previous = self.cluster.replace(Arc::clone(cluster));
         let already_absent = match (&self.sent, &previous) {
-            (Some(sent), Some(previous)) => names_outside(sent, previous),
+            (Some(sent), Some(previous)) => unconfigured_names(sent, previous),
             _ => NameSet::default(),
         };
         if let Some(previous) = &previous {
@@ -188,7 +188,7 @@ impl ExemptionWatcher {
         // A rollback may bring a previous name back.
         self.renames.retain(|previous_name, _| !cluster.daemons.contains_key(previous_name));
         if let Some(previous) = previous
-            && !names_outside(&self.current(), cluster).is_empty()
+            && !unconfigured_names(&self.current(), cluster).is_empty()
         {
             let renames = cluster.renames_since(&previous);
             for name in self.renames.values_mut() {
@@ -197,7 +197,7 @@ impl ExemptionWatcher {
             self.renames.extend(renames);
             self.forget_stored_renames();
         }
-        let mut absent = names_outside(&self.current(), cluster);
+        let mut absent = unconfigured_names(&self.current(), cluster);
         absent.retain(|name| !already_absent.contains(name));
         if !absent.is_empty() {
             self.recorder.emit(DrainOrphaned { daemons: absent });
@@ -224,26 +224,26 @@ fn exemption_kind(kind: StateKind) -> ExemptionKind {
     if kind == StateKind::Paused { ExemptionKind::Pauses } else { ExemptionKind::Drains }
 }
 
-fn unreadable_id(kind: StateKind) -> ConditionId {
+fn unreadable_condition_id(kind: StateKind) -> ConditionId {
     ConditionId::new(StateFileUnreadable::CODE, exemption_kind(kind).to_string())
 }
 
-fn names_outside(exemptions: &Exemptions, cluster: &Cluster) -> NameSet {
+fn unconfigured_names(exemptions: &Exemptions, cluster: &Cluster) -> NameSet {
     let names = exemptions.drained.keys().chain(exemptions.paused.keys());
     names.filter(|name| **name != *EVERY_DAEMON && !cluster.daemons.contains_key(*name)).cloned().collect()
 }
 
-/// Returns the unexpired entries, under the new names of renamed daemons.
-fn effective(entries: &ExemptionMap, renames: &Renames, now_ms: u64) -> ExemptionMap {
+/// Returns the unexpired drains or pauses, under the new names of renamed daemons.
+fn unexpired_entries(entries: &ExemptionMap, renames: &Renames, now_ms: u64) -> ExemptionMap {
     let lasting = entries.iter().filter(|(_, exemption)| !exemption.is_over(now_ms));
     lasting.map(|(name, exemption)| (renames.get(name).unwrap_or(name).clone(), exemption.clone())).collect()
 }
 
 /// Writes expiries and renames to the store, and then waits, so that a failure is not retried at once.
 async fn clean_up(store: ExemptionStore, renames: Renames) {
-    for kind in KINDS {
+    for kind in EXEMPTION_KINDS {
         let decide = |stored: &ExemptionMap| {
-            let desired = effective(stored, &renames, now_ms());
+            let desired = unexpired_entries(stored, &renames, now_ms());
             let removed = stored.keys().filter(|name| !desired.contains_key(*name)).map(|name| (name.clone(), None));
             let mut changes: ExemptionChanges = removed.collect();
             let moved = desired.into_iter().filter(|(name, exemption)| stored.get(name) != Some(exemption));
@@ -257,12 +257,12 @@ async fn clean_up(store: ExemptionStore, renames: Renames) {
     sleep(CLEANUP_INTERVAL).await;
 }
 
-/// Sends the entries of each kind whenever they may have changed, until the receiver is dropped.
-fn readings(store: &ExemptionStore) -> mpsc::Receiver<Reading> {
+/// Sends the stored drains and the stored pauses whenever they may have changed, until the receiver is dropped.
+fn readings(store: &ExemptionStore) -> mpsc::Receiver<StoreReading> {
     let (sender, receiver) = mpsc::channel(1);
     match store {
         ExemptionStore::Etcd { store, prefix } => {
-            for kind in KINDS {
+            for kind in EXEMPTION_KINDS {
                 // The only error is an invalid prefix, and the configuration has been read under this prefix.
                 let Ok(mut states) = store.watch_state(prefix, kind) else { continue };
                 let sender = sender.clone();
@@ -280,7 +280,7 @@ fn readings(store: &ExemptionStore) -> mpsc::Receiver<Reading> {
     receiver
 }
 
-async fn poll_files(copies: LocalCopies, cluster: String, sender: mpsc::Sender<Reading>) {
+async fn poll_files(copies: LocalCopies, cluster: String, sender: mpsc::Sender<StoreReading>) {
     loop {
         sleep(POLL_INTERVAL).await;
         let copies = copies.clone();
@@ -294,13 +294,13 @@ async fn poll_files(copies: LocalCopies, cluster: String, sender: mpsc::Sender<R
     }
 }
 
-fn read_files(copies: &LocalCopies, cluster: &str) -> [Reading; 2] {
-    KINDS.map(|kind| (kind, ExemptionFile::of(copies, cluster, kind).read()))
+fn read_files(copies: &LocalCopies, cluster: &str) -> [StoreReading; 2] {
+    EXEMPTION_KINDS.map(|kind| (kind, ExemptionFile::of(copies, cluster, kind).read()))
 }
 
-/// Copies the entries of etcd to the state directory. A damaged copy is replaced, because etcd has the original.
+/// Copies the drains and pauses in etcd to the state directory. A damaged copy is replaced, as etcd has the original.
 fn write_mirror(copies: &LocalCopies, prefix: &str, exemptions: &Exemptions) {
-    for (kind, entries) in KINDS.into_iter().zip([&exemptions.drained, &exemptions.paused]) {
+    for (kind, entries) in EXEMPTION_KINDS.into_iter().zip([&exemptions.drained, &exemptions.paused]) {
         let file = ExemptionFile::of(copies, prefix, kind);
         if !file.read().is_ok_and(|copy| copy == *entries)
             && let Err(error) = file.write(entries)

@@ -38,7 +38,7 @@ impl FileClaim {
         match UnixListener::bind_addr(&address) {
             Ok(listener) => Ok(FileClaim { _listener: listener }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                Err(Box::new(FileInUse { path: path.to_owned(), pid: process_at(&address) }.into()))
+                Err(Box::new(FileInUse { path: path.to_owned(), pid: listener_pid(&address) }.into()))
             }
             Err(error) => Err(failed(error)),
         }
@@ -55,7 +55,7 @@ impl FileClaim {
     }
 }
 
-fn process_at(address: &SocketAddr) -> Option<i32> {
+fn listener_pid(address: &SocketAddr) -> Option<i32> {
     let stream = UnixStream::connect_addr(address).ok()?;
     stream.set_nonblocking(true).ok()?;
     tokio::net::UnixStream::from_std(stream).ok()?.peer_cred().ok()?.pid()

@@ -14,7 +14,7 @@ pub(super) struct RemovalGuard {
     /// The percentage of the cluster that a new configuration may remove.
     max_removed: u8,
     active: Arc<Cluster>,
-    /// The configuration that has been reported as held back.
+    /// The configuration that has been reported as held back, because it removes too much of the cluster.
     held: Option<Arc<Cluster>>,
 }
 
@@ -54,7 +54,7 @@ impl RemovalGuard {
         Some(ConfigEvent::Changed { cluster: new, revision })
     }
 
-    /// Returns the event for a source that has the active configuration.
+    /// Returns the event that reports that the file or etcd matches the active configuration.
     pub(super) fn unchanged(&self) -> ConfigEvent {
         ConfigEvent::Unchanged(self.origin.clone())
     }

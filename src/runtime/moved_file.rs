@@ -20,7 +20,7 @@ pub(super) fn adopt_exemptions(
     cluster: &Cluster,
     recorder: &EventRecorder,
 ) {
-    let Some(previous_name) = previous_run(copies, name, path, cluster) else { return };
+    let Some(previous_name) = previous_run_name(copies, name, path, cluster) else { return };
     for (state_kind, kind) in [(StateKind::Drained, ExemptionKind::Drains), (StateKind::Paused, ExemptionKind::Pauses)]
     {
         let own = ExemptionFile::of(copies, name, state_kind);
@@ -29,7 +29,7 @@ pub(super) fn adopt_exemptions(
         if is_empty(&previous) {
             continue;
         }
-        let from = path_of(&previous_name);
+        let from = unescape_yaml_path(&previous_name);
         let to = path.to_owned();
         if !is_empty(&own) {
             recorder.emit(DrainsNotCarriedOver { kind, from, to, error: None });
@@ -45,16 +45,16 @@ fn is_empty(file: &ExemptionFile) -> bool {
     file.read().is_ok_and(|entries| entries.is_empty())
 }
 
-fn path_of(name: &str) -> PathBuf {
+fn unescape_yaml_path(name: &str) -> PathBuf {
     PathBuf::from(name.replace("%2F", "/").replace("%25", "%"))
 }
 
 /// Returns the file name of the cluster's most recent run, unless that run used `name` or is still running. maestro
 /// writes the copy of the configuration at every start, so the modification times of the copies order the runs.
-fn previous_run(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster) -> Option<String> {
+fn previous_run_name(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cluster) -> Option<String> {
     let written = |name: &str| fs::metadata(copies.path_of(name)).and_then(|metadata| metadata.modified()).ok();
     let is_same_cluster = |other: &String| {
-        let other_path = path_of(other);
+        let other_path = unescape_yaml_path(other);
         // This process holds the claim on every path that leads to its own file.
         let is_unused =
             other_path.canonicalize().ok() == path.canonicalize().ok() || FileClaim::on(&other_path).is_ok();

@@ -11,10 +11,10 @@ use crate::report::catalog::host::ConnectionLimitReached;
 use crate::util::Name;
 
 /// The file descriptors reserved for everything except daemon connections: etcd, the HTTP server, munged and files.
-pub(super) const RESERVE: usize = 128;
+pub(super) const RESERVED_DESCRIPTORS: usize = 128;
 /// The limit to assume if `getrlimit` fails.
 const DEFAULT_LIMIT: usize = 1024;
-/// How often the number of waiting agents is polled.
+/// How often the number of agents that wait for a free daemon connection is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of consecutive polls without a waiting agent that ends a shortage. With fewer, flapping samplers would
 /// make the condition flap too.

@@ -28,7 +28,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// metric sets only in total, not individually.
 const MAX_REPORT_BYTES: usize = 1 << 20;
 
-/// The membership of this instance in a group of instances.
+/// The membership of this maestro instance in the group of instances that share a cluster.
 #[derive(Debug)]
 pub struct Peers {
     pub(super) coordinator: Coordinator,
@@ -98,7 +98,7 @@ impl Peers {
         let mut events = Vec::new();
         tokio::select! {
             Ok(()) = self.presence.changed() => {}
-            () = result_of(valid_until.map(|time| sleep(time.remaining()))) => {}
+            () = result_of(valid_until.map(|time| sleep(time.time_remaining()))) => {}
             is_reached = self.probe.result() => self.coordinator.on_probe_result(is_reached),
             entries = self.checkpoint_read.result() => events.extend(self.coordinator.adopt_checkpoint(entries)),
             Some(publication) = self.membership.next_publication() => events.extend(self.on_publication(publication)),
@@ -145,7 +145,7 @@ impl Peers {
         self.coordinator.maestros(&self.liveness())
     }
 
-    /// Returns the other live members with their listen addresses.
+    /// Returns the other live maestro instances with their listen addresses.
     pub(super) fn others(&self) -> Vec<(Name, Option<String>)> {
         let (me, _) = self.maestros();
         let live = self.liveness().live.into_iter().filter(|member| member.name != me);

@@ -16,7 +16,7 @@ use crate::report::EventRecorder;
 /// How long the start waits for etcd to report whether another instance manages the cluster.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The claim of an instance without peers on its cluster.
+/// The claim of a maestro instance without peers to be the only one that manages its cluster.
 #[derive(Debug)]
 pub struct SingleMaestro {
     pub(super) claim: Claim,
@@ -57,8 +57,8 @@ impl SingleMaestro {
         self.claim.review(&self.presence.borrow_and_update(), false);
         match self.claim.state() {
             ClaimState::Starting => Event::Sharded(Shard { daemons: None, is_suspended: true }),
-            ClaimState::Managing => managing(),
-            ClaimState::Waiting => waiting(),
+            ClaimState::Managing => managing_event(),
+            ClaimState::Waiting => waiting_event(),
         }
     }
 
@@ -73,7 +73,7 @@ impl SingleMaestro {
     }
 
     /// Describes the other instance that has claimed the cluster, if there is one.
-    pub(super) fn occupied(&self) -> Option<String> {
+    pub(super) fn describe_other_instance(&self) -> Option<String> {
         match &*self.presence.borrow() {
             Presence::Absent(absence @ Absence::Occupied(_)) => Some(absence.to_string()),
             _ => None,
@@ -86,7 +86,7 @@ impl SingleMaestro {
         tokio::select! {
             Ok(()) = self.presence.changed() => {}
             () = sleep_until(self.start_deadline), if before == ClaimState::Starting => {}
-            entries = self.checkpoint_read.result() => return vec![Event::CheckpointRead(entries), managing()],
+            entries = self.checkpoint_read.result() => return vec![Event::CheckpointRead(entries), managing_event()],
         }
         self.claim.review(&self.presence.borrow_and_update(), Instant::now() >= self.start_deadline);
         match (before, self.claim.state()) {
@@ -97,9 +97,9 @@ impl SingleMaestro {
             }
             (_, ClaimState::Waiting) => {
                 self.checkpoint_read = Task::default();
-                vec![waiting()]
+                vec![waiting_event()]
             }
-            _ => vec![managing()],
+            _ => vec![managing_event()],
         }
     }
 
@@ -109,11 +109,11 @@ impl SingleMaestro {
     }
 }
 
-fn managing() -> Event {
+fn managing_event() -> Event {
     Event::Sharded(Shard { daemons: None, is_suspended: false })
 }
 
 /// Returns the event that releases all daemons. The state of a waiting instance would be stale at the takeover.
-fn waiting() -> Event {
+fn waiting_event() -> Event {
     Event::Sharded(Shard { daemons: Some(BTreeSet::new()), is_suspended: true })
 }

@@ -113,7 +113,7 @@ pub(crate) async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> a
 }
 
 /// The conditions in which the source has a newer configuration that is not applied.
-const NOT_APPLIED: [Code; 2] = [FileInvalid::CODE, ConfigHeldBack::CODE];
+const NOT_APPLIED_CODES: [Code; 2] = [FileInvalid::CODE, ConfigHeldBack::CODE];
 
 /// All conditions about the source. The status shows the first that is current, so an outage of etcd, which is harmless
 /// at first, never hides another.
@@ -154,7 +154,7 @@ impl SourceConditions {
         self.0.clear(EtcdUnreachable::CODE);
     }
 
-    /// Reports that the source has the active configuration again, or still.
+    /// Reports that the configuration in the file or in etcd equals the active one.
     pub(super) fn unchanged(&self, origin: ConfigOrigin) {
         self.applied();
         self.0.emit(ConfigUnchanged { origin });
@@ -174,12 +174,12 @@ impl SourceConditions {
             let lasted_ms = now_ms.saturating_sub(outage.since_ms.unwrap_or(now_ms));
             outage.is_harmless = lasted_ms <= in_ms(TOLERATED_OUTAGE);
         }
-        let is_held_back = condition.as_ref().is_some_and(|condition| NOT_APPLIED.contains(&condition.code));
+        let is_held_back = condition.as_ref().is_some_and(|condition| NOT_APPLIED_CODES.contains(&condition.code));
         let trouble = condition.as_ref().map(|condition| condition.line().trim_end_matches('.').to_owned());
         Configuration { trouble, condition, is_held_back, ..configuration }
     }
 
-    /// Returns the current conditions that are not about the source.
+    /// Returns the current conditions that are not about the configuration source (the file or etcd).
     pub(super) fn other_conditions(&self) -> Vec<Condition> {
         self.0.conditions().into_iter().filter(|condition| !SOURCE_CODES.contains(&condition.code)).collect()
     }

@@ -27,24 +27,24 @@ pub(super) struct Certificates {
 }
 
 struct State {
-    /// The last valid contents of the files.
-    last_valid: Contents,
+    /// The last valid contents of the TLS files.
+    last_valid: PemContents,
     /// The last logged error, while the files are invalid.
     last_error: Option<String>,
-    /// The time of the last expiry warning.
+    /// The time of the last warning that a certificate expires soon.
     warned_at: Option<Instant>,
 }
 
-/// The contents of the files, in PEM format.
+/// The contents of the TLS files (CA bundle, client certificate and key), in PEM format.
 #[derive(Clone, PartialEq, Eq)]
-struct Contents {
+struct PemContents {
     ca: Vec<u8>,
     identity: Option<(Vec<u8>, Vec<u8>)>,
 }
 
 impl Certificates {
     pub(super) fn new(files: &TlsFiles) -> Result<Certificates, StoreError> {
-        let state = State { last_valid: Contents::read(files)?, last_error: None, warned_at: None };
+        let state = State { last_valid: PemContents::read(files)?, last_error: None, warned_at: None };
         Ok(Certificates { files: files.clone(), state: Mutex::new(state) })
     }
 
@@ -102,19 +102,19 @@ impl Certificates {
         })
     }
 
-    async fn read_usable(&self) -> Result<Contents, StoreError> {
+    async fn read_usable(&self) -> Result<PemContents, StoreError> {
         let files = self.files.clone();
-        let contents = match tokio::task::spawn_blocking(move || Contents::read(&files)).await {
+        let contents = match tokio::task::spawn_blocking(move || PemContents::read(&files)).await {
             Ok(read) => read?,
             // The runtime is shutting down.
             Err(_) => std::future::pending().await,
         };
         let is_new = contents != self.state().last_valid;
         if is_new {
-            let authorities = Contents { ca: contents.ca.clone(), identity: None };
-            authorities.check().await.map_err(|cause| unusable(&self.files.ca, cause))?;
+            let authorities = PemContents { ca: contents.ca.clone(), identity: None };
+            authorities.check().await.map_err(|cause| tls_file_error(&self.files.ca, cause))?;
             if let Some((certificate, _)) = &self.files.identity {
-                contents.check().await.map_err(|cause| unusable(certificate, cause))?;
+                contents.check().await.map_err(|cause| tls_file_error(certificate, cause))?;
             }
         }
         Ok(contents)
@@ -126,13 +126,13 @@ impl Certificates {
     }
 }
 
-impl Contents {
-    fn read(files: &TlsFiles) -> Result<Contents, StoreError> {
+impl PemContents {
+    fn read(files: &TlsFiles) -> Result<PemContents, StoreError> {
         let identity = match &files.identity {
             Some((certificate, key)) => Some((read_pem(certificate, "certificate")?, read_pem(key, "private key")?)),
             None => None,
         };
-        Ok(Contents { ca: read_pem(&files.ca, "certificate")?, identity })
+        Ok(PemContents { ca: read_pem(&files.ca, "certificate")?, identity })
     }
 
     fn options(&self) -> TlsOptions {
@@ -156,21 +156,21 @@ impl Contents {
 
 /// Reads a PEM file that must contain the `expected` item: a `certificate` or a `private key`.
 fn read_pem(path: &Path, expected: &str) -> Result<Vec<u8>, StoreError> {
-    let pem = input::read_file(path, SizeLimit::SETTINGS).map_err(|error| unusable(path, Cause::Io(error)))?;
+    let pem = input::read_file(path, SizeLimit::SETTINGS).map_err(|error| tls_file_error(path, Cause::Io(error)))?;
     let text = String::from_utf8_lossy(&pem);
     let mut headers = text.lines().filter(|line| line.starts_with("-----BEGIN ")).peekable();
     if headers.peek().is_none() {
-        return Err(unusable(path, Cause::Message("the file is not in PEM format".to_owned())));
+        return Err(tls_file_error(path, Cause::Message("the file is not in PEM format".to_owned())));
     }
     // Keys have different headers: `PRIVATE KEY`, `EC PRIVATE KEY`, …
     let label = format!("{}-----", expected.to_uppercase());
     if !headers.any(|header| header.trim_end().ends_with(&label)) {
-        return Err(unusable(path, Cause::Message(format!("the file contains no {expected}"))));
+        return Err(tls_file_error(path, Cause::Message(format!("the file contains no {expected}"))));
     }
     Ok(pem)
 }
 
-fn unusable(path: &Path, cause: Cause) -> StoreError {
+fn tls_file_error(path: &Path, cause: Cause) -> StoreError {
     StoreError::TlsFile { path: path.to_owned(), cause }
 }
 
@@ -186,10 +186,10 @@ pub(super) fn warnings(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: 
     let last = (ca.0, expiry_times(ca.1).max());
     let first = client.map(|(path, pem)| (path, expiry_times(pem).min()));
     let expiries = std::iter::once(last).chain(first).filter_map(|(path, expiry)| Some((path, expiry?)));
-    expiries.filter_map(|(path, expiry)| warning(path, expiry, now)).collect()
+    expiries.filter_map(|(path, expiry)| expiry_warning(path, expiry, now)).collect()
 }
 
-fn warning(path: &Path, expiry: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
+fn expiry_warning(path: &Path, expiry: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
     (expiry <= now + WARNING_PERIOD).then(|| CertificateExpiring { path: path.to_owned(), expiry, now }.into())
 }
 

@@ -12,26 +12,26 @@
 use etcd_client::{GetOptions, KeyValue, Txn, TxnOp};
 
 use super::EtcdStore;
-use super::pages::{found, get};
+use super::pages::{entries_by_operation, get};
 use super::session::Session;
 use super::writer::{Writer, batches, delete_range};
 use crate::config::model::{Cluster, changes};
 use crate::config::parse;
-use crate::config_store::edition::oldest_kept;
+use crate::config_store::edition::oldest_number_to_keep;
 use crate::config_store::etcd_keys::{ClusterKeys, prefix_end};
 use crate::config_store::{Difference, Edition, EditionDraft, Origin, StoreError};
 
-/// The maximum size of one part of a YAML file.
-const PART_BYTES: usize = 1 << 20;
+/// The maximum size of one part of a saved YAML file. Each part is the value of one etcd key.
+const MAX_YAML_PART_BYTES: usize = 1 << 20;
 
-/// Reads the editions, newest first.
+/// Reads the editions (saved configuration versions), newest first.
 ///
 /// If another program saved the current configuration, that configuration is listed first, with the number that the
 /// next save will give it.
 pub(super) async fn read(session: &Session, keys: &ClusterKeys) -> Result<Vec<Edition>, StoreError> {
-    let all = TxnOp::get(keys.editions(), Some(GetOptions::new().with_prefix()));
-    let response = session.transact(&Txn::new().and_then([TxnOp::get(keys.last_updated(), None), all])).await?;
-    let mut found = found(&response);
+    let all = TxnOp::get(keys.editions_root(), Some(GetOptions::new().with_prefix()));
+    let response = session.transact(&Txn::new().and_then([TxnOp::get(keys.last_updated_key(), None), all])).await?;
+    let mut found = entries_by_operation(&response);
     let last_updated = found.next().and_then(|mut found| found.pop());
     let entries = found.next().unwrap_or_default();
     let edition = |entry: &KeyValue| {
@@ -60,13 +60,13 @@ fn next_number(editions: &[Edition]) -> u32 {
 }
 
 impl EtcdStore {
-    /// Returns the YAML file of an edition of the cluster `prefix`, or `None` if etcd does not have it.
+    /// Returns the YAML file of an [`Edition`] of the cluster `prefix`, or `None` if etcd does not have it.
     ///
     /// # Errors
     ///
     /// [`StoreError::InvalidPrefix`], [`StoreError::NotText`], and connection errors.
     pub async fn yaml(&self, prefix: &str, edition: u32) -> Result<Option<String>, StoreError> {
-        let root = ClusterKeys::new(prefix)?.yaml(edition);
+        let root = ClusterKeys::new(prefix)?.yaml_parts_root(edition);
         let found = get(&self.session(), root.as_bytes(), &GetOptions::new().with_prefix()).await?;
         let parts = found.iter().flat_map(|found| found.kvs()).flat_map(|part| part.value());
         let text = String::from_utf8(parts.copied().collect()).map_err(|_| StoreError::NotText { key: root })?;
@@ -104,26 +104,26 @@ pub(super) async fn prepare(
         created.push((Edition { yaml_bytes: yaml.len(), ..foreign }, yaml));
     }
     let number = created.first().map_or(next_number(&earlier), |(foreign, _)| foreign.number + 1);
-    created.push((Edition { number, ..from_draft(draft, before, change) }, draft.yaml.to_owned()));
+    created.push((Edition { number, ..edition_from_draft(draft, before, change) }, draft.yaml.to_owned()));
     write_yaml(writer, &created).await?;
 
     let created: Vec<Edition> = created.into_iter().map(|(edition, _)| edition).collect();
-    let oldest = oldest_kept(created.iter().rev().chain(&earlier));
-    let too_old = [(keys.edition(0), keys.edition(oldest)), (keys.yaml(0), keys.yaml(oldest))];
+    let oldest = oldest_number_to_keep(created.iter().rev().chain(&earlier));
+    let too_old = [(keys.edition_key(0), keys.edition_key(oldest)), (keys.yaml_parts_root(0), keys.yaml_parts_root(oldest))];
     let too_old = too_old.map(|(start, end)| delete_range(start, end));
     Ok(created.iter().map(|edition| put(keys, edition)).chain(too_old).collect())
 }
 
-/// Writes the YAML files of new editions, which must be sorted oldest first.
+/// Writes the YAML files of new editions (saved configuration versions), which must be sorted oldest first.
 async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> Result<(), StoreError> {
     let keys = writer.keys;
     if let Some((first, _)) = editions.first() {
-        // An unfinished save may have left parts behind.
-        writer.write(vec![delete_range(keys.yaml(first.number), prefix_end(&keys.yamls()))]).await?;
+        // An unfinished save may have left parts of its YAML file in etcd.
+        writer.write(vec![delete_range(keys.yaml_parts_root(first.number), prefix_end(&keys.yaml_files_root()))]).await?;
     }
     let parts = editions.iter().flat_map(|(edition, yaml)| {
-        let parts = yaml.as_bytes().chunks(PART_BYTES).enumerate();
-        parts.map(|(part, text)| (format!("{}{part:03}", keys.yaml(edition.number)), Some(text)))
+        let parts = yaml.as_bytes().chunks(MAX_YAML_PART_BYTES).enumerate();
+        parts.map(|(part, text)| (format!("{}{part:03}", keys.yaml_parts_root(edition.number)), Some(text)))
     });
     for batch in batches(parts, None) {
         writer.write(batch).await?;
@@ -131,8 +131,8 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
     Ok(())
 }
 
-/// Builds the edition that a load creates, without its number.
-fn from_draft(draft: &EditionDraft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
+/// Builds the [`Edition`] that a load creates, without its number.
+fn edition_from_draft(draft: &EditionDraft<'_>, before: Option<&Cluster>, change: &Difference<'_>) -> Edition {
     let summary = match before {
         Some(before) => changes(before, draft.cluster),
         None => "replaced an unreadable configuration".to_owned(),
@@ -149,5 +149,5 @@ fn from_draft(draft: &EditionDraft<'_>, before: Option<&Cluster>, change: &Diffe
 }
 
 fn put(keys: &ClusterKeys, edition: &Edition) -> TxnOp {
-    TxnOp::put(keys.edition(edition.number), serde_json::to_string(edition).unwrap_or_default(), None)
+    TxnOp::put(keys.edition_key(edition.number), serde_json::to_string(edition).unwrap_or_default(), None)
 }

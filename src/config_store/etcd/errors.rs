@@ -20,7 +20,7 @@ pub enum Cause {
         error: Box<Error>,
         diagnosis: String,
     },
-    /// A member did not respond within this time.
+    /// An etcd member did not respond within this time.
     Timeout(Duration),
     Io(io::Error),
     /// The endpoint and the cause for each member that failed. If all causes read the same, only one is printed.
@@ -61,11 +61,11 @@ pub(super) enum ErrorClass {
     LogInAgain,
     /// Authentication is disabled, so no login is needed.
     AuthDisabled,
-    /// The member is up but temporarily unable to serve the request. Retry later or on another member.
+    /// The etcd member is up but temporarily unable to serve the request. Retry later or on another member.
     RetryLater,
-    /// The member is unresponsive or never serves this request. Retry on another member.
+    /// The etcd member is unresponsive or never serves this request. Retry on another member.
     TryNextMember,
-    /// Access is denied, on every member.
+    /// Access is denied, on every etcd member.
     Denied,
     /// etcd refuses all writes for lack of space.
     NoSpace,
@@ -73,7 +73,7 @@ pub(super) enum ErrorClass {
     Corrupt,
     /// etcd has compacted the requested revision.
     Compacted,
-    /// The request fails on every member.
+    /// The request fails on every etcd member.
     Permanent,
 }
 
@@ -96,7 +96,7 @@ const KNOWN_MESSAGES: [(&str, ErrorClass); 12] = [
     ("required revision has been compacted", ErrorClass::Compacted),
 ];
 
-/// Classifies an error of the client library.
+/// Classifies an error of the etcd client library.
 pub(super) fn classify(error: &Error) -> ErrorClass {
     match error {
         Error::GRpcStatus(status) => classify_status(i32::from(status.code()), status.message()),
@@ -165,7 +165,7 @@ mod code {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tls {
-    /// Plain text.
+    /// The connection to etcd is unencrypted.
     Off,
     /// TLS without a client certificate.
     Anonymous,
@@ -196,7 +196,7 @@ pub(super) fn server_expiry_message(reason: &str) -> Option<String> {
 
 /// Returns advice on the etcd.yaml settings for an error message of the TLS or HTTP library. Returns `None` if the
 /// message is self-explanatory, such as `connection refused`.
-pub(super) fn advice_on(tls: Tls, reason: &str) -> Option<&'static str> {
+pub(super) fn tls_settings_advice(tls: Tls, reason: &str) -> Option<&'static str> {
     let contains = |texts: &[&str]| texts.iter().any(|text| reason.contains(text));
     // On a protocol mismatch, the server closes the connection. Which of these errors results depends on timing.
     let hung_up = contains(&["broken pipe", "connection closed", "connection reset", "frame with invalid size"]);
@@ -292,7 +292,7 @@ mod tests {
     fn self_explanatory_error_gets_no_advice() {
         for tls in [Tls::Off, Tls::Anonymous, Tls::WithIdentity] {
             for reason in ["connection refused", "no response within 2 s", "no leader"] {
-                assert_eq!(advice_on(tls, reason), None, "{reason}");
+                assert_eq!(tls_settings_advice(tls, reason), None, "{reason}");
             }
         }
     }

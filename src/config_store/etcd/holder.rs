@@ -61,7 +61,7 @@ impl Holder {
         }
     }
 
-    /// Returns whether the holder runs on this machine, and so shares its loopback addresses.
+    /// Returns whether the process that holds the etcd key runs on this machine, and so shares its loopback addresses.
     pub(super) fn is_here(&self) -> bool {
         let here = Holder::this();
         self.host == here.host && self.boot == here.boot
@@ -74,12 +74,12 @@ impl Holder {
         Some(format!("{}:{port}", if is_everywhere { host } else { listens }))
     }
 
-    /// Parses the value of a key. Returns `None` if another program wrote the value in a different format.
+    /// Parses the value of an etcd key. Returns `None` if another program wrote the value in a different format.
     pub(super) fn read(value: &[u8]) -> Option<Holder> {
         serde_json::from_slice(value).ok()
     }
 
-    /// Returns a description of the holder for operators, given the value of its key.
+    /// Returns a description, for operators, of the process that holds an etcd key, given the value of that key.
     pub(super) fn describe(value: &[u8]) -> String {
         Holder::read(value).map_or_else(|| String::from_utf8_lossy(value).into_owned(), |holder| holder.to_string())
     }

@@ -23,7 +23,7 @@ impl LeaseInstant {
     }
 
     /// Returns the time remaining until this instant, or zero if it has passed.
-    pub(crate) fn remaining(self) -> Duration {
+    pub(crate) fn time_remaining(self) -> Duration {
         self.0.saturating_sub(LeaseInstant::now().0)
     }
 }

@@ -6,7 +6,7 @@ use etcd_client::{Client, Compare, CompareOp, PutOptions, Txn, TxnOp};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::holder::Holder;
-use super::pages::found;
+use super::pages::entries_by_operation;
 use super::session::Session;
 use crate::config_store::StoreError;
 use crate::config_store::etcd_keys::ClusterKeys;
@@ -26,12 +26,12 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a waiting save tries to take the lock.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// The progress of a save.
+/// The progress of saving a configuration to etcd.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
     /// This save is waiting for another save of the same cluster to finish.
     Waiting {
-        /// The description that the other program stored in the lock.
+        /// The process that holds the save lock, as it described itself in the lock.
         owner: String,
     },
     Reading {
@@ -49,7 +49,7 @@ pub(super) struct SaveLock {
     key: String,
     prefix: String,
     lease: i64,
-    renewed: Instant,
+    renewed_at: Instant,
 }
 
 impl SaveLock {
@@ -66,7 +66,7 @@ impl SaveLock {
         let deadline = Instant::now() + ACQUIRE_TIMEOUT;
         let lease =
             session.call(|mut client: Client| async move { client.lease_grant(LEASE_SECONDS, None).await }).await?.id();
-        let mut lock = SaveLock { key: keys.save_lock(), prefix: keys.prefix(), lease, renewed: Instant::now() };
+        let mut lock = SaveLock { key: keys.save_lock_key(), prefix: keys.prefix(), lease, renewed_at: Instant::now() };
         loop {
             match lock.try_acquire(session).await {
                 Ok(None) => return Ok(lock),
@@ -98,7 +98,7 @@ impl SaveLock {
         if response.succeeded() {
             return Ok(None);
         }
-        let holder = found(&response).flatten().next();
+        let holder = entries_by_operation(&response).flatten().next();
         Ok(match holder {
             // An earlier attempt succeeded, but its response was lost.
             Some(holder) if holder.lease() == self.lease => None,
@@ -116,16 +116,16 @@ impl SaveLock {
     ///
     /// # Errors
     ///
-    /// [`StoreError::LockLost`] if it has expired.
+    /// [`StoreError::LockLost`] if the lease has expired.
     pub(super) async fn renew_if_due(&mut self, session: &Session) -> Result<(), StoreError> {
-        if self.renewed.elapsed() < RENEWAL_INTERVAL {
+        if self.renewed_at.elapsed() < RENEWAL_INTERVAL {
             return Ok(());
         }
         let lease = self.lease;
         if !session.call(|client: Client| renew(client, lease)).await? {
             return Err(StoreError::LockLost { prefix: self.prefix.clone() });
         }
-        self.renewed = Instant::now();
+        self.renewed_at = Instant::now();
         Ok(())
     }
 

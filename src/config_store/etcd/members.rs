@@ -11,16 +11,16 @@ use tokio::time::sleep;
 
 use super::certificates::Certificates;
 use super::connection::Connection;
-use super::errors::{Cause, ErrorClass, Tls, advice_on, classify, reason, root_cause, server_expiry_message};
+use super::errors::{Cause, ErrorClass, Tls, tls_settings_advice, classify, reason, root_cause, server_expiry_message};
 use super::{EtcdOptions, Login};
 use crate::config_store::StoreError;
 
-/// How long a member may take to accept a connection and to report its state.
+/// How long an etcd member may take to accept a connection and to report its state.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The idle time after which a connection with a pending request, such as a watch, is pinged. etcd disconnects clients
 /// that ping more often than every five seconds.
 const PING_INTERVAL: Duration = Duration::from_secs(8);
-/// The connection is closed if the member does not answer a ping within this time.
+/// The connection is closed if the etcd member does not answer a ping within this time.
 const PING_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often the TLS files are checked, in addition to the check on each new connection.
 const TLS_CHECK_INTERVAL: Duration = Duration::from_hours(1);
@@ -38,17 +38,17 @@ pub(super) struct Members {
     pub(super) endpoints: Vec<String>,
     certificates: Option<Certificates>,
     login: Option<Login>,
-    /// The member that is tried first. It changes whenever another member responds instead.
+    /// The etcd member that is tried first. It changes whenever another member responds instead.
     pub(super) preferred: watch::Sender<usize>,
 }
 
-/// The reason why a request to one member failed.
+/// The reason why a request to one etcd member failed.
 pub(super) enum Fault {
-    /// The member is not responding. Another member may respond.
+    /// The etcd member is not responding. Another member may respond.
     Unresponsive(Cause),
-    /// The member is up but temporarily unable to serve the request. A retry or another member may succeed.
+    /// The etcd member is up but temporarily unable to serve the request. A retry or another member may succeed.
     Busy(Cause),
-    /// An error that every member would return.
+    /// An error that every etcd member would return.
     Refused(StoreError),
 }
 
@@ -84,7 +84,7 @@ impl Members {
         Ok(Arc::new(Members { endpoints, certificates, login, preferred: watch::Sender::new(0) }))
     }
 
-    /// Connects to one member, and waits for its first response.
+    /// Connects to one etcd member, and waits for its first response.
     pub(super) async fn connect(&self, member: usize) -> Result<Connection, Error> {
         let mut options = ConnectOptions::new()
             .with_connect_timeout(CONNECT_TIMEOUT)
@@ -130,7 +130,7 @@ impl Members {
         })
     }
 
-    /// Explains why a member does not respond, with advice if the TLS settings may be the cause.
+    /// Explains why an etcd member does not respond, with advice if the TLS settings may be the cause.
     fn diagnose(&self, error: &Error) -> String {
         let reason = match error {
             Error::GRpcStatus(status) => status.source().map_or_else(|| reason(error), root_cause),
@@ -142,7 +142,7 @@ impl Members {
             Some(certificates) if certificates.files.identity.is_none() => Tls::Anonymous,
             Some(_) => Tls::WithIdentity,
         };
-        match advice_on(tls, &reason) {
+        match tls_settings_advice(tls, &reason) {
             Some(advice) => {
                 certificates.and_then(Certificates::client_expiry_message).unwrap_or(format!("{reason} ({advice})"))
             }

@@ -14,13 +14,13 @@ use crate::config_store::{Snapshot, Tree};
 /// All keys and values of a cluster at one revision, which may be in the middle of a save.
 #[derive(Debug)]
 pub(super) struct Mirror {
-    /// Empty while the tree is packed.
+    /// The keys and values. Empty while they are compressed in `packed`.
     tree: Arc<Tree>,
     packed: Option<PackedTree>,
     revision: i64,
-    /// The sections that were written since the last delivered configuration. `None` if the mirror was not created from
-    /// that configuration.
-    written: Option<BTreeSet<String>>,
+    /// The sections (first key segments) that were written since the last configuration that the watch delivered.
+    /// `None` if the mirror was not created from that configuration.
+    written_sections: Option<BTreeSet<String>>,
     /// Whether nothing has been written or deleted since the last save.
     is_saved: bool,
 }
@@ -61,16 +61,16 @@ pub enum Lost {
 pub(super) struct NotText;
 
 impl Mirror {
-    /// Creates a mirror of the last delivered configuration.
+    /// Creates an in-memory copy of the last configuration that the watch delivered.
     pub(super) fn of_snapshot(snapshot: &Snapshot) -> Mirror {
         let tree = Arc::clone(&snapshot.tree);
-        Mirror { tree, packed: None, revision: snapshot.revision, written: Some(BTreeSet::new()), is_saved: true }
+        Mirror { tree, packed: None, revision: snapshot.revision, written_sections: Some(BTreeSet::new()), is_saved: true }
     }
 
     /// Creates a mirror of `contents`, at the revision of the read.
     pub(super) fn of_contents(contents: Contents) -> Mirror {
         let is_saved = contents.last_updated.is_some();
-        Mirror { tree: Arc::new(contents.tree), packed: None, revision: contents.revision, written: None, is_saved }
+        Mirror { tree: Arc::new(contents.tree), packed: None, revision: contents.revision, written_sections: None, is_saved }
     }
 
     /// Packs the tree to save memory until the next event, unless a save is in progress.
@@ -118,18 +118,18 @@ impl Mirror {
                 update = Some(self.make_update(saved, update));
             }
             self.revision = self.revision.max(revision);
-            if key == keys.last_updated().as_bytes() {
+            if key == keys.last_updated_key().as_bytes() {
                 // Deleting `last_updated` does not complete a save.
                 saved = text.map(|_| revision).or(saved);
                 self.is_saved = text.is_some();
                 continue;
             }
-            let Some(relative) = keys.relative(key) else { continue };
+            let Some(relative) = keys.relative_key(key) else { continue };
             let relative = str::from_utf8(relative).map_err(|_| NotText)?;
             self.is_saved = saved == Some(revision);
             let section = relative.split('/').next().unwrap_or(relative);
-            if let Some(written) = self.written.as_mut().filter(|written| !written.contains(section)) {
-                written.insert(section.to_owned());
+            if let Some(written_sections) = self.written_sections.as_mut().filter(|written_sections| !written_sections.contains(section)) {
+                written_sections.insert(section.to_owned());
             }
             let tree = Arc::make_mut(&mut self.tree);
             match text {
@@ -146,7 +146,7 @@ impl Mirror {
     /// Returns the current contents as an update. `undelivered` is a superseded update, whose changed sections
     /// are merged in.
     fn make_update(&mut self, revision: i64, undelivered: Option<ConfigUpdate>) -> ConfigUpdate {
-        let mut sections = self.written.replace(BTreeSet::new());
+        let mut sections = self.written_sections.replace(BTreeSet::new());
         if let Some(undelivered) = undelivered {
             sections = sections.zip(undelivered.sections).map(|(later, before)| &later | &before);
         }
@@ -184,10 +184,10 @@ mod tests {
     fn events_of(revision: i64, (operations, saves): &Transaction) -> Vec<Owned> {
         let keys = keys();
         let mut events: Vec<Owned> =
-            operations.iter().map(|(key, text)| (revision, keys.absolute(key), text.clone())).collect();
+            operations.iter().map(|(key, text)| (revision, keys.absolute_key(key), text.clone())).collect();
         if *saves {
             // Not necessarily the last of its transaction.
-            events.insert(events.len() / 2, (revision, keys.last_updated(), Some("1.0".to_owned())));
+            events.insert(events.len() / 2, (revision, keys.last_updated_key(), Some("1.0".to_owned())));
         }
         events
     }
@@ -248,9 +248,9 @@ mod tests {
     fn only_sections_that_were_written_to_count_as_changed() {
         let start = Snapshot { tree: Arc::default(), revision: 1 };
         let mut mirror = Mirror::of_snapshot(&start);
-        let written: &[(i64, &[u8])] =
+        let written_sections: &[(i64, &[u8])] =
             &[(2, b"/orion/plugins/a"), (3, b"/orion/last_updated"), (4, b"/orion/daemons/b/c")];
-        let events = written.iter().map(|(revision, key)| KeyEvent { revision: *revision, key, text: Some(b"1") });
+        let events = written_sections.iter().map(|(revision, key)| KeyEvent { revision: *revision, key, text: Some(b"1") });
         let update = mirror.apply(&keys(), events).unwrap().unwrap();
         assert_eq!(update.sections, Some(["plugins".to_owned()].into()));
         let saved = KeyEvent { revision: 5, key: b"/orion/last_updated", text: Some(b"2") };
@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn first_update_after_a_full_read_has_unknown_sections() {
         let mut mirror =
-            Mirror { written: None, ..Mirror::of_snapshot(&Snapshot { tree: Arc::default(), revision: 1 }) };
+            Mirror { written_sections: None, ..Mirror::of_snapshot(&Snapshot { tree: Arc::default(), revision: 1 }) };
         for (revision, sections) in [(2, None), (3, Some(BTreeSet::new()))] {
             let saved = KeyEvent { revision, key: b"/orion/last_updated", text: Some(b"1") };
             assert_eq!(mirror.apply(&keys(), [saved]).unwrap().unwrap().sections, sections);

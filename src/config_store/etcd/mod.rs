@@ -122,8 +122,8 @@ impl EtcdStore {
         read::load(&self.session(), &ClusterKeys::new(prefix)?).await
     }
 
-    /// Returns the retained editions of the cluster `prefix`, newest first. If the cluster exists, one of them is
-    /// marked as current.
+    /// Returns the retained editions (saved configuration versions) of the cluster `prefix`, newest first. If the
+    /// cluster exists, one of them is marked as current.
     ///
     /// # Errors
     ///

@@ -14,7 +14,7 @@ pub(super) const MAX_ATTEMPTS: usize = 3;
 const FIRST_PAGE_KEYS: i64 = 10_000;
 /// The maximum number of further pages. etcd counts all remaining keys for each page, so a fixed page size would make
 /// the read time quadratic in the number of keys.
-const MORE_PAGES: i64 = 16;
+const MAX_FURTHER_PAGES: i64 = 16;
 
 pub(super) struct Pages {
     start: Vec<u8>,
@@ -47,9 +47,9 @@ impl Pages {
         let response = get(session, &self.start, &options.with_revision(self.revision)).await?;
         let Some(mut response) = response else { return Ok(Page::Compacted) };
         if self.revision == 0 {
-            self.revision = revision_of(&response);
+            self.revision = response_revision(&response);
         }
-        self.page_size = self.page_size.max(response.count() / MORE_PAGES);
+        self.page_size = self.page_size.max(response.count() / MAX_FURTHER_PAGES);
         self.is_done = !response.more();
         let entries = response.take_kvs();
         if let Some(last) = entries.last() {
@@ -99,12 +99,12 @@ pub(super) async fn get(
         .await
 }
 
-pub(super) fn revision_of(response: &GetResponse) -> i64 {
+pub(super) fn response_revision(response: &GetResponse) -> i64 {
     response.header().map_or(0, etcd_client::ResponseHeader::revision)
 }
 
 /// Returns the entries that each operation of a transaction read.
-pub(super) fn found(response: &TxnResponse) -> impl Iterator<Item = Vec<KeyValue>> {
+pub(super) fn entries_by_operation(response: &TxnResponse) -> impl Iterator<Item = Vec<KeyValue>> {
     response.op_responses().into_iter().map(|response| match response {
         TxnOpResponse::Get(mut found) => found.take_kvs(),
         _ => Vec::new(),

@@ -6,15 +6,15 @@ use etcd_client::{Client, GetOptions, KeyValue};
 
 use super::EtcdStore;
 use super::lock::SaveLock;
-use super::pages::{MAX_ATTEMPTS, Page, Pages, get, revision_of};
+use super::pages::{MAX_ATTEMPTS, Page, Pages, get, response_revision};
 use super::session::Session;
 use crate::config_store::etcd_keys::{ClusterKeys, first_segment, prefix_end};
 use crate::config_store::{Snapshot, StoreError, Tree};
 
 pub(super) async fn load(session: &Session, keys: &ClusterKeys) -> Result<Option<Snapshot>, StoreError> {
     for _ in 0..MAX_ATTEMPTS {
-        let Some(revision) = last_updated(session, keys).await?.saved else {
-            let is_empty = count(session, keys, 0).await? == Some(0);
+        let Some(revision) = read_save_revisions(session, keys).await?.last_save else {
+            let is_empty = count_keys(session, keys, 0).await? == Some(0);
             return if is_empty { Ok(None) } else { Err(half_saved(keys)) };
         };
         if let Some(contents) = read_at(session, keys, revision, None, |_| {}).await? {
@@ -50,7 +50,7 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`], and connection errors.
     pub(crate) async fn max_removed(&self, prefix: &str, revision: i64) -> Result<Option<u8>, StoreError> {
-        let key = ClusterKeys::new(prefix)?.max_removed();
+        let key = ClusterKeys::new(prefix)?.max_removed_key();
         let response = get(&self.session(), key.as_bytes(), &GetOptions::new()).await?;
         let entry = response.as_ref().and_then(|response| response.kvs().first());
         // The permission for a large removal applies only to the configuration that it was saved with.
@@ -78,7 +78,7 @@ impl EtcdStore {
                 continue;
             };
             if let Ok(keys) = ClusterKeys::new(prefix)
-                && last_updated(session, &keys).await?.saved.is_some()
+                && read_save_revisions(session, &keys).await?.last_save.is_some()
             {
                 prefixes.push(prefix.to_owned());
             }
@@ -89,21 +89,22 @@ impl EtcdStore {
     }
 }
 
-pub(super) struct LastUpdated {
+/// The etcd revision of the last completed save, and etcd's current revision.
+pub(super) struct SaveRevisions {
     /// The revision at which `last_updated` was written; `None` if there is no such key.
-    pub(super) saved: Option<i64>,
+    pub(super) last_save: Option<i64>,
     /// etcd's revision when this was read.
-    pub(super) now: i64,
+    pub(super) current: i64,
 }
 
-pub(super) async fn last_updated(session: &Session, keys: &ClusterKeys) -> Result<LastUpdated, StoreError> {
+pub(super) async fn read_save_revisions(session: &Session, keys: &ClusterKeys) -> Result<SaveRevisions, StoreError> {
     let get = |mut client: Client| async move {
-        client.get(keys.last_updated(), Some(GetOptions::new().with_keys_only())).await
+        client.get(keys.last_updated_key(), Some(GetOptions::new().with_keys_only())).await
     };
     let response = session.call(get).await?;
-    Ok(LastUpdated {
-        saved: response.kvs().first().map(etcd_client::KeyValue::mod_revision),
-        now: revision_of(&response),
+    Ok(SaveRevisions {
+        last_save: response.kvs().first().map(etcd_client::KeyValue::mod_revision),
+        current: response_revision(&response),
     })
 }
 
@@ -136,11 +137,11 @@ impl Contents {
         for entry in page {
             let written = entry.mod_revision();
             let (key, text) = entry.into_key_value();
-            if key == keys.last_updated().as_bytes() {
+            if key == keys.last_updated_key().as_bytes() {
                 self.last_updated = Some(written);
                 continue;
             }
-            let Some(relative) = keys.relative(&key) else { continue };
+            let Some(relative) = keys.relative_key(&key) else { continue };
             match (String::from_utf8(relative.to_vec()), String::from_utf8(text)) {
                 (Ok(relative), Ok(text)) => texts.push((relative, text)),
                 _ => return Err(StoreError::NotText { key: String::from_utf8_lossy(&key).into_owned() }),
@@ -159,7 +160,7 @@ pub(super) async fn read_current(
     mut on_page: impl FnMut(usize),
 ) -> Result<Contents, StoreError> {
     for _ in 0..MAX_ATTEMPTS {
-        let now = last_updated(session, keys).await?.now;
+        let now = read_save_revisions(session, keys).await?.current;
         if let Some(contents) = read_at(session, keys, now, lock.as_deref_mut(), &mut on_page).await? {
             return Ok(contents);
         }
@@ -168,8 +169,8 @@ pub(super) async fn read_current(
 }
 
 /// Counts the keys at `revision`, where 0 means the current one. Returns `None` if etcd has compacted the revision.
-pub(super) async fn count(session: &Session, keys: &ClusterKeys, revision: i64) -> Result<Option<i64>, StoreError> {
-    let Some((first, end)) = keys.range() else {
+pub(super) async fn count_keys(session: &Session, keys: &ClusterKeys, revision: i64) -> Result<Option<i64>, StoreError> {
+    let Some((first, end)) = keys.configuration_range() else {
         let contents = read_at(session, keys, revision, None, |_| {}).await?;
         return Ok(contents.map(|contents| contents.tree.len().try_into().unwrap_or(i64::MAX)));
     };
@@ -186,7 +187,7 @@ async fn read_at(
     mut on_page: impl FnMut(usize),
 ) -> Result<Option<Contents>, StoreError> {
     let options = GetOptions::new().with_revision(revision).with_count_only();
-    let Some(marker) = get(session, keys.unfinished_save().as_bytes(), &options).await? else { return Ok(None) };
+    let Some(marker) = get(session, keys.unfinished_save_key().as_bytes(), &options).await? else { return Ok(None) };
     let mut contents = Contents {
         tree: Tree::new(),
         last_updated: None,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use etcd_client::TxnOp;
 
 use super::lock::{Progress, SaveLock};
-use super::read::{Contents, count, load, read_current};
+use super::read::{Contents, count_keys, load, read_current};
 use super::session::Session;
 use super::writer::{Writer, batches};
 use super::{EtcdStore, editions};
@@ -32,7 +32,7 @@ pub struct SaveReport {
 /// unreadable configuration can always be replaced.
 pub(crate) type SaveCheck<'a> = dyn Fn(&Cluster) -> Option<String> + Sync + 'a;
 
-/// The preconditions and metadata of a save. By default, the save is unconditional and records no edition.
+/// The preconditions and metadata of a save. By default, the save is unconditional and records no history entry.
 #[derive(Clone, Copy, Default)]
 pub struct SaveOptions<'a> {
     /// A check that can reject the save.
@@ -40,12 +40,12 @@ pub struct SaveOptions<'a> {
     /// The percentage of a running maestro's configuration that the new one may remove, if the operator specified it.
     /// If set, `last_updated` is written even when nothing differs, so that every instance is notified.
     pub max_removed: Option<u8>,
-    /// The edition to record. It is committed atomically with the configuration.
+    /// The history entry to record for this save. It is committed atomically with the configuration.
     pub draft: Option<&'a EditionDraft<'a>>,
 }
 
 impl EtcdStore {
-    /// Saves `tree` as the configuration of the cluster `prefix` if `terms` allow it, writing only the keys that
+    /// Saves `tree` as the configuration of the cluster `prefix` if `options` allow it, writing only the keys that
     /// differ. If nothing differs, `last_updated` is not written either, so running instances are not notified.
     ///
     /// After an aborted save, readers still see the previous configuration, and saving again completes the save. If
@@ -56,14 +56,14 @@ impl EtcdStore {
     ///
     /// # Errors
     ///
-    /// [`StoreError::Objected`] if the terms forbid it; [`StoreError::Interrupted`] if it was stopped;
+    /// [`StoreError::Objected`] if `options.objection` rejects it; [`StoreError::Interrupted`] if it was stopped;
     /// [`StoreError::AnotherSave`], [`StoreError::LockLost`] and [`StoreError::Overtaken`] if programs save at the same
     /// time; [`StoreError::InvalidPrefix`] and [`StoreError::InvalidKey`]; and connection errors.
     pub async fn save_with_options(
         &self,
         prefix: &str,
         tree: &Tree,
-        terms: SaveOptions<'_>,
+        options: SaveOptions<'_>,
         mut on_progress: impl FnMut(Progress) + Send,
         stop: impl Future<Output = ()>,
     ) -> Result<SaveReport, StoreError> {
@@ -76,16 +76,16 @@ impl EtcdStore {
             () = stop => Err(StoreError::Interrupted { prefix: keys.prefix() }),
             staged = async {
                 let lock = lock.insert(SaveLock::acquire(session, keys, &mut on_progress).await?);
-                write_difference(session, keys, lock, tree, terms, on_progress).await
+                write_difference(session, keys, lock, tree, options, on_progress).await
             } => staged,
         };
         let Some(mut lock) = lock else { return staged.map(|staged| staged.report) };
         // From here on, `stop` is ignored, because an interrupted save promises that readers do not see it.
         let outcome = match staged {
-            Ok(StagedSave { mut report, replaces: Some(replaces), mut to_complete }) => {
-                let mut writer = Writer { session, keys, lock: &mut lock, replaces };
-                let max_removed = terms.max_removed.map(|percent| percent.to_string());
-                to_complete.extend(max_removed.map(|percent| TxnOp::put(keys.max_removed(), percent, None)));
+            Ok(StagedSave { mut report, replaced_revision: Some(replaced_revision), mut to_complete }) => {
+                let mut writer = Writer { session, keys, lock: &mut lock, replaced_revision };
+                let max_removed = options.max_removed.map(|percent| percent.to_string());
+                to_complete.extend(max_removed.map(|percent| TxnOp::put(keys.max_removed_key(), percent, None)));
                 writer.complete(to_complete).await.map(|revision| {
                     report.revision = revision;
                     report
@@ -103,7 +103,7 @@ struct StagedSave {
     report: SaveReport,
     /// The revision of the `last_updated` key to replace, or 0 if the key is missing. `None` if readers already see the
     /// new configuration.
-    replaces: Option<i64>,
+    replaced_revision: Option<i64>,
     /// The operations to include in the transaction that completes the save.
     to_complete: Vec<TxnOp>,
 }
@@ -113,7 +113,7 @@ async fn write_difference(
     keys: &ClusterKeys,
     lock: &mut SaveLock,
     tree: &Tree,
-    terms: SaveOptions<'_>,
+    options: SaveOptions<'_>,
     mut on_progress: impl FnMut(Progress) + Send,
 ) -> Result<StagedSave, StoreError> {
     let current = read_current(session, keys, Some(&mut *lock), |keys| on_progress(Progress::Reading { keys })).await?;
@@ -123,9 +123,9 @@ async fn write_difference(
         Some(_) => Cow::Borrowed(&current.tree),
         None => Cow::Owned(load_visible(session, keys).await?),
     };
-    let is_cluster_needed = terms.objection.is_some() || terms.draft.is_some();
+    let is_cluster_needed = options.objection.is_some() || options.draft.is_some();
     let before = if is_cluster_needed { layout::read(&previous).ok() } else { None };
-    if let Some(reason) = terms.objection.zip(before.as_ref()).and_then(|(objection, before)| objection(before)) {
+    if let Some(reason) = options.objection.zip(before.as_ref()).and_then(|(objection, before)| objection(before)) {
         return Err(StoreError::Objected { prefix: keys.prefix(), reason });
     }
     let difference = Difference::between(&current.tree, tree);
@@ -137,36 +137,36 @@ async fn write_difference(
         revision: 0,
     };
     if difference.is_empty()
-        && terms.max_removed.is_none()
+        && options.max_removed.is_none()
         && let Some(revision) = visible_revision
     {
         report.revision = revision;
-        return Ok(StagedSave { report, replaces: None, to_complete: Vec::new() });
+        return Ok(StagedSave { report, replaced_revision: None, to_complete: Vec::new() });
     }
 
     // Comparing millions of keys takes several seconds, so the lease may be due for renewal.
     lock.renew_if_due(session).await?;
-    let replaces = current.last_updated.unwrap_or(0);
-    let mut writer = Writer { session, keys, lock, replaces };
+    let replaced_revision = current.last_updated.unwrap_or(0);
+    let mut writer = Writer { session, keys, lock, replaced_revision };
     writer.begin().await?;
     let total = difference.len();
     let mut done = 0;
     let put = difference.added.iter().copied().chain(difference.changed.iter().map(|change| (change.key, change.new)));
-    let put = put.map(|(key, text)| (keys.absolute(key), Some(text)));
-    let deleted = difference.removed.iter().map(|(key, _)| (keys.absolute(key), None));
+    let put = put.map(|(key, text)| (keys.absolute_key(key), Some(text)));
+    let deleted = difference.removed.iter().map(|(key, _)| (keys.absolute_key(key), None));
     for batch in batches(put.chain(deleted), None) {
         done += batch.len();
         writer.write(batch).await?;
         on_progress(Progress::Writing { done, total });
     }
-    let to_complete = match terms.draft {
+    let to_complete = match options.draft {
         Some(draft) => {
             let change = if visible_revision.is_some() { difference } else { Difference::between(&previous, tree) };
             editions::prepare(&mut writer, draft, before.as_ref(), &change).await?
         }
         None => Vec::new(),
     };
-    Ok(StagedSave { report, replaces: Some(replaces), to_complete })
+    Ok(StagedSave { report, replaced_revision: Some(replaced_revision), to_complete })
 }
 
 /// Loads the configuration that readers see, which differs from the current keys after an aborted save. Returns an
@@ -189,8 +189,8 @@ async fn visible_revision(
         Some(saved) if current.is_unmodified() => saved,
         _ => return Ok(None),
     };
-    // Nothing was written since, so if the number of keys is the same, the keys are the same.
-    let then = count(session, keys, saved).await?;
-    let now = count(session, keys, current.revision).await?;
+    // No key was written after `last_updated`, so if the number of keys is the same, the keys are the same.
+    let then = count_keys(session, keys, saved).await?;
+    let now = count_keys(session, keys, current.revision).await?;
     Ok((then.is_none() || then == now).then_some(saved))
 }

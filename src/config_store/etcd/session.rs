@@ -19,18 +19,18 @@ use super::errors::Cause;
 use super::members::{CONNECT_TIMEOUT, Etcd, Fault, Members};
 use crate::config_store::StoreError;
 
-/// The delay before a retry after all members have failed.
+/// The delay before a retry after all etcd members have failed.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// The maximum response size. Even a page of the longest values that etcd accepts is far smaller.
 pub(super) const MAX_RESPONSE_BYTES: usize = 1 << 30;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Timeouts {
-    /// The time for a member to accept a connection and to report its status.
+    /// The time for an etcd member to accept a connection and to report its status.
     pub(super) connect: Duration,
-    /// The time for a member to respond to one request.
+    /// The time for an etcd member to respond to one request.
     pub(super) request: Duration,
-    /// The delay before the request is also sent to the next member.
+    /// The delay before the request is also sent to the next etcd member.
     pub(super) hedge_delay: Duration,
     /// How long a request is retried while all members fail, provided that etcd has responded before.
     pub(super) recovery: Duration,
@@ -68,7 +68,7 @@ pub(super) struct Session {
     has_responded: Arc<AtomicBool>,
 }
 
-/// The members, and the connection to each member if one is open.
+/// The etcd members, and the connection to each member if one is open.
 type Links = (Arc<Members>, Vec<Mutex<Option<Arc<Connection>>>>);
 
 impl fmt::Debug for Session {
@@ -151,17 +151,17 @@ impl Session {
         Arc::clone(links.get_or_insert(Arc::new((members, none))))
     }
 
-    /// Sends a request to one member only, connecting first if necessary.
+    /// Sends a request to one etcd member only, connecting first if necessary.
     async fn send<T>(&self, (members, links): &Links, member: usize, request: &impl Request<T>) -> Result<T, Fault> {
         let response = async {
             let mut link = links[member].lock().await;
             let connection = match link.clone() {
                 Some(connection) => connection,
-                None => Arc::new(within(self.timeouts.connect, members, member, members.connect(member)).await?),
+                None => Arc::new(await_member_response(self.timeouts.connect, members, member, members.connect(member)).await?),
             };
             *link = Some(Arc::clone(&connection));
             drop(link);
-            let response = within(self.timeouts.request, members, member, connection.send(request)).await;
+            let response = await_member_response(self.timeouts.request, members, member, connection.send(request)).await;
             if let Err(Fault::Unresponsive(_)) = response {
                 // Another request may have reconnected already.
                 links[member].lock().await.take_if(|link| Arc::ptr_eq(link, &connection));
@@ -174,7 +174,7 @@ impl Session {
     }
 }
 
-async fn within<T>(
+async fn await_member_response<T>(
     deadline: Duration,
     members: &Members,
     member: usize,

@@ -66,7 +66,7 @@ impl EtcdStore {
 }
 
 impl StateStore {
-    /// Reads all entries of a kind at one revision. Keys that maestro would not have written are skipped.
+    /// Reads all entries of one [`StateKind`] at one revision. Keys that maestro would not have written are skipped.
     ///
     /// # Errors
     ///
@@ -75,7 +75,7 @@ impl StateStore {
         let (found, revision) = read_all(&self.session, &self.keys.state_root(kind)).await?;
         let mut state = State { revision, ..State::default() };
         for (key, text) in found.into_iter().map(etcd_client::KeyValue::into_key_value) {
-            if let Some(entry) = self.keys.read_state_entry(kind, &key) {
+            if let Some(entry) = self.keys.parse_state_key(kind, &key) {
                 // One garbled value must not hide the other entries, such as all drains.
                 state.entries.insert(entry, String::from_utf8_lossy(&text).into_owned());
             }
@@ -101,7 +101,7 @@ impl StateStore {
         }
     }
 
-    /// Sends all state of a kind, and waits until it has changed.
+    /// Sends all entries of one [`StateKind`] to `states`, and waits until they have changed in etcd.
     async fn send_and_wait(&mut self, kind: StateKind, states: &mpsc::Sender<State>) -> Result<(), StoreError> {
         let state = self.read(kind).await?;
         let next = state.revision + 1;
@@ -121,7 +121,7 @@ impl StateStore {
     ///
     /// [`StoreError::Superseded`] if the fencing token is invalid, and connection errors.
     pub async fn write(&mut self, changes: &StateChanges, token: Option<&FencingToken>) -> Result<(), StoreError> {
-        let changes = changes.iter().map(|(key, text)| (self.keys.state_entry(key), text.as_deref()));
+        let changes = changes.iter().map(|(key, text)| (self.keys.state_etcd_key(key), text.as_deref()));
         let holds =
             |token: &FencingToken| Compare::create_revision(&*token.key, CompareOp::Equal, token.create_revision);
         for batch in batches(changes.collect::<Vec<_>>(), None) {
@@ -147,7 +147,7 @@ impl StateStore {
         mut revision: i64,
         whole_kind: Option<StateKind>,
     ) -> Result<bool, StoreError> {
-        let changes: Vec<_> = changes.iter().map(|(key, text)| (self.keys.state_entry(key), text.as_deref())).collect();
+        let changes: Vec<_> = changes.iter().map(|(key, text)| (self.keys.state_etcd_key(key), text.as_deref())).collect();
         let mut keys = changes.iter().map(|(key, _)| key.as_str());
         for batch in batches(changes.clone(), None) {
             let unchanged = |key: &str| Compare::mod_revision(key, CompareOp::Less, revision + 1);

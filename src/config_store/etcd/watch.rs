@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::EtcdStore;
 use super::changes::KeyWatch;
 use super::mirror::{ConfigUpdate, KeyEvent, Lost, Mirror, NotText};
-use super::read::{LastUpdated, last_updated, load, read_current};
+use super::read::{SaveRevisions, read_save_revisions, load, read_current};
 use super::session::Session;
 use crate::config_store::etcd_keys::ClusterKeys;
 use crate::config_store::{Snapshot, StoreError};
@@ -20,7 +20,7 @@ use crate::util::ExponentialBackoff;
 const RETRY_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_millis(200), max: Duration::from_secs(5) };
 
-/// Shorter outages are not reported. They occur when etcd elects a leader or its only member restarts.
+/// Shorter etcd outages are not reported. They occur when etcd elects a leader or its only member restarts.
 const SHORT_OUTAGE: Duration = Duration::from_secs(3);
 
 /// How long a configuration may be incomplete before that is reported. A save may be in progress.
@@ -117,7 +117,7 @@ impl Watch {
                 followed_at = Instant::now();
             } else if self.is_available && followed_at.elapsed() > SHORT_OUTAGE {
                 self.is_available = false;
-                if self.events.send(WatchEvent::Unavailable(error.while_running())).await.is_err() {
+                if self.events.send(WatchEvent::Unavailable(error.message_with_reload_hint())).await.is_err() {
                     return;
                 }
             }
@@ -179,7 +179,7 @@ impl Watch {
     /// Returns the current configuration if the receiver does not have it, and the revision at which to start the
     /// watch.
     async fn catch_up(&mut self, session: &Session) -> Result<(Option<ConfigUpdate>, i64), StoreError> {
-        let LastUpdated { saved, now } = last_updated(session, &self.keys).await?;
+        let SaveRevisions { last_save: saved, current: now } = read_save_revisions(session, &self.keys).await?;
         // An older revision also counts as a change, because etcd may have been restored from a backup.
         if saved.is_some()
             && saved != self.seen
@@ -212,7 +212,7 @@ impl Watch {
         session: &Session,
         change: &WatchResponse,
     ) -> Result<Option<ConfigUpdate>, StoreError> {
-        let last_updated = self.keys.last_updated();
+        let last_updated = self.keys.last_updated_key();
         let saves = |event: &etcd_client::Event| {
             let is_put = event.event_type() == EventType::Put;
             is_put && event.kv().is_some_and(|entry| entry.key() == last_updated.as_bytes())

@@ -7,8 +7,8 @@ use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp};
 
 use super::EtcdStore;
 use super::lock::SaveLock;
-use super::pages::found;
-use super::read::{last_updated, read_current};
+use super::pages::entries_by_operation;
+use super::read::{read_save_revisions, read_current};
 use super::session::Session;
 use crate::config_store::StoreError;
 use crate::config_store::etcd_keys::ClusterKeys;
@@ -19,13 +19,13 @@ pub(super) struct Writer<'a> {
     pub(super) keys: &'a ClusterKeys,
     pub(super) lock: &'a mut SaveLock,
     /// The current revision of `last_updated`, or 0 if the key is missing.
-    pub(super) replaces: i64,
+    pub(super) replaced_revision: i64,
 }
 
 impl Writer<'_> {
     /// Marks the beginning of a save.
     pub(super) async fn begin(&mut self) -> Result<(), StoreError> {
-        self.write(vec![TxnOp::put(self.keys.unfinished_save(), "", None)]).await
+        self.write(vec![TxnOp::put(self.keys.unfinished_save_key(), "", None)]).await
     }
 
     /// Executes operations that stay invisible to readers until the save completes.
@@ -40,8 +40,8 @@ impl Writer<'_> {
     pub(super) async fn complete(&mut self, together_with: Vec<TxnOp>) -> Result<i64, StoreError> {
         let time = seconds_since_epoch();
         let mut operations = together_with;
-        operations.push(TxnOp::put(self.keys.last_updated(), &*time, None));
-        operations.push(TxnOp::delete(self.keys.unfinished_save(), None));
+        operations.push(TxnOp::put(self.keys.last_updated_key(), &*time, None));
+        operations.push(TxnOp::delete(self.keys.unfinished_save_key(), None));
         match self.transact(operations).await? {
             Outcome::Done { revision } => Ok(revision),
             // The first attempt succeeded, but its response was lost.
@@ -53,21 +53,21 @@ impl Writer<'_> {
     /// Deletes all keys of the cluster, atomically for readers. The membership keys remain until their leases expire.
     pub(super) async fn delete_all(&mut self) -> Result<(), StoreError> {
         let mut ranges: Vec<(String, String)> = self.keys.deletable_ranges().collect();
-        if let Some(configuration) = self.keys.range() {
+        if let Some(configuration) = self.keys.configuration_range() {
             ranges.push(configuration);
         } else {
             // Readers see the previous configuration until `last_updated` is deleted.
             let present = read_current(self.session, self.keys, Some(&mut *self.lock), |_| {}).await?;
             self.begin().await?;
-            for batch in batches(present.tree.keys().map(|key| (self.keys.absolute(key), None::<&str>)), None) {
+            for batch in batches(present.tree.keys().map(|key| (self.keys.absolute_key(key), None::<&str>)), None) {
                 self.write(batch).await?;
             }
-            ranges.push((self.keys.last_updated(), self.keys.last_updated() + "\0"));
+            ranges.push((self.keys.last_updated_key(), self.keys.last_updated_key() + "\0"));
         }
         match self.transact(ranges.into_iter().map(|(start, end)| delete_range(start, end)).collect()).await? {
             Outcome::Done { .. } => Ok(()),
             // The first attempt succeeded, but its response was lost.
-            Outcome::Refused { last_updated: None, .. } if self.replaces != 0 => Ok(()),
+            Outcome::Refused { last_updated: None, .. } if self.replaced_revision != 0 => Ok(()),
             Outcome::Refused { error, .. } => Err(error),
         }
     }
@@ -75,8 +75,8 @@ impl Writer<'_> {
     /// Executes a transaction. It is idempotent, so it can be retried on another member.
     async fn transact(&mut self, operations: Vec<TxnOp>) -> Result<Outcome, StoreError> {
         self.lock.renew_if_due(self.session).await?;
-        let last_updated = self.keys.last_updated();
-        let nobody_else_saved = Compare::mod_revision(&*last_updated, CompareOp::Equal, self.replaces);
+        let last_updated = self.keys.last_updated_key();
+        let nobody_else_saved = Compare::mod_revision(&*last_updated, CompareOp::Equal, self.replaced_revision);
         let transaction = Txn::new()
             .when([self.lock.is_held(), nobody_else_saved])
             .and_then(operations)
@@ -85,11 +85,11 @@ impl Writer<'_> {
         if response.succeeded() {
             return Ok(Outcome::Done { revision: response.header().map_or(0, etcd_client::ResponseHeader::revision) });
         }
-        let last_updated = found(&response).flatten().next();
+        let last_updated = entries_by_operation(&response).flatten().next();
         let last_updated =
             last_updated.map(|entry| (String::from_utf8_lossy(entry.value()).into_owned(), entry.mod_revision()));
         let prefix = self.keys.prefix();
-        let error = if last_updated.as_ref().map_or(0, |(_, revision)| *revision) == self.replaces {
+        let error = if last_updated.as_ref().map_or(0, |(_, revision)| *revision) == self.replaced_revision {
             StoreError::LockLost { prefix }
         } else {
             StoreError::Overtaken { prefix }
@@ -163,10 +163,10 @@ impl EtcdStore {
         let session = &self.session();
         let keys = &ClusterKeys::new(prefix)?;
         let mut lock = SaveLock::acquire(session, keys, &mut |_| {}).await?;
-        let deleted = match last_updated(session, keys).await {
-            Ok(last_updated) => {
-                let replaces = last_updated.saved.unwrap_or(0);
-                Writer { session, keys, lock: &mut lock, replaces }.delete_all().await
+        let deleted = match read_save_revisions(session, keys).await {
+            Ok(revisions) => {
+                let replaced_revision = revisions.last_save.unwrap_or(0);
+                Writer { session, keys, lock: &mut lock, replaced_revision }.delete_all().await
             }
             Err(error) => Err(error),
         };

@@ -29,7 +29,7 @@ use std::collections::BTreeMap;
 
 pub use error::LayoutError;
 pub use read::read;
-pub use reader::Reader;
+pub use reader::IncrementalReader;
 pub use write::write;
 
 use crate::config::model::{AggregatorGroup, Daemon, SamplerGroup, Updater};
@@ -37,7 +37,7 @@ use crate::util::{Interval, Name, hostlist};
 
 /// Returns a function that infers the group (the hostlist that named it) of a daemon: from the producers that collect
 /// from the daemon, otherwise from the groups that contain it. The fallback is the daemon's own name.
-fn groups_of_daemons<'c>(
+fn infer_daemon_groups<'c>(
     groups: &'c BTreeMap<Name, AggregatorGroup>,
     samplers: &'c BTreeMap<Name, SamplerGroup>,
 ) -> impl Fn(&Name) -> Name {
@@ -52,10 +52,10 @@ fn groups_of_daemons<'c>(
     move |daemon| by_daemon.get(daemon).map_or(daemon, |group| group).clone()
 }
 
-/// Finds the updater of the group that matches a producer's copy.
+/// Finds the updater of the group that matches `copy`, the duplicate that is stored under a producer's etcd keys.
 ///
 /// The Python maestro omits an updater's offset of zero, but keeps it in the copies.
-fn updater_of_copy<'u>(updaters: &'u [Updater], copy: &Updater) -> Option<&'u Updater> {
+fn updater_matching_copy<'u>(updaters: &'u [Updater], copy: &Updater) -> Option<&'u Updater> {
     let equal_to = |copy: &Updater| {
         let is_equal = |updater: &&Updater| Updater { name: copy.name.clone(), ..(*updater).clone() } == *copy;
         updaters.iter().find(is_equal)
@@ -108,13 +108,13 @@ fn is_all_in_advertisers(group: &SamplerGroup, aggregators: Option<&AggregatorGr
         && aggregators.is_some_and(|aggregators| aggregators.aggregators == group.daemons)
 }
 
-fn owners_of_endpoints<'c>(daemons: &'c BTreeMap<Name, Daemon>) -> BTreeMap<&'c Name, &'c Name> {
+fn daemon_names_by_endpoint<'c>(daemons: &'c BTreeMap<Name, Daemon>) -> BTreeMap<&'c Name, &'c Name> {
     let owned = |daemon: &'c Daemon| daemon.endpoints.iter().map(move |endpoint| (&endpoint.name, &daemon.name));
     daemons.values().flat_map(owned).collect()
 }
 
 /// Returns the sorted members of a group by expanding its name as a hostlist.
-fn members_of(group: &str) -> Vec<Name> {
+fn expand_group_name(group: &str) -> Vec<Name> {
     let mut members: Vec<Name> = hostlist::expand(group).unwrap_or_default().into_iter().map(Name::from).collect();
     members.sort();
     members.dedup();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::LayoutError;
 use super::cursor::Cursor;
-use super::{advertising_daemons, groups_of_daemons, owners_of_endpoints, updater_of_copy};
+use super::{advertising_daemons, infer_daemon_groups, daemon_names_by_endpoint, updater_matching_copy};
 use crate::config::model::{
     Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, Daemon, Endpoint, Plugin, Producer, ProducerListener,
     SamplerGroup, StoragePolicy, Subscription, Updater,
@@ -32,7 +32,7 @@ pub fn read(tree: &Tree) -> Result<Cluster, LayoutError> {
 /// the bulk of the cluster and rarely change.
 pub(super) struct Topology {
     pub(super) daemons: Shared<BTreeMap<Name, Daemon>>,
-    /// The daemons without a `group` key, whose group must be inferred.
+    /// The daemons without a `group` key in etcd, whose group must be inferred.
     pub(super) ungrouped: Vec<Name>,
     /// The aggregator groups. Their plugins and stores are filled in by [`complete`].
     pub(super) groups: BTreeMap<Name, AggregatorGroup>,
@@ -54,7 +54,7 @@ pub(super) fn complete(topology: Topology, root: &Cursor<'_>) -> Result<Cluster,
     read_stores(&root.at("stores"), &mut groups, &mut plugins)?;
 
     if !ungrouped.is_empty() {
-        let group_of = groups_of_daemons(&groups, &samplers);
+        let group_of = infer_daemon_groups(&groups, &samplers);
         for name in ungrouped {
             if let Some(daemon) = daemons.get_mut(&name) {
                 daemon.group = group_of(&name);
@@ -216,7 +216,7 @@ fn read_producers(
             let copied = read_updater(copy, Name::from(""))?;
             // A copy has a name only if it matches several updaters.
             let named = copy.text("name").map(Name::from);
-            let updater = named.or_else(|| Some(updater_of_copy(updaters, &copied)?.name.clone()));
+            let updater = named.or_else(|| Some(updater_matching_copy(updaters, &copied)?.name.clone()));
             let updater =
                 updater.ok_or_else(|| copy.invalid("this updater does not match any updater of the group"))?;
             if let Some(updater) = updaters.iter_mut().find(|candidate| candidate.name == updater) {
@@ -238,13 +238,13 @@ fn read_producers(
     Ok((producers.dense(), advertised))
 }
 
-/// Reads an updater, or a producer's copy of one.
+/// Reads an updater, or the copy of one that is stored under a producer's etcd keys.
 fn read_updater(cursor: &Cursor<'_>, name: Name) -> Result<Updater, LayoutError> {
     Ok(Updater { name, ..cursor.record()? })
 }
 
 /// Reads a list of strings, or a single string. An item may be a branch with its value in the child `segment`.
-fn texts(list: &Cursor<'_>, segment: &str) -> Vec<String> {
+fn read_strings(list: &Cursor<'_>, segment: &str) -> Vec<String> {
     if let Some(text) = list.leaf() {
         return vec![text.to_owned()];
     }
@@ -261,7 +261,7 @@ fn read_samplers(
     daemons: &BTreeMap<Name, Daemon>,
     plugins: &mut PluginTable,
 ) -> Result<BTreeMap<Name, SamplerGroup>, LayoutError> {
-    let owners = owners_of_endpoints(daemons);
+    let owners = daemon_names_by_endpoint(daemons);
     // Sort by name in natural order, which determines the keys that inline plugins get.
     let cursors: BTreeMap<Name, Cursor<'_>> = section.named().collect();
     let mut groups = BTreeMap::new();
@@ -306,7 +306,7 @@ fn read_advertising_aggregators(
         if samplers.contains_key(&name) {
             continue;
         }
-        let mut advertising: Vec<Name> = texts(&cursor.at("ad_list"), "name").into_iter().map(Name::from).collect();
+        let mut advertising: Vec<Name> = read_strings(&cursor.at("ad_list"), "name").into_iter().map(Name::from).collect();
         advertising.sort();
         let advertiser = read_advertiser(&cursor, cursor.required("names")?, advertising)?;
         let daemons = group.aggregators.clone();

@@ -16,12 +16,12 @@ const TOPOLOGY_SECTIONS: [&str; 5] = ["aggregators", "daemons", "prdcr_listeners
 /// Reads successive versions of a cluster. Nearly all keys of a large cluster belong to daemons and producers. A change
 /// such as a new sampling interval does not touch them, so they are reused from the previous read.
 #[derive(Debug, Default)]
-pub struct Reader {
+pub struct IncrementalReader {
     /// The previous cluster, and its daemons without a `group` key.
     last: Option<(Arc<Cluster>, Vec<Name>)>,
 }
 
-impl Reader {
+impl IncrementalReader {
     /// Reads a cluster as [`super::read()`] does. `changed` lists the sections (first key segments) that may differ
     /// from the previous tree, or is `None` if unknown.
     ///

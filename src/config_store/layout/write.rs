@@ -1,8 +1,8 @@
 //! Converts a [`Cluster`] to keys and values in the layout of the Python maestro.
 
 use super::{
-    advertising_daemons, can_omit_zero_offset, groups_of_daemons, is_all_in_advertisers, members_of,
-    owners_of_endpoints, updater_of_copy,
+    advertising_daemons, can_omit_zero_offset, infer_daemon_groups, is_all_in_advertisers, expand_group_name,
+    daemon_names_by_endpoint, updater_matching_copy,
 };
 use crate::config::model::{
     Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, Daemon, Plugin, Producer, ProducerListener, SamplerGroup,
@@ -16,7 +16,7 @@ use crate::util::{Name, boolean, hostlist};
 pub fn write(cluster: &Cluster) -> Tree {
     let mut tree = Tree::new();
     let mut root = WriteCursor::root(&mut tree);
-    let group_of = groups_of_daemons(&cluster.groups, &cluster.samplers);
+    let group_of = infer_daemon_groups(&cluster.groups, &cluster.samplers);
     for daemon in cluster.daemons.values() {
         write_daemon(daemon, &group_of(&daemon.name), &mut root.at("daemons").at(&daemon.name));
     }
@@ -85,7 +85,7 @@ fn write_producer(producer: &Producer, group_name: &Name, group: &AggregatorGrou
     // A copy keeps the times in their YAML notation.
     cursor.put_each("updaters", updaters, |mut cursor, updater| {
         cursor.put_record(updater, Form::Etcd);
-        if updater_of_copy(&group.updaters, updater).is_none_or(|found| found.name != updater.name) {
+        if updater_matching_copy(&group.updaters, updater).is_none_or(|found| found.name != updater.name) {
             cursor.put("name", &updater.name);
         }
     });
@@ -117,7 +117,7 @@ fn write_listener(listener: &ProducerListener, cursor: &mut WriteCursor<'_>) {
 }
 
 fn write_samplers(cluster: &Cluster, root: &mut WriteCursor<'_>) {
-    let owners = owners_of_endpoints(&cluster.daemons);
+    let owners = daemon_names_by_endpoint(&cluster.daemons);
     for (name, group) in &cluster.samplers {
         let SamplerGroup { daemons, plugins, advertisers } = group;
         if let [advertiser] = advertisers.as_slice() {
@@ -132,7 +132,7 @@ fn write_samplers(cluster: &Cluster, root: &mut WriteCursor<'_>) {
         }
         let mut section = root.at("samplers");
         let mut cursor = section.at(name);
-        let members = if members_of(name) == *daemons { name.to_string() } else { hostlist::fold(daemons) };
+        let members = if expand_group_name(name) == *daemons { name.to_string() } else { hostlist::fold(daemons) };
         cursor.put("daemons", members);
         cursor.put_list("plugins", plugins);
         let write = |mut cursor: WriteCursor<'_>, advertiser: &Advertiser| {

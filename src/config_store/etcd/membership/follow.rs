@@ -17,13 +17,13 @@ use crate::config_store::etcd::watch::{Stop, retry_delay};
 pub(super) struct Follower {
     session: Session,
     own: LocalMember,
-    /// Wakes the keep-alive task, so that it reads which members are alive.
+    /// Wakes the keep-alive task, so that it reads which maestro instances are alive.
     membership_changed: Arc<Notify>,
     publications: mpsc::Sender<Publication>,
-    /// A copy of the published values in etcd, by key.
-    texts: BTreeMap<String, String>,
-    /// The keys whose last change has not been reported yet.
-    unreported: BTreeSet<String>,
+    /// A copy of the values that the maestro instances have published, by etcd key.
+    published_by_key: BTreeMap<String, String>,
+    /// The etcd keys whose last change has not been sent to `publications` yet.
+    unreported_keys: BTreeSet<String>,
 }
 
 impl Follower {
@@ -33,7 +33,7 @@ impl Follower {
         membership_changed: Arc<Notify>,
         publications: mpsc::Sender<Publication>,
     ) -> Follower {
-        Follower { session, own, membership_changed, publications, texts: BTreeMap::new(), unreported: BTreeSet::new() }
+        Follower { session, own, membership_changed, publications, published_by_key: BTreeMap::new(), unreported_keys: BTreeSet::new() }
     }
 
     pub(super) async fn run(mut self) {
@@ -50,7 +50,7 @@ impl Follower {
     /// Reports the changes that were missed, then every new change. Sets `was_watching` once the watch is established.
     async fn follow(&mut self, was_watching: &mut bool) -> Result<Infallible, Stop> {
         let revision = self.read_all().await?;
-        let mut changes = KeyWatch::of(&self.session, &self.own.keys.instances(), revision + 1).await?;
+        let mut changes = KeyWatch::of(&self.session, &self.own.keys.instances_root(), revision + 1).await?;
         *was_watching = true;
         loop {
             self.apply(&changes.next().await?).await?;
@@ -59,7 +59,7 @@ impl Follower {
 
     /// Reads all published values, reports those that differ from the copy, and returns the revision of the read.
     async fn read_all(&mut self) -> Result<i64, Stop> {
-        let (entries, revision) = read_all(&self.session, &self.own.keys.instances()).await?;
+        let (entries, revision) = read_all(&self.session, &self.own.keys.instances_root()).await?;
         let mut found: BTreeMap<String, String> = BTreeMap::new();
         for (key, text) in entries.into_iter().map(etcd_client::KeyValue::into_key_value) {
             if let (Ok(key), Ok(text)) = (String::from_utf8(key), String::from_utf8(text))
@@ -70,9 +70,9 @@ impl Follower {
         }
         // Members may have joined or left while there was no watch.
         self.membership_changed.notify_one();
-        let known = std::mem::replace(&mut self.texts, found);
-        let has_changed = |key: &&String| known.get(*key) != self.texts.get(*key);
-        self.unreported.extend(known.keys().chain(self.texts.keys()).filter(has_changed).cloned());
+        let known = std::mem::replace(&mut self.published_by_key, found);
+        let has_changed = |key: &&String| known.get(*key) != self.published_by_key.get(*key);
+        self.unreported_keys.extend(known.keys().chain(self.published_by_key.keys()).filter(has_changed).cloned());
         self.report_changes().await?;
         Ok(revision)
     }
@@ -86,11 +86,11 @@ impl Follower {
                 Some(MemberKey::Published { .. }) => {
                     if event.event_type() == EventType::Put {
                         let text = String::from_utf8_lossy(entry.value()).into_owned();
-                        self.texts.insert(key.to_owned(), text);
+                        self.published_by_key.insert(key.to_owned(), text);
                     } else {
-                        self.texts.remove(key);
+                        self.published_by_key.remove(key);
                     }
-                    self.unreported.insert(key.to_owned());
+                    self.unreported_keys.insert(key.to_owned());
                 }
                 None => {}
             }
@@ -99,18 +99,18 @@ impl Follower {
     }
 
     async fn report_changes(&mut self) -> Result<(), Stop> {
-        while let Some(key) = self.unreported.first().cloned() {
+        while let Some(key) = self.unreported_keys.first().cloned() {
             if let Some(MemberKey::Published { member, topic }) = self.own.parse_key(&key)
                 // This member's own record is reported too, because it takes effect only when the others can read it.
                 && (member != self.own.me || topic == Topic::Itself)
             {
-                let value = self.texts.get(&key).and_then(|text| serde_json::from_str(text).ok());
+                let value = self.published_by_key.get(&key).and_then(|text| serde_json::from_str(text).ok());
                 let sent = self.publications.send(Publication { member, topic, value }).await;
                 sent.map_err(|_| Stop::ReceiverGone)?;
             }
             // Remove the key only after sending, because this future may be cancelled while it waits and then
             // restarted.
-            self.unreported.remove(&key);
+            self.unreported_keys.remove(&key);
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ impl EtcdStore {
     ///
     /// [`StoreError::InvalidPrefix`], and connection errors.
     pub async fn instances(&self, prefix: &str) -> Result<Vec<Instance>, StoreError> {
-        let root = ClusterKeys::new(prefix)?.live();
+        let root = ClusterKeys::new(prefix)?.live_keys_root();
         let found = self.session().call(|client| read(client, root.clone())).await?;
         let holders = found.kvs().iter().filter_map(|entry| Holder::read(entry.value()));
         let instances = holders.map(|holder| Instance {

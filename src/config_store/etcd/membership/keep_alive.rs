@@ -21,7 +21,7 @@ use crate::config_store::etcd::holder::Holder;
 use crate::config_store::etcd::lease_clock::LeaseInstant;
 use crate::config_store::etcd::lock::renew;
 use crate::config_store::etcd::members::Etcd;
-use crate::config_store::etcd::pages::revision_of;
+use crate::config_store::etcd::pages::response_revision;
 use crate::config_store::etcd::session::{Session, Timeouts};
 use crate::config_store::{FencingToken, StoreError};
 use crate::util::Name;
@@ -49,7 +49,7 @@ const MIN_HEARTBEAT_DELAY: Duration = Duration::from_millis(20);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LiveLease {
     pub(super) lease: i64,
-    /// The revision at which the live key was created.
+    /// The revision at which this maestro instance's live key, which marks it as alive in etcd, was created.
     pub(super) since_revision: i64,
 }
 
@@ -59,10 +59,10 @@ struct KeepAlive {
     lease: Duration,
     presence: watch::Sender<Presence>,
     live_lease: watch::Sender<Option<LiveLease>>,
-    /// Notified when a member joins or leaves.
+    /// Notified when a maestro instance joins or leaves.
     membership_changed: Arc<Notify>,
     /// The ID of the last lease that etcd granted, unless it is known to have expired.
-    granted: Option<i64>,
+    granted_lease_id: Option<i64>,
 }
 
 enum Heartbeat {
@@ -79,7 +79,7 @@ impl KeepAlive {
             () = release.notified() => {}
             () = self.keep_registered() => {}
         }
-        if let Some(lease) = self.granted {
+        if let Some(lease) = self.granted_lease_id {
             self.revoke(lease).await;
         }
     }
@@ -99,17 +99,17 @@ impl KeepAlive {
         }
     }
 
-    /// Creates the live key with a new lease, and returns the lease ID.
+    /// Creates the live key, which marks this maestro instance as alive, with a new lease, and returns the lease ID.
     async fn join(&mut self) -> Result<i64, Absence> {
-        let root = self.own.keys.live();
+        let root = self.own.keys.live_keys_root();
         let live = self.etcd.call(|client: Client| read(client, root.clone())).await;
-        for other in live.map_err(|error| Absence::Unknown(error.while_running()))?.kvs() {
+        for other in live.map_err(|error| Absence::Unknown(error.message_with_reload_hint()))?.kvs() {
             let Some(LiveMember { name, .. }) = live_member(&root, other) else { continue };
             if !self.own.is_excluded_by(&name) {
                 continue;
             }
             // An earlier attempt succeeded, but its response was lost.
-            if let Some(lease) = self.granted.filter(|lease| *lease == other.lease()) {
+            if let Some(lease) = self.granted_lease_id.filter(|lease| *lease == other.lease()) {
                 return Ok(lease);
             }
             if !Holder::read(other.value()).is_some_and(|holder| holder.is_gone()) {
@@ -120,13 +120,13 @@ impl KeepAlive {
         }
         let refused = |error: StoreError| match error {
             StoreError::Unreachable { .. } => Absence::Unknown(error.to_string()),
-            _ => Absence::Refused(error.while_running()),
+            _ => Absence::Refused(error.message_with_reload_hint()),
         };
         // Round up, so that etcd never expires the lease earlier than expected.
         let seconds = i64::try_from(self.lease.as_millis().div_ceil(1000)).unwrap_or(i64::MAX);
         let grant = move |mut client: Client| async move { client.lease_grant(seconds, None).await };
         let lease = self.etcd.call(grant).await.map_err(refused)?.id();
-        self.granted = Some(lease);
+        self.granted_lease_id = Some(lease);
         let options = PutOptions::new().with_lease(lease);
         let put = TxnOp::put(self.own.live_key(), self.own.holder().to_json(), Some(options));
         let take = Txn::new().when(self.own.no_conflict_conditions()).and_then([put]);
@@ -173,13 +173,13 @@ impl KeepAlive {
                 }
                 // An expired lease never becomes valid again, so the responses still in flight do not matter.
                 Ok(Heartbeat::Dead) => {
-                    self.granted = None;
+                    self.granted_lease_id = None;
                     let expired = || format!("the etcd lease of instance {} has expired", self.own.me);
                     return Absence::Unknown(trouble.unwrap_or_else(expired));
                 }
                 Err(error) => {
                     tracing::debug!(%error, "cannot renew the etcd lease of this instance");
-                    let reason = error.while_running();
+                    let reason = error.message_with_reload_hint();
                     self.presence.send_if_modified(|presence| match presence {
                         Presence::Present { trouble, .. } => trouble.replace(reason.clone()).as_ref() != Some(&reason),
                         Presence::Absent(_) => false,
@@ -198,9 +198,9 @@ impl KeepAlive {
     }
 }
 
-/// Renews the lease and reads which members are alive.
+/// Renews the lease and reads which maestro instances are alive.
 async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64) -> Result<Heartbeat, StoreError> {
-    let root = own.keys.live();
+    let root = own.keys.live_keys_root();
     let key = own.live_key();
     let both = |client: Client| {
         let renewed = renew(client.clone(), lease);
@@ -213,7 +213,7 @@ async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64) -> Result<H
         Some(own) if is_renewed => Heartbeat::Alive {
             since_revision: own.create_revision(),
             live: found.kvs().iter().filter_map(|entry| live_member(&root, entry)).collect(),
-            at_revision: revision_of(&found),
+            at_revision: response_revision(&found),
             sent_at,
         },
         _ => Heartbeat::Dead,
@@ -265,7 +265,7 @@ impl LiveKey {
         let hedge_delay = lease / HEDGE_DELAY_DIVISOR;
         let etcd =
             Arc::new(Session::new(etcd, Timeouts { connect, request: lease, hedge_delay, recovery: Duration::ZERO }));
-        let keeper = KeepAlive { own, etcd, lease, presence: sender, live_lease, membership_changed, granted: None };
+        let keeper = KeepAlive { own, etcd, lease, presence: sender, live_lease, membership_changed, granted_lease_id: None };
         let keeper = [keeper.run(Arc::clone(&release))].into_iter().collect();
         (LiveKey { key, presence, release, keeper }, live_leases)
     }

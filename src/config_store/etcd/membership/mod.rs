@@ -36,21 +36,21 @@ use crate::config_store::etcd_keys::ClusterKeys;
 use crate::config_store::{EtcdStore, StoreError};
 use crate::util::Name;
 
-/// The capacity of the channel of incoming publications.
+/// The capacity of the channel for changes to the values that maestro instances publish in etcd.
 const PUBLICATION_QUEUE_LENGTH: usize = 1024;
 
-/// Whether etcd counts this instance as alive.
+/// Whether etcd counts this maestro instance as alive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Presence {
     /// The instance is not registered, or its state is unknown.
     Absent(Absence),
-    /// The instance is registered.
+    /// This maestro instance is registered in etcd.
     Present {
         /// The revision at which the instance registered, which orders the members. Each registration has a new one.
         since_revision: i64,
         /// No other instance can have replaced this one before this time. Each heartbeat extends it.
         valid_until: LeaseInstant,
-        /// The live members, including this one.
+        /// The live maestro instances, including this one.
         live: Vec<LiveMember>,
         /// The error of the last heartbeat, or `None` if it succeeded.
         trouble: Option<String>,
@@ -64,7 +64,7 @@ impl Presence {
     }
 }
 
-/// Why etcd does not count this instance as alive.
+/// Why etcd does not count this maestro instance as alive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Absence {
     /// The first attempt to register has not finished.
@@ -90,23 +90,23 @@ impl fmt::Display for Absence {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LiveMember {
-    /// The member's name, `HOST:PORT`.
+    /// The name of the maestro instance, `HOST:PORT`.
     pub name: Name,
-    /// The etcd revision at which the member registered. Members are ordered by it.
+    /// The etcd revision at which the maestro instance registered. Instances are ordered by it.
     pub since_revision: i64,
     /// The address of its status server as `HOST:PORT`, if it has one.
     pub address: Option<String>,
 }
 
-/// A subject that a member publishes something about.
+/// What a value that a maestro instance publishes in etcd describes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
     Itself,
-    /// One of the member's samplers.
+    /// One of the samplers that the maestro instance manages.
     Sampler(Name),
 }
 
-/// A change to a value that a member has published.
+/// A change to a value that a maestro instance has published in etcd.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Publication {
     pub member: Name,
@@ -168,7 +168,7 @@ impl EtcdStore {
 }
 
 impl Membership {
-    /// Waits for the next publication of another member.
+    /// Waits for the next change to a value that a maestro instance publishes in etcd.
     pub async fn next_publication(&mut self) -> Option<Publication> {
         self.publications.recv().await
     }

@@ -27,7 +27,7 @@ pub(super) enum MemberKey {
 }
 
 impl LocalMember {
-    /// Returns the value of the live key.
+    /// Returns the identity of this process, which is the value of the etcd key that marks it as alive.
     pub(super) fn holder(&self) -> Holder {
         let mut holder = Holder::this();
         holder.address.clone_from(&self.address);
@@ -44,8 +44,8 @@ impl LocalMember {
     pub(super) fn no_conflict_conditions(&self) -> Vec<Compare> {
         let is_missing = |key: String| Compare::version(key, CompareOp::Equal, 0);
         match &*self.me {
-            ALONE => vec![is_missing(self.keys.live()).with_prefix()],
-            _ => vec![is_missing(self.live_key()), is_missing(format!("{}{ALONE}", self.keys.live()))],
+            ALONE => vec![is_missing(self.keys.live_keys_root()).with_prefix()],
+            _ => vec![is_missing(self.live_key()), is_missing(format!("{}{ALONE}", self.keys.live_keys_root()))],
         }
     }
 
@@ -67,16 +67,16 @@ impl LocalMember {
     }
 
     pub(super) fn live_key(&self) -> String {
-        format!("{}{}", self.keys.live(), self.me)
+        format!("{}{}", self.keys.live_keys_root(), self.me)
     }
 
     /// Returns the key that each publishing transaction writes, which keeps the transactions in order.
     pub(super) fn last_write_key(&self) -> String {
-        format!("{}writing/{}", self.keys.instances(), self.me)
+        format!("{}writing/{}", self.keys.instances_root(), self.me)
     }
 
     pub(super) fn published_key(&self, topic: &Topic) -> String {
-        let (instances, me) = (self.keys.instances(), &self.me);
+        let (instances, me) = (self.keys.instances_root(), &self.me);
         match topic {
             Topic::Itself => format!("{instances}itself/{me}"),
             Topic::Sampler(name) => format!("{instances}samplers/{me}/{}", escape(name.as_str())),
@@ -85,7 +85,7 @@ impl LocalMember {
 
     /// Parses a membership key. Returns `None` unless it is a live key or a published value.
     pub(super) fn parse_key(&self, key: &str) -> Option<MemberKey> {
-        let segments: Vec<&str> = key.strip_prefix(&self.keys.instances())?.split('/').collect();
+        let segments: Vec<&str> = key.strip_prefix(&self.keys.instances_root())?.split('/').collect();
         match *segments.as_slice() {
             ["live", member] => Some(MemberKey::Live(member.into())),
             ["itself", member] => Some(MemberKey::Published { member: member.into(), topic: Topic::Itself }),

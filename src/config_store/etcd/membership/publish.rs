@@ -14,12 +14,12 @@ use tokio::time::sleep;
 use super::keep_alive::LiveLease;
 use super::{LocalMember, Topic};
 use crate::config_store::StoreError;
-use crate::config_store::etcd::pages::found;
+use crate::config_store::etcd::pages::entries_by_operation;
 use crate::config_store::etcd::session::Session;
 use crate::config_store::etcd::watch::retry_delay;
 use crate::config_store::etcd::writer::batches;
 
-/// The maximum number of topics per write. A topic that changes several times during a write is then written once.
+/// The maximum number of published values per write. A value that changes repeatedly during a write is written once.
 const MAX_TOPICS_PER_WRITE: usize = 1000;
 
 #[derive(Debug)]
@@ -35,22 +35,22 @@ pub(super) struct Publisher {
     session: Session,
     live_lease: watch::Receiver<Option<LiveLease>>,
     requests: mpsc::UnboundedReceiver<PublishRequest>,
-    /// The registration that the fields below belong to.
+    /// The creation revision of this maestro instance's registration in etcd, to which the fields below belong.
     since_revision: i64,
     /// The values that must be written, including those whose write was not acknowledged.
     pending: BTreeMap<Topic, Option<String>>,
-    /// The values that etcd holds for all other topics.
+    /// The values that etcd holds for all topics that are not in `pending`.
     written: BTreeMap<Topic, String>,
     /// The revision of the last transaction, or 0 before the first one of a registration.
-    last_write: i64,
+    last_write_revision: i64,
 }
 
 enum Outcome {
     Written,
     /// The registration has expired.
-    Dead,
+    RegistrationExpired,
     /// An earlier transaction, whose response was lost, has been applied. The write must be retried.
-    Behind,
+    StaleRevision,
 }
 
 impl Publisher {
@@ -68,7 +68,7 @@ impl Publisher {
             since_revision: 0,
             pending: BTreeMap::new(),
             written: BTreeMap::new(),
-            last_write: 0,
+            last_write_revision: 0,
         }
     }
 
@@ -105,8 +105,8 @@ impl Publisher {
                         }
                     }
                 }
-                Ok(Outcome::Dead) => self.pending.clear(),
-                Ok(Outcome::Behind) => {}
+                Ok(Outcome::RegistrationExpired) => self.pending.clear(),
+                Ok(Outcome::StaleRevision) => {}
                 Err(error) => {
                     tracing::debug!(%error, failures, "cannot publish to the other instances");
                     failures += 1;
@@ -121,7 +121,7 @@ impl Publisher {
             self.since_revision = request.since_revision;
             self.pending.clear();
             self.written.clear();
-            self.last_write = 0;
+            self.last_write_revision = 0;
         }
         let text = request.value.map(|value| value.to_string());
         // Values from an earlier registration have expired with its lease.
@@ -158,21 +158,21 @@ impl Publisher {
         let transaction = Txn::new()
             .when([
                 Compare::create_revision(&*live, CompareOp::Equal, live_lease.since_revision),
-                Compare::mod_revision(&*last, CompareOp::Equal, self.last_write),
+                Compare::mod_revision(&*last, CompareOp::Equal, self.last_write_revision),
             ])
             .and_then(std::iter::once(counted).chain(batch).collect::<Vec<_>>())
             .or_else([TxnOp::get(live, None), TxnOp::get(last, None)]);
         let response = self.session.transact(&transaction).await?;
         if response.succeeded() {
-            self.last_write = response.header().map_or(0, etcd_client::ResponseHeader::revision);
+            self.last_write_revision = response.header().map_or(0, etcd_client::ResponseHeader::revision);
             return Ok(Outcome::Written);
         }
-        let mut found = found(&response).map(|mut entries| entries.pop());
+        let mut found = entries_by_operation(&response).map(|mut entries| entries.pop());
         let (live, last) = (found.next().flatten(), found.next().flatten());
         if live.is_none_or(|live| live.create_revision() != live_lease.since_revision) {
-            return Ok(Outcome::Dead);
+            return Ok(Outcome::RegistrationExpired);
         }
-        self.last_write = last.map_or(0, |last| last.mod_revision());
-        Ok(Outcome::Behind)
+        self.last_write_revision = last.map_or(0, |last| last.mod_revision());
+        Ok(Outcome::StaleRevision)
     }
 }
