@@ -158,13 +158,13 @@ mod tests {
     fn instances_with_different_options_report_the_same_condition_until_they_agree() {
         let mut a = coordinator("a", "--x");
         let mut b = coordinator("b", "--y");
-        a.on_member_record(&"b".into(), Some(b.statement()));
-        b.on_member_record(&"a".into(), Some(a.statement()));
+        a.on_member_record(&"b".into(), Some(b.own_record()));
+        b.on_member_record(&"a".into(), Some(a.own_record()));
         for instance in [&a, &b] {
             let condition = instance.recorder.condition(mismatch_id(&"a".into(), &"b".into())).unwrap();
             assert_eq!(condition.key, "found instances of maestro have different options: a has `--x`, b has `--y`");
         }
-        a.on_member_record(&"b".into(), Some(a.statement()));
+        a.on_member_record(&"b".into(), Some(a.own_record()));
         b.on_member_record(&"a".into(), None);
         assert_eq!((a.recorder.conditions(), b.recorder.conditions()), (Vec::new(), Vec::new()));
     }
