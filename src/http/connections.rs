@@ -24,10 +24,10 @@ use tracing::debug;
 const MAX_CONNECTIONS: usize = 32;
 
 /// The length of the listen queue. The kernel limits this to `net.core.somaxconn`; the default would be 128.
-const LISTEN_QUEUE: i32 = 4_096;
+const LISTEN_QUEUE_LENGTH: i32 = 4_096;
 
 /// How long a client may stall while other clients are waiting for a connection slot.
-const GRACE: Duration = Duration::from_secs(1);
+const STALL_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// How long a client may take to send its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -51,7 +51,7 @@ impl StalledSince {
     }
 
     fn exceeds_grace(&self) -> bool {
-        self.lock().is_some_and(|since| since.elapsed() >= GRACE)
+        self.lock().is_some_and(|since| since.elapsed() >= STALL_GRACE_PERIOD)
     }
 }
 
@@ -92,7 +92,7 @@ impl Connections {
 
 /// Serves the routes until the future is dropped.
 pub(super) async fn serve(listener: TcpListener, router: Router) {
-    if let Err(error) = SockRef::from(&listener).listen(LISTEN_QUEUE) {
+    if let Err(error) = SockRef::from(&listener).listen(LISTEN_QUEUE_LENGTH) {
         debug!("cannot enlarge the HTTP listen queue: {error}");
     }
     let mut connections = Connections::default();
@@ -190,7 +190,7 @@ mod tests {
             }
             let started = Instant::now();
             assert!(is_answered(address).await, "{request}");
-            assert!(started.elapsed() < REQUEST_TIMEOUT - GRACE, "{request}: {:?}", started.elapsed());
+            assert!(started.elapsed() < REQUEST_TIMEOUT - STALL_GRACE_PERIOD, "{request}: {:?}", started.elapsed());
         }
     }
 }

@@ -48,15 +48,15 @@ impl ControlQuery {
 pub struct Overview {
     /// The name of this instance among the [`Status::maestros`].
     pub me: Name,
-    /// The status as this instance sees it.
+    /// The status as this maestro instance sees it, not yet merged with that of the others.
     pub status: Status,
     /// The active cluster configuration.
     pub cluster: Arc<Cluster>,
-    /// Why this instance is not ready, or `None` if it is ready.
+    /// Why this maestro instance is not ready, or `None` if it is ready.
     pub unready: Option<String>,
     /// Whether this instance is waiting to take over from another one that manages the cluster.
     pub is_waiting: bool,
-    /// The other live instances, each with its HTTP address, or `None` if it has none.
+    /// The other live maestro instances, each with its HTTP address, or `None` if it has none.
     pub others: Vec<(Name, Option<String>)>,
 }
 

@@ -15,7 +15,7 @@ use crate::config_store::{EtcdStore, machine_id, process_id};
 #[derive(Debug, Clone)]
 pub enum ConfigSource {
     Etcd(EtcdStore),
-    /// A YAML file. `copy` is its copy in the state directory, if maestro has a state directory.
+    /// A YAML file. `copy` is the path of its copy in the state directory, if maestro has a state directory.
     File {
         copy: Option<PathBuf>,
     },
@@ -26,14 +26,14 @@ pub enum ConfigSource {
 pub struct Identity {
     /// The prefix of the cluster in etcd, or the path of its YAML file. Empty until etcd has named the cluster.
     pub cluster: String,
-    /// The name of this instance: its host, or its entry in `maestro_members`.
+    /// The name of this maestro instance: its host, or its entry in `maestro_members`.
     pub instance: String,
     pub machine_id: String,
     /// Identifies this instance among those that are registered in etcd.
     pub process_id: String,
     /// `HOST:PORT` of each etcd member. Empty without etcd.
     pub etcd_members: Vec<String>,
-    /// Without etcd, the copy of the configuration in the state directory.
+    /// Without etcd, the path of the copy of the configuration in the state directory.
     pub copy: Option<String>,
     /// The [`directory_id`] of the directory that holds `copy`, if that directory exists.
     pub directory_id: Option<String>,

@@ -28,7 +28,7 @@ use crate::util::Name;
 /// How long the program may run.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long another instance may take to take over a group.
+/// How long notifications wait for another maestro instance to take over a group of aggregators.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest interval between two checks of the status.
@@ -45,7 +45,7 @@ pub struct Notify {
 
 /// The JSON that the program reads.
 #[derive(Serialize)]
-struct Input<'n> {
+struct ProgramInput<'n> {
     cluster: &'n str,
     #[serde(flatten)]
     notification: &'n Notification,
@@ -67,7 +67,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         let Ok(overview) = control_loop.overview().await else { continue };
         let me = overview.me.clone();
         notifier.check_program(&me);
-        // A spare instance knows nothing about the cluster.
+        // A maestro instance that is waiting to take over knows nothing about the cluster.
         if overview.is_waiting || (notifier.state.is_none() && overview.unready.is_some()) {
             notifier.ready_since = None;
             notifier.state = None;
@@ -83,7 +83,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
 struct Notifier {
     options: Notify,
     recorder: EventRecorder,
-    /// `None` until this instance sends the notifications.
+    /// What has been notified so far. `None` unless this maestro instance sends the notifications.
     state: Option<NotificationState>,
     is_program_missing: bool,
     ready_since: Option<Instant>,
@@ -103,7 +103,7 @@ impl Notifier {
 
     /// Returns whether this instance is the leader, and the status is complete enough to base notifications on.
     fn may_notify(&mut self, status: &Status, me: &Name) -> bool {
-        // Without a leader, the next one sends what is due. A leader that does not respond has the state of the
+        // Without a leader, the next leader sends what is due. A leader that does not respond has the state of the
         // aggregators, so the status is incomplete.
         let Some(leader) = status.leader().filter(|leader| leader.silent.is_none()) else { return false };
         let now = Instant::now();
@@ -118,7 +118,7 @@ impl Notifier {
             return false;
         }
         if leader.name != *me {
-            // The leader changes the stored state, so this copy becomes outdated.
+            // The leader changes the stored state, so the copy in memory becomes outdated.
             self.state = None;
             if !self.is_program_missing {
                 self.recorder.withdraw(NotificationFailed::CODE);
@@ -139,7 +139,7 @@ impl Notifier {
         }
         for pending in due {
             let _in_progress = self.recorder.lock_notifications().await;
-            let input = Input { cluster: &status.cluster, notification: &pending.notification };
+            let input = ProgramInput { cluster: &status.cluster, notification: &pending.notification };
             if let Err(error) = self.options.run_command(&input).await {
                 state.record_failure(&pending, now_ms());
                 self.report_failure(me, error);
@@ -174,7 +174,7 @@ impl Notifier {
 
 impl Notify {
     /// Runs the program until it exits or times out.
-    async fn run_command(&self, input: &Input<'_>) -> Result<(), NotifierError> {
+    async fn run_command(&self, input: &ProgramInput<'_>) -> Result<(), NotifierError> {
         let cannot_start = |error: io::Error| NotifierError::CannotStart(error.to_string());
         let mut json = serde_json::to_vec(input).map_err(|error| cannot_start(error.into()))?;
         json.push(b'\n');

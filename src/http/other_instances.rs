@@ -14,7 +14,7 @@ use crate::report::status::{PeerStatus, Status};
 use crate::util::Name;
 
 /// The query string that requests only an instance's own data. It keeps instances from querying each other in a loop.
-pub(super) const OWN_QUERY: &str = "own";
+pub(super) const OWN_DATA_QUERY: &str = "own";
 
 /// The timeout of a query to another instance.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -32,7 +32,7 @@ pub(super) async fn merged_status(overview: Arc<Overview>) -> Result<Arc<Status>
 ///
 /// # Errors
 /// Fails if no responding instance plans some of the groups. The message names these groups and the causes.
-pub(super) async fn all_groups(
+pub(super) async fn merged_placement_inputs(
     overview: &Overview,
     own: BTreeMap<Name, PlacementInput>,
 ) -> Result<BTreeMap<Name, PlacementInput>, String> {
@@ -60,7 +60,7 @@ async fn query_all<T: DeserializeOwned + Send + 'static>(
     let mut queries = JoinSet::new();
     for (maestro, address) in overview.others.iter().cloned() {
         let cluster = overview.status.cluster.clone();
-        let path = format!("{path}?{OWN_QUERY}");
+        let path = format!("{path}?{OWN_DATA_QUERY}");
         queries.spawn(async move {
             let response = match address {
                 Some(address) => client::get_json(&address, &path, Some(&cluster), QUERY_TIMEOUT).await,

@@ -9,34 +9,34 @@ use axum::routing::get;
 
 const HTML: &str = include_str!("page/index.html");
 
-const CSS: &str = "text/css";
-const SCRIPT: &str = "text/javascript";
+const CSS_CONTENT_TYPE: &str = "text/css";
+const JS_CONTENT_TYPE: &str = "text/javascript";
 
 /// The path, content type and contents of each asset of the web UI.
-const FILES: [(&str, &str, &str); 13] = [
-    ("/page.css", CSS, include_str!("page/page.css")),
-    ("/conditions.js", SCRIPT, include_str!("page/conditions.js")),
-    ("/data.js", SCRIPT, include_str!("page/data.js")),
-    ("/dom.js", SCRIPT, include_str!("page/dom.js")),
-    ("/events.js", SCRIPT, include_str!("page/events.js")),
-    ("/grid.js", SCRIPT, include_str!("page/grid.js")),
-    ("/hierarchy.js", SCRIPT, include_str!("page/hierarchy.js")),
-    ("/hostlist.js", SCRIPT, include_str!("page/hostlist.js")),
-    ("/nodes.js", SCRIPT, include_str!("page/nodes.js")),
-    ("/page.js", SCRIPT, include_str!("page/page.js")),
-    ("/story.js", SCRIPT, include_str!("page/story.js")),
-    ("/table.js", SCRIPT, include_str!("page/table.js")),
-    ("/words.js", SCRIPT, include_str!("page/words.js")),
+const ASSETS: [(&str, &str, &str); 13] = [
+    ("/page.css", CSS_CONTENT_TYPE, include_str!("page/page.css")),
+    ("/conditions.js", JS_CONTENT_TYPE, include_str!("page/conditions.js")),
+    ("/data.js", JS_CONTENT_TYPE, include_str!("page/data.js")),
+    ("/dom.js", JS_CONTENT_TYPE, include_str!("page/dom.js")),
+    ("/events.js", JS_CONTENT_TYPE, include_str!("page/events.js")),
+    ("/grid.js", JS_CONTENT_TYPE, include_str!("page/grid.js")),
+    ("/hierarchy.js", JS_CONTENT_TYPE, include_str!("page/hierarchy.js")),
+    ("/hostlist.js", JS_CONTENT_TYPE, include_str!("page/hostlist.js")),
+    ("/nodes.js", JS_CONTENT_TYPE, include_str!("page/nodes.js")),
+    ("/page.js", JS_CONTENT_TYPE, include_str!("page/page.js")),
+    ("/story.js", JS_CONTENT_TYPE, include_str!("page/story.js")),
+    ("/table.js", JS_CONTENT_TYPE, include_str!("page/table.js")),
+    ("/words.js", JS_CONTENT_TYPE, include_str!("page/words.js")),
 ];
 
 /// The content security policy: the web UI may query only this instance, and run only its own scripts.
-const POLICY: &str = "default-src 'none'; connect-src 'self'; script-src 'self'; style-src 'self'; base-uri 'none'; \
+const CSP: &str = "default-src 'none'; connect-src 'self'; script-src 'self'; style-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'";
 
 /// The headers of every response. They protect against markup in the names of daemons, and against embedding by other
 /// sites.
-const HEADERS: [(HeaderName, &str); 6] = [
-    (header::CONTENT_SECURITY_POLICY, POLICY),
+const SECURITY_HEADERS: [(HeaderName, &str); 6] = [
+    (header::CONTENT_SECURITY_POLICY, CSP),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::X_FRAME_OPTIONS, "DENY"),
     (header::REFERRER_POLICY, "no-referrer"),
@@ -50,14 +50,14 @@ pub(super) fn page() -> Response {
 
 /// Returns the routes for the assets of the web UI.
 pub(super) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
-    FILES.into_iter().fold(Router::new(), |router, (path, kind, text)| {
+    ASSETS.into_iter().fold(Router::new(), |router, (path, kind, text)| {
         router.route(path, get(move || async move { ([(header::CONTENT_TYPE, kind)], text) }))
     })
 }
 
 /// Adds the security headers to a response.
 pub(super) async fn add_security_headers(mut response: Response) -> Response {
-    for (name, value) in HEADERS {
+    for (name, value) in SECURITY_HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response

@@ -20,7 +20,7 @@ use tokio::task::spawn_blocking;
 use super::cache::TtlCache;
 use super::control_loop::{ControlLoop, ControlLoopUnavailable, ControlQuery, Overview};
 use super::host::AllowedHosts;
-use super::other_instances::{OWN_QUERY, all_groups, merged_status};
+use super::other_instances::{OWN_DATA_QUERY, merged_placement_inputs, merged_status};
 use super::{CLUSTER_HEADER, ConfigSource, Identity, Metrics, WAITING_HEADER, host, page, resolve_addresses};
 use crate::config::model::{Cluster, Relations, UnknownNames};
 use crate::report::status::text::overview;
@@ -45,11 +45,12 @@ struct Sources {
     merged_json: TtlCache<Bytes>,
     /// Limits how often the events of other instances are loaded into the event log.
     events_refresh: TtlCache<()>,
-    /// Locked for the duration of a search.
+    /// Locked while [`Sources::search`] runs, so that only one search for names runs at a time.
     relations: Arc<Mutex<RelationsCache>>,
 }
 
-/// The relations of the most recent configuration. Computing them costs more than answering a request for a few names.
+/// The [`Relations`] between the daemons and groups of the most recent configuration. Computing them costs more than
+/// answering a request for a few names.
 #[derive(Default)]
 struct RelationsCache(Option<(Arc<Cluster>, Relations)>);
 
@@ -140,7 +141,7 @@ async fn serve_metrics(State(sources): Shared) -> Result<Response, ControlLoopUn
 /// Serves the status merged from all instances. With `?own`, serves the status of this instance alone.
 async fn status(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
-    let body = if query.as_deref() == Some(OWN_QUERY) {
+    let body = if query.as_deref() == Some(OWN_DATA_QUERY) {
         sources.own_json.get(json(Arc::clone(&overview), |overview| &overview.status)).await
     } else {
         let merged = async { json(sources.cluster_status().await?.1, |status| &**status).await };
@@ -193,6 +194,7 @@ struct DaemonDetailQuery {
     name: String,
 }
 
+/// Serves `/story`: the detailed status of the daemons that `name` selects.
 async fn story(
     State(sources): Shared,
     Query(query): Query<DaemonDetailQuery>,
@@ -265,12 +267,12 @@ impl Sources {
 async fn placement(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
     let own = sources.control_loop.placement().await?;
-    let groups = if query.as_deref() == Some(OWN_QUERY) { Ok(own) } else { all_groups(&overview, own).await };
+    let groups = if query.as_deref() == Some(OWN_DATA_QUERY) { Ok(own) } else { merged_placement_inputs(&overview, own).await };
     json_or_error(&overview, groups, StatusCode::SERVICE_UNAVAILABLE).await
 }
 
-/// Serves the [`Identity`]. An instance that is waiting to take over also responds, because it reads the same store as
-/// the active one.
+/// Serves the [`Identity`]. An instance that is waiting to take over also responds, because it reads the same
+/// configuration source as the active one.
 async fn identity(State(sources): Shared) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
     let own = move || Identity::own(overview.status.cluster.clone(), overview.me.to_string(), &sources.config);

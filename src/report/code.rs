@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 /// A code such as `AGGREGATOR_DOWN`.
 ///
-/// This is a string and not an enum, because instances of different releases exchange codes. The default, an empty
-/// code, marks a report from a release without codes.
+/// This is a string and not an enum, because maestro instances of different releases exchange codes. The default, an
+/// empty code, marks a report from a release without codes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Code(Cow<'static, str>);

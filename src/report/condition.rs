@@ -51,10 +51,10 @@ pub struct Condition {
     /// Whether samples get wrong timestamps.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_misdated: bool,
-    /// Whether the overall result stays `OK`.
+    /// Whether the overall result of `maestro_ctrl status` stays `OK` despite this condition.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_harmless: bool,
-    /// Empty if the condition has one start time for all its daemons.
+    /// The affected daemons by start time. Empty if the condition has one start time for all its daemons.
     #[serde(skip)]
     pub cases: Cases,
     /// Describes the condition for any subset of its daemons; `None` if the text is fixed.
@@ -182,7 +182,7 @@ impl Condition {
                 what += &format!(" (the first since {first}, the latest since {last} UTC)");
             }
         }
-        if phrase.has_name_of(&names) {
+        if phrase.names_single_daemon(&names) {
             names.clear();
         }
         Condition { since_ms, names, cases: cases.clone(), phrase: Some(phrase.into()), ..Condition::new(tone, what) }
@@ -225,7 +225,7 @@ impl Condition {
         Condition { lost: Some(0), ..self }
     }
 
-    /// Completes a catalog entry. Without a key of its own, the entry is identified by its code and object.
+    /// Completes a catalog entry. If the entry sets no [`Condition::key`], builds one from its code and object.
     pub(super) fn declared(mut self, code: Code, details: Details) -> Condition {
         if self.key.is_empty() {
             self.key = format!("found {code} {}", self.object).trim_end().to_owned();

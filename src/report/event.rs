@@ -33,9 +33,9 @@ pub struct ClusterEvent {
     pub moves: Vec<Moving>,
     /// The producers that are no longer collected.
     pub uncollected: NameSet,
-    /// The samples that were lost until the event.
+    /// The samples that were lost in the outage that this event ends.
     pub gap: Option<Box<Gap>>,
-    /// Lines from a file or another program. Only the log gets them, because they may contain secrets.
+    /// Lines from a file or another program. They may contain secrets, so they are logged but not put in the event log.
     pub quoted: Vec<String>,
     pub measured: Option<MetricUpdate>,
     pub details: Details,
@@ -102,8 +102,8 @@ impl ClusterEvent {
         self.line() + &quoted
     }
 
-    /// Logs the event. For code without access to [`EventRecorder`](super::EventRecorder): the [`EventLogLayer`](super::EventLogLayer) layer copies
-    /// the event to the event log.
+    /// Logs the event. For code without access to [`EventRecorder`](super::EventRecorder): the
+    /// [`EventLogLayer`](super::EventLogLayer) copies the event to the event log.
     pub fn log(&self) {
         log_event!(module_path!(), self);
     }
@@ -113,7 +113,7 @@ impl ClusterEvent {
         log_event!(LOG_ONLY, self);
     }
 
-    /// Adds the samples that were lost until the event.
+    /// Adds the samples that were lost in the outage that this event ends.
     pub fn with(mut self, gap: Option<Gap>) -> ClusterEvent {
         let Some(gap) = gap else { return self };
         if !self.doing.is_empty() {

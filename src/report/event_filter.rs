@@ -75,6 +75,7 @@ impl EventFilter {
             })
     }
 
+    /// Returns whether a name is selected, or is that of a share (one part of a split producer) of a selected producer.
     fn contains(&self, name: &Name) -> bool {
         self.0.contains(name) || parse_share_name(name).is_some_and(|(whole, _)| self.0.contains(&whole))
     }

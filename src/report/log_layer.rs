@@ -24,16 +24,16 @@ impl<S: Subscriber> Layer<S> for EventLogLayer {
         if event.metadata().target() == LOG_ONLY {
             return;
         }
-        let mut fields = Fields(LoggedEvent::from_text(*event.metadata().level() <= Level::WARN, String::new()));
+        let mut fields = EventFieldVisitor(LoggedEvent::from_text(*event.metadata().level() <= Level::WARN, String::new()));
         event.record(&mut fields);
         self.0.record(fields.0);
     }
 }
 
 /// Fills in an event from the fields that [`ClusterEvent::log`](super::ClusterEvent::log) sets.
-struct Fields(LoggedEvent);
+struct EventFieldVisitor(LoggedEvent);
 
-impl Visit for Fields {
+impl Visit for EventFieldVisitor {
     fn record_str(&mut self, field: &Field, value: &str) {
         match field.name() {
             "code" => self.0.code = value.to_owned().into(),

@@ -1,5 +1,5 @@
-//! A bounded buffer of recent events. Similar events are merged and limited per kind, so that frequent events do not
-//! displace rare ones.
+//! A bounded buffer of recent events. Similar events are merged and limited in number, so that frequent events do not
+//! displace rare ones. Events are similar, or of one kind, if they have the same [`SimilarityKey`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -10,22 +10,22 @@ use crate::util::{Name, NameSet};
 
 /// The maximum number of events.
 const CAPACITY: usize = 1000;
-/// The maximum number of events of one kind, so that a flapping daemon does not displace one-time events.
-const MAX_PER_KIND: usize = 100;
-/// Events of the same kind on different daemons are merged if they occur within this time.
+/// The maximum number of similar events, so that a flapping daemon does not displace one-time events.
+const MAX_SIMILAR_EVENTS: usize = 100;
+/// Similar events on different daemons are merged if they occur within this time.
 pub(super) const MERGE_WINDOW_MS: u64 = 10_000;
 
 /// The recent events, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct RecentEvents {
     entries: VecDeque<Entry>,
-    /// The events that other instances have recorded.
+    /// The events that other maestro instances have recorded.
     peer_events: Vec<MergedEvent>,
     /// The serial number of the next entry.
     next: u64,
 }
 
-/// An event, merged with the events of the same kind on other daemons. Cheap to clone.
+/// An event, merged with the similar events on other daemons. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct MergedEvent {
     /// The first event, with the daemons of all merged events.
@@ -38,7 +38,7 @@ pub(super) struct MergedEvent {
 
 /// What events must have in common to be merged, and to count against one limit.
 #[derive(Debug, PartialEq, Eq)]
-struct Kind {
+struct SimilarityKey {
     code: Code,
     is_warning: bool,
     group: Option<Name>,
@@ -50,7 +50,7 @@ struct Kind {
 #[derive(Debug)]
 struct Entry {
     merged: MergedEvent,
-    kind: Kind,
+    kind: SimilarityKey,
     /// Identifies the entry for the lifetime of the process.
     serial: u64,
     /// The number in the entry's etcd key. Reused after the entry is evicted.
@@ -67,9 +67,9 @@ pub(super) struct EntryRef {
 }
 
 impl RecentEvents {
-    /// Records an event, or merges it into a recent event of the same kind on another daemon.
+    /// Records an event, or merges it into a recent similar event on another daemon.
     pub(super) fn record(&mut self, event: LoggedEvent) -> EntryRef {
-        let kind = kind_of(&event);
+        let kind = similarity_key(&event);
         // The clock may have been set back since the entry was made.
         let is_recent = |entry: &&mut Entry| event.at_ms.abs_diff(entry.at_ms()) < MERGE_WINDOW_MS;
         let mut just_now = self.entries.iter_mut().rev().take_while(is_recent);
@@ -88,7 +88,7 @@ impl RecentEvents {
         }
         let mut of_kind = self.entries.iter().enumerate().filter(|(_, entry)| entry.kind == kind);
         if let Some((oldest, _)) = of_kind.next()
-            && of_kind.count() + 1 >= MAX_PER_KIND
+            && of_kind.count() + 1 >= MAX_SIMILAR_EVENTS
         {
             self.entries.remove(oldest);
         }
@@ -100,10 +100,10 @@ impl RecentEvents {
 
     fn entry(&mut self, event: LoggedEvent, number: u16, is_written: bool) -> Entry {
         self.next += 1;
-        Entry { kind: kind_of(&event), merged: MergedEvent::from(event), serial: self.next, number, is_written }
+        Entry { kind: similarity_key(&event), merged: MergedEvent::from(event), serial: self.next, number, is_written }
     }
 
-    /// Adds an entry as the newest, under a free number.
+    /// Adds an entry as the newest, under a free etcd key number.
     fn push(&mut self, entry: Entry) {
         if self.entries.len() >= CAPACITY {
             self.entries.pop_front();
@@ -124,7 +124,7 @@ impl RecentEvents {
         all
     }
 
-    /// Returns the events that this instance has recorded.
+    /// Returns the events that this maestro instance has recorded.
     pub(super) fn own(&self) -> impl Iterator<Item = &Arc<LoggedEvent>> {
         self.entries.iter().map(|entry| &entry.merged.event)
     }
@@ -193,13 +193,13 @@ impl MergedEvent {
     }
 }
 
-fn kind_of(event: &LoggedEvent) -> Kind {
+fn similarity_key(event: &LoggedEvent) -> SimilarityKey {
     let text = match event.daemons.first() {
         Some(daemon) => event.text.replace(daemon.as_str(), ""),
         None => event.text.clone(),
     };
     let words = text.split_whitespace().filter(|word| !word.contains(|character: char| character.is_ascii_digit()));
-    Kind { code: event.code.clone(), is_warning: event.is_warning, group: event.group.clone(), text: words.collect() }
+    SimilarityKey { code: event.code.clone(), is_warning: event.is_warning, group: event.group.clone(), text: words.collect() }
 }
 
 #[cfg(test)]
@@ -281,9 +281,9 @@ mod tests {
             recent.record(down(7, time * MERGE_WINDOW_MS));
         }
         let all = all(&recent);
-        assert_eq!(all.len(), 1 + MAX_PER_KIND);
+        assert_eq!(all.len(), 1 + MAX_SIMILAR_EVENTS);
         assert_eq!(all[0].text, "the configuration is held back");
-        assert_eq!(all[MAX_PER_KIND].at_ms, 500 * MERGE_WINDOW_MS);
+        assert_eq!(all[MAX_SIMILAR_EVENTS].at_ms, 500 * MERGE_WINDOW_MS);
     }
 
     #[test]
@@ -309,9 +309,9 @@ mod tests {
         assert_eq!(written, [0], "it has joined the first");
         recent.mark_unwritten(&written.into_iter().collect());
         assert_eq!(recent.take_unwritten().len(), 1);
-        for time in 0..3 * MAX_PER_KIND as u64 {
+        for time in 0..3 * MAX_SIMILAR_EVENTS as u64 {
             recent.record(down(7, 3 * MERGE_WINDOW_MS * time));
-            assert!(recent.take_unwritten().iter().all(|(number, _)| *number <= MAX_PER_KIND as u16 + 1));
+            assert!(recent.take_unwritten().iter().all(|(number, _)| *number <= MAX_SIMILAR_EVENTS as u16 + 1));
         }
     }
 

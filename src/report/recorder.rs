@@ -16,7 +16,7 @@ use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
 const MAX_LOGGED_INDIVIDUALLY: usize = 5;
 /// The delay before the summary line is logged.
 const SUMMARY_DELAY: Duration = Duration::from_secs(10);
-/// How long a query waits for the events of other instances.
+/// How long a query waits for the events of other maestro instances.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A shared handle to the current conditions and the recent events.
@@ -34,7 +34,7 @@ struct Shared {
     notification_state: Mutex<(Option<String>, bool)>,
     /// Locked from the start of a notification until its delivery is recorded in `notification_state`.
     notifications: tokio::sync::Mutex<()>,
-    /// Signals that there is unwritten data.
+    /// Signals that events or the notification state have changed and have yet to be saved.
     changed: Notify,
     /// Signals that a client is waiting for the events of other instances.
     refresh_requested: Notify,
@@ -134,13 +134,13 @@ impl EventRecorder {
         all.iter().filter(|recorded| is_selected(&recorded.event)).map(MergedEvent::to_event).collect()
     }
 
-    /// Returns the events of this instance that are at most `ago` old.
+    /// Returns the events of this maestro instance that are at most `ago` old.
     pub(crate) fn own_since(&self, ago: Duration) -> Vec<Arc<LoggedEvent>> {
         let is_selected = predicate(ago, None);
         lock(&self.0.recent).own().filter(|event| is_selected(event)).cloned().collect()
     }
 
-    /// Resolves when there is something to write.
+    /// Resolves when events or the notification state have changed and have yet to be saved.
     pub async fn changed(&self) {
         self.0.changed.notified().await;
     }
@@ -166,13 +166,13 @@ impl EventRecorder {
         self.0.refreshed.notify_waiters();
     }
 
-    /// Returns the events that are new or have changed since the last call, each with its key number.
+    /// Returns the events that are new or have changed since the last call, each with the number in its etcd key.
     pub(crate) fn take_unwritten(&self) -> Vec<(u16, LoggedEvent)> {
         let unwritten = lock(&self.0.recent).take_unwritten();
         unwritten.into_iter().map(|(number, event)| (number, event.to_event())).collect()
     }
 
-    /// Marks the events with these key numbers as unwritten, after a failed write.
+    /// Marks the events with these etcd key numbers as unwritten, after a failed write.
     pub(crate) fn mark_unwritten(&self, numbers: &BTreeSet<u16>) {
         lock(&self.0.recent).mark_unwritten(numbers);
         self.0.changed.notify_one();
@@ -208,7 +208,7 @@ impl EventRecorder {
         std::mem::take(&mut known.1).then(|| known.0.clone()).flatten()
     }
 
-    /// Replaces the written events with the stored ones, given by key number. Unwritten events are kept.
+    /// Replaces the saved events in memory with those read back, given by etcd key number. Unsaved events are kept.
     pub(crate) fn load_events(&self, written: BTreeMap<u16, LoggedEvent>) {
         lock(&self.0.recent).load(written);
     }

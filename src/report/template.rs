@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::util::NameSet;
 use crate::util::words::{LATEST_MS, are, pluralize};
 
-/// Start times that are closer together than this are reported as one.
+/// If a condition began for several daemons within this time, it is reported with a single start time.
 pub const TOGETHER_MS: u64 = 5_000;
 
 /// The texts for the start and the end of a condition, for any set of daemons.
@@ -18,9 +18,9 @@ pub struct MessageTemplate {
     pub thing: String,
     /// The qualifier after the noun, such as ` of agg-[1-3]`.
     pub of: String,
-    /// The predicate for the start, such as `{are} down`.
+    /// The verb phrase for the start of the condition, such as `{are} down`.
     pub begun: String,
-    /// The predicate for the end, such as `{are} up again`.
+    /// The verb phrase for the end of the condition, such as `{are} up again`.
     pub over: String,
     /// Whether a single daemon is named instead of counted.
     pub by_name: bool,
@@ -38,7 +38,7 @@ impl MessageTemplate {
     }
 
     /// Describes the condition for a number of daemons in any group.
-    pub(crate) fn begun_anywhere(&self, count: usize) -> String {
+    pub(crate) fn describe_start_without_group(&self, count: usize) -> String {
         MessageTemplate { of: String::new(), ..self.clone() }.render_count(count, &self.begun)
     }
 
@@ -47,18 +47,18 @@ impl MessageTemplate {
     }
 
     /// Describes the end of the condition for a number of daemons, without naming them.
-    pub(crate) fn over_for(&self, count: usize) -> String {
+    pub(crate) fn describe_end_by_count(&self, count: usize) -> String {
         self.render_count(count, &self.over)
     }
 
     /// Returns whether the text for `names` contains the name of the only daemon.
-    pub(crate) fn has_name_of(&self, names: &NameSet) -> bool {
+    pub(crate) fn names_single_daemon(&self, names: &NameSet) -> bool {
         self.by_name && names.len() == 1
     }
 
     fn render(&self, names: &NameSet, predicate: &str) -> String {
         match names.first() {
-            Some(name) if self.has_name_of(names) => format!("{name} {}", predicate.replace("{are}", "is")),
+            Some(name) if self.names_single_daemon(names) => format!("{name} {}", predicate.replace("{are}", "is")),
             _ => self.render_count(names.len(), predicate),
         }
     }

@@ -1,4 +1,4 @@
-//! The metrics of this instance, in the Prometheus text format.
+//! The metrics of this maestro instance, in the Prometheus text format.
 //!
 //! Each instance reports only the daemons that it manages. An instance that is cut off from etcd keeps reporting its
 //! groups while another instance manages them, so queries must take the maximum per group before they sum. Labels name
@@ -25,7 +25,7 @@ use super::Overview;
 use crate::report::{ClusterEvent, Condition, MetricUpdate};
 
 /// The values of the `reason` label for moved producers.
-const REASONS: [&str; 4] = ["loss", "return", "balance", "drain"];
+const MOVE_REASON_LABELS: [&str; 4] = ["loss", "return", "balance", "drain"];
 
 /// The prefix of all metric names.
 const PREFIX: &str = "maestro";
@@ -57,7 +57,7 @@ fn register<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, he
 }
 
 /// Sets the gauge that has no labels.
-fn set(gauges: &Gauges, value: f64) {
+fn set_unlabeled_gauge(gauges: &Gauges, value: f64) {
     gauges.get_or_create(&Vec::new()).set(value);
 }
 
@@ -101,7 +101,7 @@ impl Default for Metrics {
             registry: Arc::new(registry),
         };
         // Initialize the counters to 0, because Prometheus does not see the first value of a series as an increase.
-        for reason in REASONS {
+        for reason in MOVE_REASON_LABELS {
             metrics.record_moves(reason, 0);
         }
         metrics
@@ -120,7 +120,7 @@ impl Metrics {
                 self.refusals.get_or_create(&vec![("command", command.to_owned())]).inc();
             }
             Some(MetricUpdate::Takeover(after)) => {
-                set(&self.last_takeover, after.as_secs_f64());
+                set_unlabeled_gauge(&self.last_takeover, after.as_secs_f64());
             }
             None => {}
         }
@@ -137,12 +137,12 @@ impl Metrics {
 
     /// Records whether etcd is reachable, its database size, and whether it is full. Unknown values are not exported.
     pub fn set_etcd_state(&self, is_up: bool, size_bytes: Option<u64>, is_full: Option<bool>) {
-        set(&self.etcd_up, f64::from(is_up));
+        set_unlabeled_gauge(&self.etcd_up, f64::from(is_up));
         for (gauges, value) in
             [(&self.etcd_size, size_bytes.map(|bytes| bytes as f64)), (&self.etcd_is_full, is_full.map(f64::from))]
         {
             match value {
-                Some(value) => set(gauges, value),
+                Some(value) => set_unlabeled_gauge(gauges, value),
                 None => gauges.clear(),
             }
         }

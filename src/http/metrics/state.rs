@@ -1,4 +1,4 @@
-//! The gauges that are derived from the status of this instance at each scrape.
+//! The gauges that are derived from the status of this maestro instance at each scrape.
 
 use std::collections::BTreeMap;
 
@@ -18,12 +18,12 @@ pub(super) fn registry(overview: &Overview, cluster_conditions: &[Condition]) ->
     let mut all = GaugeRegistry(Registry::with_prefix(PREFIX));
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
     all.0.register("build", "Always 1. The label gives the version of maestro", Info::new(version));
-    conditions(&mut all, cluster_conditions);
-    instances(&mut all, overview);
-    configuration(&mut all, &overview.status);
-    losses(&mut all, &overview.status);
-    daemons(&mut all, &overview.status);
-    groups(&mut all, &overview.status.groups);
+    add_condition_gauges(&mut all, cluster_conditions);
+    add_instance_gauges(&mut all, overview);
+    add_configuration_gauges(&mut all, &overview.status);
+    add_loss_gauges(&mut all, &overview.status);
+    add_daemon_gauges(&mut all, &overview.status);
+    add_group_gauges(&mut all, &overview.status.groups);
     all.0
 }
 
@@ -45,15 +45,15 @@ impl GaugeRegistry {
 }
 
 /// Every code has a series for every severity, so that a series drops to 0 instead of disappearing.
-fn conditions(all: &mut GaugeRegistry, current: &[Condition]) {
+fn add_condition_gauges(all: &mut GaugeRegistry, current: &[Condition]) {
     let mut counts: BTreeMap<(Code, &str), usize> = BTreeMap::new();
     for code in condition_codes() {
         for tone in [Severity::Alarm, Severity::Warning, Severity::Well] {
-            counts.insert((code.clone(), severity(tone)), 0);
+            counts.insert((code.clone(), severity_label(tone)), 0);
         }
     }
     for condition in current {
-        *counts.entry((condition.code.clone(), severity(condition.tone))).or_default() += 1;
+        *counts.entry((condition.code.clone(), severity_label(condition.tone))).or_default() += 1;
     }
     all.add(
         "conditions",
@@ -64,7 +64,7 @@ fn conditions(all: &mut GaugeRegistry, current: &[Condition]) {
     );
 }
 
-fn severity(tone: Severity) -> &'static str {
+fn severity_label(tone: Severity) -> &'static str {
     match tone {
         Severity::Alarm => "critical",
         Severity::Warning => "warning",
@@ -72,7 +72,7 @@ fn severity(tone: Severity) -> &'static str {
     }
 }
 
-fn instances(all: &mut GaugeRegistry, Overview { me, status, unready, .. }: &Overview) {
+fn add_instance_gauges(all: &mut GaugeRegistry, Overview { me, status, unready, .. }: &Overview) {
     let alive = status.maestros.iter().filter(|maestro| maestro.is_alive).count();
     let leads = status.maestros.iter().any(|maestro| maestro.name == *me && maestro.leads);
     all.add_one("ready", "1 if this instance is ready, as reported by /readyz", f64::from(unready.is_none()));
@@ -81,7 +81,7 @@ fn instances(all: &mut GaugeRegistry, Overview { me, status, unready, .. }: &Ove
     all.add_one("instances_alive", "Number of running maestro instances, as seen by this instance", alive as f64);
 }
 
-fn configuration(all: &mut GaugeRegistry, Status { configuration, .. }: &Status) {
+fn add_configuration_gauges(all: &mut GaugeRegistry, Status { configuration, .. }: &Status) {
     let revision = configuration.revision.map(|revision| revision as f64);
     all.add_one("configuration_revision", "etcd revision of the active configuration", revision);
     all.add_one(
@@ -98,7 +98,7 @@ fn configuration(all: &mut GaugeRegistry, Status { configuration, .. }: &Status)
     );
 }
 
-fn losses(all: &mut GaugeRegistry, status: &Status) {
+fn add_loss_gauges(all: &mut GaugeRegistry, status: &Status) {
     let missing: usize = status.findings.iter().filter_map(|fact| fact.lost).sum();
     all.add_one(
         "missing_metric_sets",
@@ -116,7 +116,7 @@ fn losses(all: &mut GaugeRegistry, status: &Status) {
     );
 }
 
-fn daemons(all: &mut GaugeRegistry, status: &Status) {
+fn add_daemon_gauges(all: &mut GaugeRegistry, status: &Status) {
     let mut daemons: BTreeMap<(&str, String), usize> = BTreeMap::new();
     for aggregator in status.aggregators() {
         *daemons.entry(("aggregator", json_tag(&aggregator.state))).or_default() += 1;
@@ -153,7 +153,7 @@ fn json_tag(state: &impl Serialize) -> String {
     json.get("is").and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
-fn groups(all: &mut GaugeRegistry, groups: &[Group]) {
+fn add_group_gauges(all: &mut GaugeRegistry, groups: &[Group]) {
     let of_group = |group: &Group| vec![("group", group.name.to_string())];
     all.add(
         "group_producers",
@@ -172,7 +172,7 @@ fn groups(all: &mut GaugeRegistry, groups: &[Group]) {
         "uncollected_producers",
         "Producers of the group that are not being collected, including drained samplers",
         groups.iter().flat_map(|group| {
-            reasons(group, |_| true)
+            uncollected_counts_by_reason(group, |_| true)
                 .into_iter()
                 .map(move |(reason, count)| (vec![("group", group.name.to_string()), ("reason", reason)], count as f64))
         }),
@@ -181,7 +181,7 @@ fn groups(all: &mut GaugeRegistry, groups: &[Group]) {
         "missed_producers",
         "Producers of the group that are not being collected, excluding drained samplers. Use this metric for alerts",
         groups.iter().flat_map(|group| {
-            reasons(group, |these| !these.is_out_of_service)
+            uncollected_counts_by_reason(group, |these| !these.is_out_of_service)
                 .into_iter()
                 .map(move |(reason, count)| (vec![("group", group.name.to_string()), ("reason", reason)], count as f64))
         }),
@@ -210,7 +210,7 @@ fn groups(all: &mut GaugeRegistry, groups: &[Group]) {
     each(
         "aggregator_fair_producers",
         "Producers that the aggregator would have if its group were perfectly balanced, taking weights into account",
-        &|group, aggregator| Some(group.producers as f64 * share(group, aggregator)),
+        &|group, aggregator| Some(group.producers as f64 * target_load_fraction(group, aggregator)),
     );
     each("aggregator_sets", "Metric sets that the aggregator is collecting from its producers", &|_, aggregator| {
         Some(aggregator.sets as f64)
@@ -226,7 +226,7 @@ fn groups(all: &mut GaugeRegistry, groups: &[Group]) {
         &|group, aggregator| {
             aggregator.load_bytes_per_s?;
             let loads = group.aggregators.iter().filter_map(|aggregator| aggregator.load_bytes_per_s);
-            Some(loads.sum::<f64>() * share(group, aggregator))
+            Some(loads.sum::<f64>() * target_load_fraction(group, aggregator))
         },
     );
     each(
@@ -237,7 +237,7 @@ fn groups(all: &mut GaugeRegistry, groups: &[Group]) {
 }
 
 /// Returns the fraction of its group's load that an aggregator should currently have.
-fn share(group: &Group, aggregator: &Aggregator) -> f64 {
+fn target_load_fraction(group: &Group, aggregator: &Aggregator) -> f64 {
     let weight = |aggregator: &Aggregator| match aggregator.state {
         DaemonState::Up if aggregator.drained.is_none() => f64::from(aggregator.weight_percent),
         _ => 0.0,
@@ -247,7 +247,7 @@ fn share(group: &Group, aggregator: &Aggregator) -> f64 {
 }
 
 /// Counts the uncollected producers of a group by reason. Every known reason is included, even with a count of 0.
-fn reasons(group: &Group, include: impl Fn(&Uncollected) -> bool) -> BTreeMap<String, usize> {
+fn uncollected_counts_by_reason(group: &Group, include: impl Fn(&Uncollected) -> bool) -> BTreeMap<String, usize> {
     let known = [
         UncollectedReason::NotPlanned,
         UncollectedReason::NoAggregator,

@@ -16,13 +16,13 @@ pub enum CollectionObstacle {
     /// The aggregators have just been told to connect.
     Connecting,
     NotAssigned,
-    /// No instance that responds manages the group.
+    /// No maestro instance that responds manages the group.
     Unmanaged,
     NoAggregator {
         is_only_aggregator: bool,
     },
     AggregatorUnresponsive,
-    /// The reason is in its published form.
+    /// `reason` is the fixed string that `explain_down_reason` translates for operators.
     DaemonDown {
         reason: String,
     },
@@ -64,7 +64,7 @@ pub enum CollectionObstacle {
     OnlyPausedAggregators {
         paused: NameSet,
     },
-    /// An obstacle that was received as JSON.
+    /// An obstacle that was read from the JSON of a status, which has only its text and key.
     Published {
         text: String,
         key: String,

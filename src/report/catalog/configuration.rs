@@ -11,7 +11,7 @@ use crate::util::NameSet;
 use crate::util::printable::shell_quoted;
 use crate::util::words::{are, capitalize};
 
-/// The key of all conditions about the source. The status shows at most one of them.
+/// The `Condition::key` of all conditions about the configuration source. The status shows at most one of them.
 pub(crate) const SOURCE_KEY: &str = "configuration";
 
 const PREVIOUS_STAYS: &str = "maestro is still using the previous configuration.";
@@ -67,7 +67,7 @@ conditions! {
     /// The YAML file has become unreadable while maestro is running.
     CONFIG_UNREADABLE = FileUnreadable {
         path: PathBuf,
-        /// Names the file and the error of the operating system.
+        /// A message with the path of the file and the error of the operating system.
         reason: String,
     } => {
         Condition::warning(reason)

@@ -64,7 +64,7 @@ impl Failover {
     }
 }
 
-fn count(cases: &Cases) -> usize {
+fn count_daemons(cases: &Cases) -> usize {
     cases.iter().map(|(_, names)| names.len()).sum()
 }
 
@@ -72,7 +72,7 @@ fn aggregators_of(group: &Name, state: &str, end: &str) -> MessageTemplate {
     MessageTemplate { of: format!(" in {group}"), by_name: true, ..MessageTemplate::new("aggregator", state, end) }
 }
 
-/// Returns the key of a drain or a pause, which includes its start time.
+/// Returns the condition key of a drain or a pause, which includes its start time.
 fn exemption_key(daemons: &NameSet, kind: &str, state: &str, since_ms: u64) -> String {
     let subject = match daemons.first() {
         Some(name) if daemons.len() == 1 => name.to_string(),
@@ -105,7 +105,7 @@ conditions! {
     AGGREGATOR_DOWN = AggregatorDown {
         group: Name,
         aggregators: Cases,
-        /// The distinct reasons, in their published form.
+        /// The distinct reasons why they are down, as the fixed strings that `explain_down_reason` translates.
         reasons: Vec<String>,
         failover: Failover,
         is_losing_data: bool,
@@ -114,7 +114,7 @@ conditions! {
         now_ms: u64,
     } => {
         let tone = if *is_losing_data { Severity::Alarm } else { Severity::Warning };
-        let down = count(aggregators);
+        let down = count_daemons(aggregators);
         let mut reasons: Vec<String> = reasons.iter().map(|reason| explain_down_reason(reason)).collect();
         reasons.dedup();
         let action = if *failover == Failover::Withheld {
@@ -132,7 +132,7 @@ conditions! {
 
     /// Aggregators are up again, and must stay up for a while before they get their producers back.
     AGGREGATOR_RETURNING = AggregatorReturning { group: Name, aggregators: Cases, remaining_s: u64, now_ms: u64 } => {
-        let its = plural(count(aggregators), "its", "their");
+        let its = plural(count_daemons(aggregators), "its", "their");
         Condition::per_daemon(Severity::Moving, aggregators_of(group, "{are} up again", ""), aggregators, *now_ms)
             .advice(format!("{} producers will move back in {remaining_s} s.", capitalize(its)))
             .in_group(group)
@@ -155,7 +155,7 @@ conditions! {
 
     /// maestro has drained aggregators that cannot store data.
     AGGREGATOR_CANNOT_STORE = AggregatorCannotStore { group: Name, aggregators: Cases, now_ms: u64 } => {
-        let its = plural(count(aggregators), "its", "their");
+        let its = plural(count_daemons(aggregators), "its", "their");
         Condition::per_daemon(Severity::Drained, aggregators_of(group, "cannot store data", ""), aggregators, *now_ms)
             .advice(format!("The rest of the group is collecting {its} producers until storing works again."))
             .in_group(group)
@@ -178,7 +178,7 @@ conditions! {
             Condition::per_daemon(Severity::Moving, phrase, aggregators, *now_ms)
                 .advice(format!("{} {} not handed over yet.", pluralize(*remaining, "producer"), are(*remaining)))
         } else {
-            let its = plural(count(aggregators), "its", "their");
+            let its = plural(count_daemons(aggregators), "its", "their");
             let advice = format!("The rest of the group is collecting {its} producers. {}", terms.join(" "));
             Condition::per_daemon(Severity::Drained, phrase, aggregators, *now_ms).advice(advice.trim_end())
         };
@@ -188,14 +188,14 @@ conditions! {
     /// Samplers are down for the same reason.
     SAMPLER_DOWN = SamplerDown {
         samplers: Cases,
-        /// In its published form.
+        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
         reason: String,
         is_critical: bool,
         now_ms: u64,
     } => {
         let tone = if *is_critical { Severity::Alarm } else { Severity::Warning };
         let advice = plural(
-            count(samplers),
+            count_daemons(samplers),
             "Check the node and its ldmsd. Collection resumes automatically when it is back.",
             "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
         );

@@ -9,7 +9,7 @@ use crate::report::Condition;
 use crate::util::words::{capitalize, pluralize};
 use crate::util::{Name, NameSet};
 
-/// The two kinds of exemptions, each of which has a file in the state directory.
+/// Drains or pauses (together called exemptions). Each of the two has a file in the state directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExemptionKind {
     Drains,
@@ -25,7 +25,7 @@ impl fmt::Display for ExemptionKind {
     }
 }
 
-fn disk(aggregators: &NameSet, path: &Path) -> String {
+fn describe_disk(aggregators: &NameSet, path: &Path) -> String {
     format!("the disk for {} on {}", path.display(), list(aggregators))
 }
 
@@ -41,7 +41,7 @@ conditions! {
         } else {
             "Free some space; storing then resumes automatically.".to_owned()
         };
-        let disk = disk(aggregators, path);
+        let disk = describe_disk(aggregators, path);
         Condition::critical(0, format!("{disk} is full"))
             .advice(format!("Rows written to this store are being lost. {action}"))
             .resolution(format!("{disk} has free space again"))
@@ -53,7 +53,7 @@ conditions! {
     /// The disk of a store on this host has less free space than was used up in the last 12 hours, or since maestro
     /// began to watch it.
     DISK_NEARLY_FULL = DiskNearlyFull { aggregators: NameSet, path: PathBuf } => {
-        let disk = disk(aggregators, path);
+        let disk = describe_disk(aggregators, path);
         Condition::advisory(format!("{disk} is nearly full"))
             .advice("At the recent rate, the disk will be full within hours. Free some space before rows are lost.")
             .resolution(format!("{disk} is no longer nearly full"))
@@ -64,7 +64,7 @@ conditions! {
 
     /// The file system of a store on this host is read-only.
     DISK_READ_ONLY = DiskReadOnly { aggregators: NameSet, path: PathBuf } => {
-        let disk = disk(aggregators, path);
+        let disk = describe_disk(aggregators, path);
         Condition::critical(0, format!("{disk} is read-only"))
             .advice("No rows can be stored there. Make the disk writable, or fix the store's `path`.")
             .resolution(format!("{disk} is writable again"))
@@ -89,7 +89,7 @@ conditions! {
 
     /// A check of the disk of a store on this host has not returned within 30 seconds.
     DISK_UNRESPONSIVE = DiskUnresponsive { aggregators: NameSet, path: PathBuf } => {
-        let disk = disk(aggregators, path);
+        let disk = describe_disk(aggregators, path);
         Condition::advisory(format!("{disk} is not responding"))
             .advice("Rows are queuing up in ldmsd's memory. Check the disk or its file server.")
             .resolution(format!("{disk} is responding again"))

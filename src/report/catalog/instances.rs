@@ -7,7 +7,7 @@ use crate::report::{Condition, ConditionId, Severity};
 use crate::util::words::{are, capitalize, pluralize};
 use crate::util::{Name, NameSet};
 
-fn effect(has_leader: bool) -> &'static str {
+fn effect_on_cluster(has_leader: bool) -> &'static str {
     if has_leader {
         "The other instances are managing the cluster."
     } else {
@@ -23,14 +23,14 @@ fn instances_are(instances: &NameSet) -> String {
     }
 }
 
-/// Returns a list such as ``a has `x`, b has `y` ``. Keys contain such lists, so the format must not change.
-fn settings(by_instance: &BTreeMap<Name, String>) -> String {
+/// Returns a list such as ``a has `x`, b has `y` ``. Condition keys contain such lists, so the format must not change.
+fn settings_list(by_instance: &BTreeMap<Name, String>) -> String {
     let each: Vec<String> = by_instance.iter().map(|(instance, value)| format!("{instance} has `{value}`")).collect();
     each.join(", ")
 }
 
 /// Returns the names of instances in order, so that each of them reports the same text.
-fn pair<'n>(instances: impl IntoIterator<Item = &'n Name>) -> String {
+fn sorted_instance_names<'n>(instances: impl IntoIterator<Item = &'n Name>) -> String {
     let mut names: Vec<&str> = instances.into_iter().map(Name::as_str).collect();
     names.sort_unstable();
     names.join(" and ")
@@ -38,12 +38,12 @@ fn pair<'n>(instances: impl IntoIterator<Item = &'n Name>) -> String {
 
 /// Identifies the difference in options or `maestro_members` between two instances.
 pub(crate) fn mismatch_id(one: &Name, other: &Name) -> ConditionId {
-    ConditionId::new(OptionsDiffer::CODE, pair([one, other]))
+    ConditionId::new(OptionsDiffer::CODE, sorted_instance_names([one, other]))
 }
 
-fn mismatch(what: &str, by_instance: &BTreeMap<Name, String>) -> Condition {
-    let pair = pair(by_instance.keys());
-    let settings = settings(by_instance);
+fn mismatch_condition(what: &str, by_instance: &BTreeMap<Name, String>) -> Condition {
+    let pair = sorted_instance_names(by_instance.keys());
+    let settings = settings_list(by_instance);
     Condition::advisory(format!("maestro instances have different {what}: {settings}"))
         .resolution(format!("maestro instances {pair} now have the same options and `maestro_members`"))
         .object(pair)
@@ -51,27 +51,27 @@ fn mismatch(what: &str, by_instance: &BTreeMap<Name, String>) -> Condition {
 }
 
 conditions! {
-    /// Instances are not running.
+    /// maestro instances are not running.
     INSTANCE_DOWN = InstanceDown { instances: NameSet, has_leader: bool } => {
         Condition::warning(format!("{} down", instances_are(instances)))
-            .advice(format!("{} Check `systemctl status maestro` on each affected host.", effect(*has_leader)))
+            .advice(format!("{} Check `systemctl status maestro` on each affected host.", effect_on_cluster(*has_leader)))
             .resolution("all maestro instances are up")
             .harmless(*has_leader)
             .affecting(instances)
             .key("dead")
     }
 
-    /// Instances are running, but send no commands.
+    /// maestro instances are running, but are suspended: they send no commands to daemons.
     INSTANCE_SUSPENDED = InstanceSuspended { instances: NameSet, reason: String, has_leader: bool } => {
         Condition::warning(format!("{} suspended", instances_are(instances)))
-            .advice(format!("{}. {}", capitalize(reason), effect(*has_leader)))
+            .advice(format!("{}. {}", capitalize(reason), effect_on_cluster(*has_leader)))
             .resolution("no maestro instance is suspended")
             .harmless(*has_leader)
             .affecting(instances)
             .key(format!("suspended: {reason}"))
     }
 
-    /// An instance is running, but does not respond to status requests from the others.
+    /// A maestro instance is running, but does not respond to status requests from the others.
     INSTANCE_UNREACHABLE = InstanceUnreachable { instance: Name, reason: String, has_leader: bool } => {
         Condition::warning(format!("cannot get the status of maestro instance {instance}"))
             .advice(format!(
@@ -85,26 +85,26 @@ conditions! {
             .key(format!("silent {instance}"))
     }
 
-    /// All instances are running, but none is the leader.
+    /// All maestro instances are running, but none is the leader.
     NO_LEADER = NoLeader {} => {
         Condition::warning("no maestro instance is the leader")
-            .advice(format!("{} If this persists, check etcd.", effect(false)))
+            .advice(format!("{} If this persists, check etcd.", effect_on_cluster(false)))
             .resolution("the cluster has a leader again")
             .key("leader")
     }
 
-    /// Two instances have been started with different values of `--rebalance`, `--band`, `--standby` or
+    /// Two maestro instances have been started with different values of `--rebalance`, `--band`, `--standby` or
     /// `--max-removed`.
     INSTANCE_MISMATCH = OptionsDiffer { options: BTreeMap<Name, String> } => {
-        mismatch("options", options)
+        mismatch_condition("options", options)
             .advice("maestro's behavior depends on which instance is the leader. Start all with the same options.")
     }
 
-    /// Two instances have different lists of `maestro_members`.
+    /// Two maestro instances have different lists of `maestro_members`.
     INSTANCE_MISMATCH = MembersDiffer { members: BTreeMap<Name, Vec<Name>> } => {
         let joined = |names: &[Name]| names.iter().map(Name::as_str).collect::<Vec<_>>().join(" ");
         let lists = members.iter().map(|(instance, names)| (instance.clone(), joined(names))).collect();
-        mismatch("`maestro_members`", &lists).advice(
+        mismatch_condition("`maestro_members`", &lists).advice(
             "Some daemons may be managed by two instances or by none. Use the same list in every etcd.yaml, and \
              restart the instances whose list changes.",
         )
@@ -122,7 +122,7 @@ conditions! {
             .key(format!("found cannot tell other maestros through etcd that this one manages {cluster}"))
     }
 
-    /// An instance of a release without codes has reported a condition.
+    /// A maestro instance of a release without codes has reported a condition.
     UNCLASSIFIED = Unclassified { reported: Box<Condition> } => {
         let Condition { tone, lost, is_misdated, key, doing, .. } = &**reported;
         let period = if doing.is_empty() || doing.ends_with(['.', '?']) { "" } else { "." };

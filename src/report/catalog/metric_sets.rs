@@ -31,12 +31,12 @@ impl AffectedSets {
         format!("{} data from {}", list(&self.schemas), list(&self.samplers)).trim_start().to_owned()
     }
 
-    /// Returns the schemas and samplers as they appear in keys.
-    pub(super) fn in_key(&self) -> String {
-        format!("{} of {}", self.schemas_in_key(), list(&self.samplers))
+    /// Returns the schemas and samplers as they appear in condition keys.
+    pub(super) fn key_fragment(&self) -> String {
+        format!("{} of {}", self.schemas_key_fragment(), list(&self.samplers))
     }
 
-    pub(super) fn schemas_in_key(&self) -> String {
+    pub(super) fn schemas_key_fragment(&self) -> String {
         if self.schemas.is_empty() { "metric sets".to_owned() } else { list(&self.schemas) }
     }
 }
@@ -77,7 +77,7 @@ impl Mismatch {
 }
 
 /// Returns the condition with its group, if there is exactly one.
-pub(super) fn in_groups(condition: Condition, groups: &NameSet) -> Condition {
+pub(super) fn with_sole_group(condition: Condition, groups: &NameSet) -> Condition {
     match groups.first() {
         Some(group) if groups.len() == 1 => condition.in_group(group),
         _ => condition,
@@ -128,7 +128,7 @@ conditions! {
             .resolution(format!("{group} pulls all metric sets for storage {policy}"))
             .in_group(group)
             .object(format!("{policy} via {group}"))
-            .key(format!("found nobody fetches {}, which {policy} is to store", sets.in_key()))
+            .key(format!("found nobody fetches {}, which {policy} is to store", sets.key_fragment()))
     }
 
     /// An aggregator has no set memory left.
@@ -227,7 +227,7 @@ conditions! {
                 "found an updater of {places} ticks at the same instant as the level below, and misses up to 29 % of \
                  the samples"
             ));
-        in_groups(condition, groups)
+        with_sole_group(condition, groups)
     }
 
     /// An updater matches no metric set.
@@ -238,6 +238,6 @@ conditions! {
             .resolution(format!("updater {updater} has been corrected or removed"))
             .object(updater)
             .key(format!("found updater {updater} of {places} fetches nothing"));
-        in_groups(condition, groups)
+        with_sole_group(condition, groups)
     }
 }

@@ -7,8 +7,8 @@ use super::wording::list;
 use crate::report::{Condition, Severity};
 use crate::util::{Name, NameSet};
 
-/// Adds what all plugin conditions share. `state` is the part of the key between the plugin and the samplers.
-fn about(condition: Condition, plugin: &Name, samplers: &NameSet, state: &str) -> Condition {
+/// Adds what all plugin conditions share. `state` is the part of the condition key between the plugin and the samplers.
+fn with_plugin_details(condition: Condition, plugin: &Name, samplers: &NameSet, state: &str) -> Condition {
     condition
         .resolution(format!("plugin {plugin} is sampling again on {}", list(samplers)))
         .affecting(samplers)
@@ -24,7 +24,7 @@ conditions! {
                 "The usual cause is a failed sample, after which ldmsd stops the plugin. maestro restarts the plugin \
                  with backoff. Check the ldmsd log for the error.",
             );
-        about(condition, plugin, samplers, "has stopped")
+        with_plugin_details(condition, plugin, samplers, "has stopped")
     }
 
     /// A plugin has begun a sample and does not finish it.
@@ -35,7 +35,7 @@ conditions! {
                  would block the whole ldmsd. Check the device or file system that the plugin reads, then restart \
                  the ldmsd.",
             );
-        about(condition, plugin, samplers, "hangs")
+        with_plugin_details(condition, plugin, samplers, "hangs")
     }
 
     /// A plugin is running, but its thread is stuck.
@@ -46,7 +46,7 @@ conditions! {
                  thread. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` for it \
                  (LDMS 4.5 or later).",
             );
-        about(condition, plugin, samplers, "is blocked")
+        with_plugin_details(condition, plugin, samplers, "is blocked")
     }
 
     /// A plugin has not finished its sample when the aggregator fetches it.
@@ -78,7 +78,7 @@ conditions! {
             duration.as_millis(),
             fetch_delay.as_millis()
         ));
-        about(condition, plugin, samplers, "is too slow")
+        with_plugin_details(condition, plugin, samplers, "is too slow")
             .resolution(format!("plugin {plugin} is no longer too slow on {}", list(samplers)))
     }
 
@@ -89,7 +89,7 @@ conditions! {
             "ldmsd accepted the plugin's configuration. Check that the nodes have something to sample, and that no \
              required option is missing (procnetdev needs `ifaces`, for example).",
         );
-        about(condition, plugin, samplers, "samples nothing")
+        with_plugin_details(condition, plugin, samplers, "samples nothing")
     }
 
     /// A plugin samples on other daemons, but has nothing to sample on these.
@@ -98,6 +98,6 @@ conditions! {
         let condition = Condition::new(Severity::Well, what).advice(
             "The plugin creates metric sets on other nodes. If you expect this data here too, check the ldmsd log.",
         );
-        about(condition, plugin, samplers, "finds nothing to sample")
+        with_plugin_details(condition, plugin, samplers, "finds nothing to sample")
     }
 }

@@ -1,14 +1,14 @@
 //! Explains why a daemon is down.
 //!
-//! Instances publish the reason as a string, compare it with each other's, and use it in keys. That string is therefore
-//! fixed across releases, and is translated here for operators.
+//! maestro instances publish the reason as a string, compare it with each other's, and use it in condition keys. That
+//! string is therefore fixed across releases, and is translated here for operators.
 
 /// Returns a published reason as a short phrase in lower case, such as `connection refused`. A phrase that is already
 /// translated, or not recognized, is returned as it is.
 pub(crate) fn explain_down_reason(published: &str) -> String {
     if let Some(detail) = published.strip_prefix("connection lost: ") {
         return match detail.strip_prefix("the connection broke: ") {
-            Some(error) => os_error(error),
+            Some(error) => shorten_os_error(error),
             None if detail == "the daemon closed the connection" => "connection closed".to_owned(),
             None if detail.starts_with("connection ") => detail.to_owned(),
             None => format!("connection lost, {detail}"),
@@ -19,14 +19,14 @@ pub(crate) fn explain_down_reason(published: &str) -> String {
         return published.to_owned();
     };
     if let Some(error) = detail.strip_prefix("cannot connect: ") {
-        os_error(error)
+        shorten_os_error(error)
     } else if detail.starts_with("cannot resolve the host: ") {
         "host name lookup failed".to_owned()
     } else if detail.starts_with("its ldmsd takes connections") {
         "ldmsd accepts connections but is not responding".to_owned()
-    } else if let Some(timeout) = timeout_in(detail, "no answer") {
+    } else if let Some(timeout) = extract_timeout(detail, "no answer") {
         format!("no response within {timeout}")
-    } else if let Some(timeout) = timeout_in(detail, "not connected") {
+    } else if let Some(timeout) = extract_timeout(detail, "not connected") {
         let step = if detail.contains("looking up") { "host name lookup" } else { "connection" };
         format!("{step} timed out after {timeout}")
     } else if detail.contains("did not prove that it knows the secret") {
@@ -40,12 +40,12 @@ pub(crate) fn explain_down_reason(published: &str) -> String {
 }
 
 /// Turns `Connection refused (os error 111)` into `connection refused`.
-fn os_error(error: &str) -> String {
+fn shorten_os_error(error: &str) -> String {
     error.split_once(" (os error").map_or(error, |(description, _)| description).to_lowercase()
 }
 
 /// Returns the duration in a reason of the form `START … within DURATION …`.
-fn timeout_in<'a>(detail: &'a str, start: &str) -> Option<&'a str> {
+fn extract_timeout<'a>(detail: &'a str, start: &str) -> Option<&'a str> {
     let (_, rest) = detail.strip_prefix(start)?.split_once(" within ")?;
     let rest = rest.split_once(" while ").map_or(rest, |(timeout, _)| timeout);
     rest.split(',').next()

@@ -1,7 +1,7 @@
 //! Conditions about metric sets that reach their aggregator, but are not stored.
 
 use super::declare::conditions;
-use super::metric_sets::{AffectedSets, Mismatch, in_groups};
+use super::metric_sets::{AffectedSets, Mismatch, with_sole_group};
 use super::wording::{SEE_UNLOCK, list};
 use crate::report::Condition;
 use crate::util::{Name, NameSet};
@@ -24,7 +24,7 @@ impl StoreSite {
             .in_group(group)
             .on_aggregator(aggregator)
             .object(format!("{store} on {aggregator}"))
-            .key(format!("found {} is not stored on {aggregator}", sets.in_key()))
+            .key(format!("found {} is not stored on {aggregator}", sets.key_fragment()))
     }
 }
 
@@ -35,7 +35,7 @@ const LOCKED: &str = "The SOS container may be locked by an ldmsd that died whil
 pub enum NotWriting {
     Unknown,
     MayBeLocked,
-    /// The storage policy lacks this key, which its plugin needs.
+    /// The storage policy lacks this YAML key, which its plugin needs.
     LacksKey(&'static str),
 }
 
@@ -50,7 +50,7 @@ conditions! {
         let StoreSite { aggregator, store, .. } = site;
         let condition = site
             .not_storing(sets)
-            .key(format!("found no new samples of {} are stored on {aggregator}", sets.in_key()));
+            .key(format!("found no new samples of {} are stored on {aggregator}", sets.key_fragment()));
         if *has_lists {
             condition.object(format!("{store} on {aggregator}, lists")).advice(format!(
                 "Store plugin {store} has stalled. An empty list in a metric set can make it write until the disk is \
@@ -150,7 +150,7 @@ conditions! {
             ))
             .resolution("each node has its own `component_id`")
             .key(format!("found the rows of {places} name no node"));
-        in_groups(condition, groups)
+        with_sole_group(condition, groups)
     }
 
     /// Metric sets of one schema differ in their metrics, and their storage policy has no decomposition.
@@ -168,7 +168,7 @@ conditions! {
         if *is_confirmed {
             condition
         } else {
-            let schemas = sets.schemas_in_key();
+            let schemas = sets.schemas_key_fragment();
             let samplers = list(&sets.samplers);
             let what = format!(
                 "{aggregator} is storing only some {schemas} data, because some of its metric sets from {samplers} have \
@@ -236,7 +236,7 @@ conditions! {
         } else {
             Condition::warning(what).losing_samples()
         };
-        in_groups(condition, groups)
+        with_sole_group(condition, groups)
             .advice(mismatch.explain())
             .resolution(format!("storage policy {policy} has been corrected or removed"))
             .object(policy)

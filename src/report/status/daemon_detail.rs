@@ -21,7 +21,7 @@ pub struct DaemonDetail {
     pub daemon: Name,
     pub host: String,
     pub state: DaemonState,
-    /// When the state began, in milliseconds since the epoch.
+    /// When the daemon entered its current `state`, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
     /// The drain, if an operator has drained the sampler.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,7 @@ pub struct DaemonDetail {
     /// The sampling interval of each plugin.
     #[serde(default)]
     pub intervals: BTreeMap<Name, String>,
-    /// The paths of the daemon's samples.
+    /// The paths of the daemon's samples through the aggregators to the stores.
     pub ways: Vec<DataPath>,
     pub refusals: Vec<Refusal>,
     /// The conditions that affect the daemon, the most severe first. Earlier releases do not send them.
@@ -91,7 +91,7 @@ impl DaemonCondition {
 
 /// Returns the conditions that affect a daemon, the most severe first.
 ///
-/// Rejected commands and findings do not come from the assessment, which omits the problems of drained samplers.
+/// Reads [`Status::refusals`] and [`Status::findings`] directly, because the assessment omits drained samplers.
 pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
     let mut conditions = Vec::new();
     for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
@@ -174,7 +174,7 @@ impl DetailBuilder<'_> {
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
             ways: self.paths(name, &findings_for(name, self.status), &mut Vec::new()),
-            refusals: self.refused_by(name).cloned().collect(),
+            refusals: self.refusals_of_daemon(name).cloned().collect(),
             conditions: conditions_of(name, self.status),
             about: Vec::new(),
         };
@@ -182,7 +182,7 @@ impl DetailBuilder<'_> {
         detail
     }
 
-    fn refused_by(&self, daemon: &Name) -> impl Iterator<Item = &Refusal> {
+    fn refusals_of_daemon(&self, daemon: &Name) -> impl Iterator<Item = &Refusal> {
         self.status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon))
     }
 
@@ -201,7 +201,7 @@ impl DetailBuilder<'_> {
         let configured =
             configured.flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)));
         let advertised = self.relations.advertises_to(daemon).filter_map(|group| {
-            let producer = self.advertised_as(daemon, self.group(group)?)?;
+            let producer = self.advertised_producer_name(daemon, self.group(group)?)?;
             Some((group, producer))
         });
         let all: BTreeSet<(&Name, Name)> = configured.chain(advertised).collect();
@@ -219,7 +219,7 @@ impl DetailBuilder<'_> {
                 aggregator.as_ref().map(|aggregator| self.paths(aggregator, findings, visited)).unwrap_or_default();
             visited.pop();
             let is_refused = |policy: &Name| {
-                let refuses = |name| self.refused_by(name).any(|refusal| refusal.policies.contains(policy));
+                let refuses = |name| self.refusals_of_daemon(name).any(|refusal| refusal.policies.contains(policy));
                 aggregator.as_ref().is_some_and(refuses)
                     || findings.iter().any(|condition| condition.policies.contains(policy))
             };
@@ -245,8 +245,8 @@ impl DetailBuilder<'_> {
         ways
     }
 
-    /// Returns the names under which a group reports a producer: those of its shares if it is split, and otherwise its
-    /// own. Only the instance that plans the group knows the shares, so they are taken from the status.
+    /// Returns the names under which a group reports a producer: those of its shares (parts) if it is split, and
+    /// otherwise its own. Only the maestro instance that plans the group knows the shares, so the status supplies them.
     fn reported_names(&self, group: &Name, producer: &Name) -> impl Iterator<Item = Name> {
         let group = self.group(group);
         let is_reported = |name: &Name| {
@@ -265,7 +265,7 @@ impl DetailBuilder<'_> {
 
     /// Returns the producer name of a daemon that has advertised itself to a group, or the daemon's own name if the
     /// group is still waiting for the advertisement.
-    fn advertised_as(&self, daemon: &Name, group: &Group) -> Option<Name> {
+    fn advertised_producer_name(&self, daemon: &Name, group: &Group) -> Option<Name> {
         if let Some(producer) = group.advertised.get(daemon) {
             return Some(producer.clone());
         }
@@ -285,7 +285,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
         DaemonState::Down { reason } => format!("down{} ({reason})", since(status, detail.since_ms)),
     };
     let mut lines = vec![format!("{} on {}: {state}", detail.daemon, detail.host)];
-    for (code, state, exemption) in exemptions(detail, status) {
+    for (code, state, exemption) in drain_and_pause(detail, status) {
         lines.push(format!("{} [{code}]", describe_exemption(state, exemption, status.at_ms)));
     }
     lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", format_elapsed(age_s * 1_000))));
@@ -306,7 +306,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
 }
 
 /// Returns the drain and the pause of a daemon, each with its code and the word for its state.
-fn exemptions<'s>(detail: &'s DaemonDetail, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
+fn drain_and_pause<'s>(detail: &'s DaemonDetail, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
     let mut exemptions = Vec::new();
     if let Some(drain) = &detail.out_of_service {
         exemptions.push((SamplerDrained::CODE, "drained", drain));
@@ -320,7 +320,7 @@ fn exemptions<'s>(detail: &'s DaemonDetail, status: &Status) -> Vec<(Code, &'sta
 
 /// Returns one line for each condition of a daemon, except for the drain and the pause that [`about`] shows.
 pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<String> {
-    let shown = exemptions(detail, status);
+    let shown = drain_and_pause(detail, status);
     let others = detail.conditions.iter().filter(|condition| shown.iter().all(|(code, ..)| *code != condition.code));
     others.map(|condition| condition.line(status.at_ms)).collect()
 }
@@ -329,11 +329,11 @@ pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<Str
 pub(crate) fn steps(path: &DataPath) -> Vec<String> {
     let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
     let trouble = |why: &UncollectedReason| format!(" (not collected: {why})");
-    let stores = (!path.stores.is_empty()).then(|| format!("stores {}", listed(&path.stores)));
+    let stores = (!path.stores.is_empty()).then(|| format!("stores {}", comma_separated(&path.stores)));
     std::iter::once(step + &path.why.as_ref().map(trouble).unwrap_or_default()).chain(stores).collect()
 }
 
-fn listed(names: &[Name]) -> String {
+fn comma_separated(names: &[Name]) -> String {
     names.iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn terms(terms: &Exemption, now_ms: u64) -> String {
     if !terms.by.is_empty() {
         parts.push(format!("by {}", printable(&terms.by)));
     }
-    parts.push(end_of(terms, now_ms));
+    parts.push(describe_end(terms, now_ms));
     if !terms.reason.is_empty() {
         parts.push(format!("reason: {}", printable(&terms.reason)));
     }
@@ -45,14 +45,14 @@ pub(crate) fn terms_as_sentences(verb: &str, terms: &Exemption, now_ms: u64) -> 
     if !terms.by.is_empty() {
         text += &format!(" by {}", printable(&terms.by));
     }
-    text += &format!(" {}.", end_of(terms, now_ms));
+    text += &format!(" {}.", describe_end(terms, now_ms));
     if !terms.reason.is_empty() {
         text += &format!(" Reason: {}.", printable(terms.reason.trim_end_matches('.')));
     }
     text
 }
 
-fn end_of(terms: &Exemption, now_ms: u64) -> String {
+fn describe_end(terms: &Exemption, now_ms: u64) -> String {
     match (terms.until_up, terms.until_ms.map(|until_ms| clock(until_ms, now_ms))) {
         (true, Some(time)) => format!("until ldmsd restarts ({time} UTC at the latest)"),
         (true, None) => "until ldmsd restarts".to_owned(),

@@ -1,4 +1,5 @@
-//! The JSON of the conditions that instances exchange. Earlier releases have no codes, and know `doing` as `cure`.
+//! The JSON of `Status::findings`, the conditions that maestro instances exchange. Earlier releases have no codes, and
+//! use the name `cure` for the field `doing`.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -100,7 +100,7 @@ impl Status {
 }
 
 impl Group {
-    /// Returns what to append to the names of the group's storage policies, if their result is unknown.
+    /// Returns what to append to the names of the group's storage policies, if maestro cannot verify that they store.
     pub(super) fn storage_caveat(&self) -> &'static str {
         if self.sends_rows {
             " (delivery not verified)"
@@ -116,11 +116,11 @@ impl Group {
 pub struct Aggregator {
     pub name: Name,
     pub state: DaemonState,
-    /// When the state began, in milliseconds since the epoch; `None` if it has not changed since maestro started.
+    /// When `state` last changed, in milliseconds since the epoch; `None` if it has not changed since maestro started.
     pub since_ms: Option<u64>,
     /// Set if the aggregator is drained.
     pub drained: Option<Drained>,
-    /// The aggregator's weight, as a percentage of an even share.
+    /// The aggregator's weight, as a percentage of what it would get if the group's load were divided equally.
     pub weight_percent: u32,
     /// The producers that the aggregator collects, or is about to collect.
     #[serde(with = "serde_hostlist")]
@@ -212,7 +212,7 @@ pub struct Uncollected {
     /// A more specific cause and its fix, as sentences; empty if only `why` is known.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
-    /// The fixed identifier of `cause`, for the key of the condition. Releases without it use `cause` itself.
+    /// The fixed identifier of `cause`, for `Condition::key`. Releases without this field use `cause` itself.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause_key: String,
     /// Whether an operator has drained the samplers of these producers.
@@ -235,7 +235,7 @@ pub struct Uncollected {
 pub enum UncollectedReason {
     #[default]
     NotPlanned,
-    /// The instance that manages the group has not reported on it. The producers may still be collected.
+    /// The maestro instance that manages the group has not reported on it. The producers may still be collected.
     Unknown,
     NoAggregator,
     /// The aggregator became unresponsive together with others. The cause may be a network partition that affects only

@@ -1,4 +1,4 @@
-//! Merges the statuses of several instances. Each instance knows only its own samplers and the groups that it plans.
+//! Merges the statuses of several maestro instances. Each knows only its own samplers and the groups that it plans.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use crate::report::Condition;
 use crate::report::catalog::explain_down_reason;
 use crate::util::{Name, NameSet};
 
-/// The response of another instance to a status query.
+/// The response of another maestro instance to a status query.
 #[derive(Debug, Clone)]
 pub struct PeerStatus {
     pub maestro: Name,
@@ -48,10 +48,10 @@ impl Status {
         self.ages = self.groups.iter_mut().map(|group| (group.name.clone(), std::mem::take(&mut group.ages))).collect();
         let down = self.down_reasons();
         for group in &mut self.groups {
-            complete_reasons(group, cluster, &down);
+            attribute_uncollected_to_down_daemons(group, cluster, &down);
         }
         self.assessment = Assessment::of(&self);
-        self.name_daemons(cluster);
+        self.replace_producer_names_with_daemons(cluster);
         self.assessment.by_code = summarize(&self.assessment.matters);
         self.explain_reasons();
         self.words = StatusText {
@@ -119,7 +119,7 @@ impl Status {
     }
 
     /// Replaces producer names in the conditions with daemon names, because producers may be named after addresses.
-    fn name_daemons(&mut self, cluster: &Cluster) {
+    fn replace_producer_names_with_daemons(&mut self, cluster: &Cluster) {
         let mut daemons: BTreeMap<Name, Name> = BTreeMap::new();
         for group in &self.groups {
             daemons.extend(group.advertised.iter().map(|(daemon, producer)| (producer.clone(), daemon.clone())));
@@ -143,8 +143,8 @@ impl Status {
         }
     }
 
-    /// Translates the reasons why daemons are down from their published form. The keys need that form, so this comes
-    /// after the assessment.
+    /// Translates the reasons why daemons are down from the fixed strings that instances exchange into text for
+    /// operators. Condition keys contain the fixed strings, so this comes after the assessment.
     fn explain_reasons(&mut self) {
         let explain = |reason: &mut String| *reason = explain_down_reason(reason);
         for down in &mut self.samplers.down {
@@ -199,7 +199,7 @@ impl Samplers {
 
 /// Gives the real reason for producers without a connection or without metric sets whose daemons are down. Another
 /// instance may manage such a daemon, or maestro may be treating it as down after a crash loop.
-fn complete_reasons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
+fn attribute_uncollected_to_down_daemons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
     let producers = cluster.groups.get(&group.name).map(|group| &group.producers);
     let advertisers: BTreeMap<&Name, &Name> =
         group.advertised.iter().map(|(daemon, producer)| (producer, daemon)).collect();

@@ -1,6 +1,6 @@
 //! The status of a cluster, for its operators: plain data, which `maestro` serves as JSON and `maestro_ctrl` reads.
 //!
-//! Each instance fills in its own part. [`Status::join`] merges the parts of several instances.
+//! Each maestro instance fills in its own part. [`Status::join`] merges the parts of several instances.
 
 mod assessment;
 mod conditions;
@@ -105,7 +105,7 @@ pub struct Configuration {
     pub revision: Option<i64>,
     /// The number of configured daemons.
     pub daemons: usize,
-    /// The path of the copy on maestro's host, which `maestro_ctrl --diff` reads if there is no etcd.
+    /// The path of maestro's copy of the active configuration, which `maestro_ctrl --diff` reads if there is no etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
     /// Why a newer configuration is not active, or why the active one may be out of date.
@@ -128,7 +128,7 @@ pub struct Gaps {
 }
 
 impl Gaps {
-    /// Sums the gaps that these events report.
+    /// Sums the lost samples that these events report.
     pub fn of<'e>(events: impl IntoIterator<Item = &'e LoggedEvent>) -> Gaps {
         let gaps = events.into_iter().filter_map(|event| event.gap.as_ref());
         gaps.fold(Gaps::default(), |all, gap| {

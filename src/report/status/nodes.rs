@@ -18,7 +18,7 @@ pub struct Node {
     pub name: Name,
     pub host: String,
     pub state: DaemonState,
-    /// When the state began, in milliseconds since the epoch.
+    /// When the daemon entered its current `state`, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
     /// The severity of the node as a whole. Earlier releases do not send it.
     #[serde(default)]
@@ -41,7 +41,7 @@ pub struct Node {
     pub not_stored: Vec<String>,
 }
 
-/// Selects the nodes of any of these kinds, or all nodes if no kind is set. A drained node is neither down nor late.
+/// Selects the nodes that match any flag that is set, or all nodes if none is. A drained node is neither down nor late.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct NodeFilter {
@@ -98,7 +98,7 @@ pub(crate) fn describe_exemption(state: &str, exemption: &Exemption, now_ms: u64
     format!("{state}{} {}", age.unwrap_or_default(), terms(exemption, now_ms))
 }
 
-/// Returns the findings that affect a daemon.
+/// Returns the conditions in [`Status::findings`], such as the results of periodic checks, that affect a daemon.
 pub(crate) fn findings_for<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Condition> {
     status.findings.iter().filter(|condition| condition.names.contains(daemon)).collect()
 }
@@ -136,7 +136,7 @@ struct ProducerState<'s> {
 }
 
 impl<'s> ProducerState<'s> {
-    /// Merges the states from two groups, or from two shares of one producer.
+    /// Merges the states from two groups, or from two shares (parts) of one split producer.
     fn merge(self, other: ProducerState<'s>) -> ProducerState<'s> {
         ProducerState {
             aggregator: self.aggregator.or(other.aggregator),
@@ -219,8 +219,8 @@ pub fn nodes(
     Ok(daemons.into_iter().map(node).collect())
 }
 
-/// Returns the collection state of each producer, by group and producer name. The shares of a split producer are
-/// merged.
+/// Returns the collection state of each producer, by group and producer name. The shares (parts) of a split producer
+/// are merged.
 fn producer_states<'s>(status: &'s Status) -> HashMap<(&'s Name, Name), ProducerState<'s>> {
     let mut states: HashMap<(&Name, Name), ProducerState<'s>> = HashMap::new();
     for group in &status.groups {

@@ -29,7 +29,7 @@ impl Refusal {
     pub fn new(daemon: &Name, subject: String, command: String, (code, text): (i32, &str), since_ms: u64) -> Refusal {
         // The reply may quote secrets from the command.
         let text = secrets::hide(text, secrets::is_secret);
-        let answer = format!("{code} ({}) {}", meaning(code), printable(&text)).trim_end().to_owned();
+        let answer = format!("{code} ({}) {}", describe_result_code(code), printable(&text)).trim_end().to_owned();
         let daemons = NameSet::from_iter([daemon.clone()]);
         Refusal { subject, command, answer, since_ms, daemons, policies: NameSet::default() }
     }
@@ -70,7 +70,7 @@ impl Refusal {
 }
 
 /// Describes a result code (see [`crate::ldmsd::protocol::requests`]).
-fn meaning(code: i32) -> &'static str {
+fn describe_result_code(code: i32) -> &'static str {
     match code {
         0 => "malformed request",
         1 => "not permitted",

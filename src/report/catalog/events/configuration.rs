@@ -10,8 +10,8 @@ use crate::report::catalog::wording::{list, plural};
 use crate::util::NameSet;
 use crate::util::words::{are, capitalize, pluralize};
 
-/// Adds text from a file below the message. Only the log gets it.
-fn quoting(text: &str, event: ClusterEvent) -> ClusterEvent {
+/// Adds text from a file below the message. The text is logged, but not put in the event log.
+fn with_quoted_lines(text: &str, event: ClusterEvent) -> ClusterEvent {
     ClusterEvent { quoted: text.lines().map(str::to_owned).collect(), ..event }
 }
 
@@ -39,12 +39,12 @@ events! {
 
     /// The YAML file has a warning when maestro starts. Only the log has this event.
     CONFIG_WARNING = FileWarning { path: PathBuf, diagnostic: String } => {
-        quoting(diagnostic, ClusterEvent::warning(format!("warning in {}", path.display())))
+        with_quoted_lines(diagnostic, ClusterEvent::warning(format!("warning in {}", path.display())))
     }
 
     /// The YAML file has changed and has these errors. Only the log has this event.
     CONFIG_INVALID = FileErrors { path: PathBuf, diagnostics: String } => {
-        quoting(diagnostics, ClusterEvent::warning(format!("cannot apply {} because of the following errors", path.display())))
+        with_quoted_lines(diagnostics, ClusterEvent::warning(format!("cannot apply {} because of the following errors", path.display())))
     }
 
     /// maestro has started from its local copy, and can now read the configuration from etcd.
@@ -67,7 +67,7 @@ events! {
     ETCD_SETTINGS_NOT_RELOADED = EtcdSettingsInvalid { path: PathBuf, error: String } => {
         let event = ClusterEvent::warning(format!("cannot reload {}", path.display()))
             .advice("maestro is still using the previous etcd settings. Fix the file, and reload maestro again.");
-        quoting(error, event)
+        with_quoted_lines(error, event)
     }
 
     /// maestro has received SIGHUP, and `maestro_members` in etcd.yaml differs from the list at the start.

@@ -56,7 +56,7 @@ events! {
     /// sampler that is down begins to fail the handshake. The event is no warning if the sampler is drained.
     SAMPLER_DOWN = SamplerWentDown {
         sampler: Name,
-        /// In its published form.
+        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
         reason: String,
         /// Whether the cause is on maestro's own host.
         is_local_fault: bool,
@@ -87,7 +87,7 @@ events! {
     /// instance is suspended. Also occurs if any aggregator that is down begins to fail the handshake.
     AGGREGATOR_DOWN = AggregatorUnreachable {
         aggregator: Name,
-        /// In its published form.
+        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
         reason: String,
         /// Whether the cause is on maestro's own host.
         is_local_fault: bool,

@@ -83,8 +83,8 @@ pub(super) fn describe_paused_owners(paused: &NameSet) -> String {
     )
 }
 
-/// Returns the reason that the status shows for an unresponsive aggregator that keeps its producers. `reason` is in its
-/// published form.
+/// Returns the reason that the status shows for an unresponsive aggregator that keeps its producers. `reason` is the
+/// fixed string that `explain_down_reason` translates.
 pub(crate) fn explain_unresponsive(reason: &str, is_delivering: bool) -> String {
     let evidence = if is_delivering {
         "but samples are still arriving downstream"
@@ -94,7 +94,7 @@ pub(crate) fn explain_unresponsive(reason: &str, is_delivering: bool) -> String 
     format!("{}, {evidence}", explain_down_reason(reason))
 }
 
-fn is_down(aggregator: &Name, reason: &str) -> String {
+fn describe_down(aggregator: &Name, reason: &str) -> String {
     format!("aggregator {aggregator} is down ({})", explain_down_reason(reason))
 }
 
@@ -114,7 +114,7 @@ fn describe_paused_successors(paused: &NameSet) -> String {
 }
 
 /// Formats a time in seconds, rounded up to a tenth: `0.9 s`.
-fn in_tenths(elapsed: Duration) -> String {
+fn format_tenths_of_second(elapsed: Duration) -> String {
     let tenths = elapsed.as_micros().div_ceil(100_000);
     format!("{}.{} s", tenths / 10, tenths % 10)
 }
@@ -125,7 +125,7 @@ events! {
     AGGREGATOR_DOWN = AggregatorFailed {
         group: Name,
         aggregator: Name,
-        /// In its published form.
+        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
         reason: String,
         /// Where its producers go.
         moves: Vec<Moving>,
@@ -150,10 +150,10 @@ events! {
         }
         // A drained aggregator is expected to be shut down.
         let event = if *is_drained {
-            ClusterEvent::info(format!("drained {}", is_down(aggregator, reason)))
+            ClusterEvent::info(format!("drained {}", describe_down(aggregator, reason)))
         } else {
             sentences.push("Check the host and restart its ldmsd.".to_owned());
-            ClusterEvent::warning(is_down(aggregator, reason))
+            ClusterEvent::warning(describe_down(aggregator, reason))
         };
         ClusterEvent { moves: moves.clone(), ..event }
             .advice(sentences.join(" "))
@@ -166,7 +166,7 @@ events! {
     AGGREGATOR_DOWN = LastAggregatorFailed {
         group: Name,
         aggregator: Name,
-        /// In its published form.
+        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
         reason: String,
         /// All producers of the group.
         producers: NameSet,
@@ -183,7 +183,7 @@ events! {
             0 => String::new(),
             count => format!(", so data from {} ({}) is not being collected", pluralize(count, "producer"), list(sources)),
         };
-        ClusterEvent { uncollected: producers.clone(), ..ClusterEvent::warning(is_down(aggregator, reason)) }
+        ClusterEvent { uncollected: producers.clone(), ..ClusterEvent::warning(describe_down(aggregator, reason)) }
             .advice(format!("{cause}{effect}. Check the host and restart its ldmsd."))
             .of([aggregator])
             .in_group(group)
@@ -203,7 +203,7 @@ events! {
     AGGREGATOR_DOWN = AggregatorUnresponsive {
         group: Name,
         aggregator: Name,
-        /// In its published form.
+        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
         reason: String,
         /// Whether a downstream aggregator has received samples from it since it stopped responding.
         is_delivering: bool,
@@ -251,7 +251,7 @@ events! {
             "{} of aggregator {aggregator} {} being collected again, {} after the failover began",
             pluralize(*producers, "producer"),
             are(*producers),
-            in_tenths(*elapsed)
+            format_tenths_of_second(*elapsed)
         ))
         .advice(if *has_subscriptions { lost_messages } else { "" })
         .measured(MetricUpdate::Takeover(*elapsed))

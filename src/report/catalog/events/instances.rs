@@ -22,24 +22,24 @@ events! {
             .advice("This instance sends no commands while it is suspended. All ldmsds keep running.")
     }
 
-    /// This instance remains suspended, for another kind of reason than before.
+    /// This maestro instance remains suspended, for another kind of reason than before.
     INSTANCE_SUSPENDED = StillSuspended { instance: Name, reason: String } => {
         ClusterEvent::warning(format!("{instance} is still suspended: {reason}"))
     }
 
-    /// The registration of another instance in etcd has ended.
+    /// The registration of another maestro instance in etcd has ended.
     INSTANCE_DOWN = InstanceLeft { instance: Name, up: usize, all: usize } => {
         ClusterEvent::warning(format!("maestro instance {instance} is down ({up} of {all} instances up)"))
             .advice("The remaining instances are taking over its daemons.")
     }
 
-    /// Another instance has registered in etcd.
+    /// Another maestro instance has registered in etcd.
     INSTANCE_DOWN = InstanceJoined { instance: Name, up: usize, all: usize } => {
         ClusterEvent::resolved(format!("maestro instance {instance} is up ({up} of {all} instances up)"))
             .advice("The instance is taking over its share of the daemons.")
     }
 
-    /// An instance cannot reach any of its aggregators, or any of its samplers if it has no aggregators.
+    /// A maestro instance cannot reach any of its aggregators, or any of its samplers if it has no aggregators.
     INSTANCE_ISOLATED = InstanceIsolated {
         instance: Name,
         /// The number of these daemons, which only the instance itself knows.
@@ -50,14 +50,14 @@ events! {
             .advice("Instances that can still reach daemons are taking over. Check the network of its host.")
     }
 
-    /// An isolated instance can reach a daemon again.
+    /// A maestro instance that could reach none of its daemons can reach one again.
     INSTANCE_ISOLATED = InstanceReconnected { instance: Name } => {
         ClusterEvent::resolved(format!("maestro instance {instance} can reach its daemons and is managing them again"))
     }
 
     /// maestro has started without `maestro_members`, and etcd shows that another instance manages the cluster.
     INSTANCE_WAITING = ClusterInUse {
-        /// Says which instance manages the cluster.
+        /// A message, without a final period, that names the maestro instance that manages the cluster.
         holder: String,
     } => {
         ClusterEvent::warning(holder).advice(WAITING)
@@ -95,13 +95,13 @@ events! {
             .of([sampler])
     }
 
-    /// This instance cannot encode a report for the other instances. This is a bug.
+    /// This maestro instance cannot encode a report for the other instances. This is a bug.
     INTERNAL_ERROR = ReportNotEncoded { error: String } => {
         ClusterEvent::warning(format!("cannot publish a report to the other maestro instances: {error}"))
             .advice("Report this as a bug.")
     }
 
-    /// This instance cannot parse a report that another instance has published in etcd.
+    /// This maestro instance cannot parse a report that another instance has published in etcd.
     INSTANCE_REPORT_UNREADABLE = ReportUnreadable { instance: Name, error: String } => {
         ClusterEvent::warning(format!("cannot read a report from maestro instance {instance}: {error}"))
             .advice("Check that all instances run the same version.")

@@ -42,7 +42,7 @@ impl fmt::Display for Exit {
 }
 
 /// Formats a time in tenths of a second below 10 s, in seconds below 2 minutes, and otherwise in minutes.
-fn rounded(time: Duration) -> String {
+fn format_rounded_duration(time: Duration) -> String {
     match time.as_secs() {
         0..10 => format!("{:.1} s", time.as_secs_f64()).replace(".0 s", " s"),
         10..120 => format!("{} s", time.as_secs()),
@@ -120,13 +120,13 @@ events! {
     } => {
         let uptime = match uptime {
             Some(time) if *time < IMMEDIATELY => " immediately after starting".to_owned(),
-            Some(time) => format!(" after {}", rounded(*time)),
+            Some(time) => format!(" after {}", format_rounded_duration(*time)),
             None => String::new(),
         };
         let action = if *is_persistent {
             format!("The daemon has failed {failures} times in a row. Retrying with backoff until you fix the cause.")
         } else {
-            format!("Restarting in {}.", rounded(*restart_delay))
+            format!("Restarting in {}.", format_rounded_duration(*restart_delay))
         };
         let tail = if log_tail.is_empty() { "" } else { " The daemon's log ends with:" };
         ClusterEvent { quoted: log_tail.clone(), ..ClusterEvent::warning(format!("{daemon} {exit}{uptime}")) }
@@ -141,7 +141,7 @@ events! {
 
     /// A supervised ldmsd has not exited in time after SIGTERM.
     LDMSD_STOP_FAILED = SigtermIgnored { daemon: Name, waited: Duration } => {
-        ClusterEvent::warning(format!("{daemon} has not exited within {} of SIGTERM", rounded(*waited)))
+        ClusterEvent::warning(format!("{daemon} has not exited within {} of SIGTERM", format_rounded_duration(*waited)))
             .advice("Sending SIGKILL.")
             .of([daemon])
     }

@@ -57,10 +57,10 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     let now_ms = status.at_ms;
     let mut conditions = Vec::new();
     if !members.down.is_empty() {
-        conditions.push(down(group, &members, status));
+        conditions.push(down_condition(group, &members, status));
     }
     if !members.returning.is_empty() {
-        let aggregators = cases(&members.returning);
+        let aggregators = names_by_start_time(&members.returning);
         let remaining_s = members.return_delay_s;
         conditions.push(AggregatorReturning { group: group.name.clone(), aggregators, remaining_s, now_ms }.into());
     }
@@ -68,15 +68,15 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     let is_waiting = |one: &&Aggregator| one.producers.is_empty() && group.disconnected.contains(&one.name);
     let waiting: Vec<&Aggregator> = members.up.iter().copied().filter(is_waiting).collect();
     if !waiting.is_empty() {
-        let aggregators = cases(&waiting);
+        let aggregators = names_by_start_time(&waiting);
         conditions.push(AggregatorAwaitsDownstream { group: group.name.clone(), aggregators, now_ms }.into());
     }
     if !members.unable_to_store.is_empty() {
-        let aggregators = cases(&members.unable_to_store);
+        let aggregators = names_by_start_time(&members.unable_to_store);
         conditions.push(AggregatorCannotStore { group: group.name.clone(), aggregators, now_ms }.into());
     }
     if !members.drained.is_empty() {
-        conditions.push(drained(group, &members.drained, now_ms));
+        conditions.push(drained_condition(group, &members.drained, now_ms));
     }
     conditions.extend(spare_paused(group, status));
     conditions.extend(leftovers_on_paused(group, status));
@@ -125,7 +125,7 @@ fn leftovers_on_paused(group: &Group, status: &Status) -> Option<Condition> {
     }
 }
 
-fn cases(aggregators: &[&Aggregator]) -> Cases {
+fn names_by_start_time(aggregators: &[&Aggregator]) -> Cases {
     let case = |aggregator: &&Aggregator| {
         let since_ms = aggregator.drained.as_ref().map_or(aggregator.since_ms, |drain| drain.terms.since_ms);
         (since_ms.unwrap_or_default(), NameSet::from_iter([aggregator.name.clone()]))
@@ -133,7 +133,7 @@ fn cases(aggregators: &[&Aggregator]) -> Cases {
     aggregators.iter().map(case).collect()
 }
 
-fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
+fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
     let now_ms = status.at_ms;
     let uncollected = group.count_uncollected(|entry| entry.why == UncollectedReason::NoAggregator);
     let is_last_store = !group.stores.is_empty() && !lost_stores(status).is_empty();
@@ -141,11 +141,11 @@ fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
     let failover = if uncollected > 0 {
         Failover::Impossible { uncollected, is_only_aggregator: group.aggregators.len() == 1 }
     } else {
-        failover(group, members, status)
+        failover_state(group, members, status)
     };
     Condition::from(AggregatorDown {
         group: group.name.clone(),
-        aggregators: cases(&members.down),
+        aggregators: names_by_start_time(&members.down),
         reasons: members.reasons.iter().copied().cloned().collect(),
         failover,
         is_losing_data: is_last_store || (uncollected > 0 && !is_recent),
@@ -155,7 +155,7 @@ fn down(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
 }
 
 /// Returns the state of the failover in a group that still has an aggregator that is not down.
-fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
+fn failover_state(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
     if members.down.iter().any(|down| !down.producers.is_empty()) {
         let is_available = |one: &Aggregator| status.readiness(group, one).is_available();
         let is_stranded = group.count_uncollected(|entry| entry.why == UncollectedReason::NotPlanned) > 0;
@@ -179,13 +179,13 @@ fn failover(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
     }
 }
 
-fn drained(group: &Group, aggregators: &[&Aggregator], now_ms: u64) -> Condition {
+fn drained_condition(group: &Group, aggregators: &[&Aggregator], now_ms: u64) -> Condition {
     let drains = || aggregators.iter().filter_map(|aggregator| aggregator.drained.as_ref());
     let by_command = drains().filter(|drain| !drain.terms.by.is_empty());
     let terms: BTreeSet<String> = by_command.map(|drain| terms_as_sentences("Drained", &drain.terms, now_ms)).collect();
     Condition::from(AggregatorDrained {
         group: group.name.clone(),
-        aggregators: cases(aggregators),
+        aggregators: names_by_start_time(aggregators),
         remaining: drains().map(|drain| drain.left).sum(),
         terms: terms.into_iter().collect(),
         now_ms,

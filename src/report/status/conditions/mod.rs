@@ -34,12 +34,12 @@ pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
     }
     conditions.extend(status.findings.iter().cloned());
     conditions.extend(status.groups.iter().filter_map(|group| aggregators::handovers(group, status)));
-    conditions.sort_by_key(rank);
+    conditions.sort_by_key(severity_sort_key);
     conditions
 }
 
 /// Orders by severity, with harmless warnings after the other warnings, and critical conditions by their extent.
-fn rank(condition: &Condition) -> (Severity, Reverse<usize>) {
+fn severity_sort_key(condition: &Condition) -> (Severity, Reverse<usize>) {
     match condition.tone {
         Severity::Alarm => (Severity::Alarm, Reverse(condition.names.len().max(condition.lost.unwrap_or(0)))),
         Severity::Warning if condition.is_harmless => (Severity::Moving, Reverse(0)),

@@ -45,7 +45,7 @@ fn summary(first: &Condition, others: &[&Condition]) -> CodeSummary {
     };
     let what = match &first.phrase {
         _ if others.is_empty() => first.what.clone(),
-        Some(phrase) if others.iter().all(is_alike) => phrase.begun_anywhere(names.len()),
+        Some(phrase) if others.iter().all(is_alike) => phrase.describe_start_without_group(names.len()),
         _ => match names.len() {
             0 => format!("{} conditions of the same kind", others.len() + 1),
             daemons => format!("{} conditions affect {}", others.len() + 1, pluralize(daemons, "daemon")),

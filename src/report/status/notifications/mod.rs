@@ -1,7 +1,7 @@
 //! Decides which notifications are due, from the current conditions and from what has been delivered before.
 //!
-//! All conditions with one key form a problem, which is notified when it begins, changes and ends. A notification
-//! counts as sent only once the caller confirms its delivery.
+//! All conditions with one notification key form a problem, which is notified when it begins, changes and ends. The
+//! state of a problem on one daemon is a case. A notification counts as sent only once its delivery is confirmed.
 
 mod notification;
 mod problem;
@@ -17,12 +17,12 @@ pub use notification::{Notification, Transition};
 use serde::{Deserialize, Serialize};
 pub use snapshot::Snapshot;
 
-use self::problem::{Problem, is_audited};
+use self::problem::{Problem, is_found_by_periodic_check};
 use crate::report::catalog::instances::Unclassified;
 use crate::report::{Condition, Severity, in_ms};
 
 /// The rate limit for warnings allows a burst of this size.
-const BURST: u64 = 10;
+const WARNING_BURST_SIZE: u64 = 10;
 /// After a burst, the rate limit allows one warning per this interval.
 const REFILL_INTERVAL_MS: u64 = 300_000;
 
@@ -33,7 +33,7 @@ pub struct NotificationState {
     /// The problems, by the `key` of their notifications.
     #[serde(rename = "matters")]
     problems: BTreeMap<String, Problem>,
-    /// When the full burst is available again. After a restart, it is available at once.
+    /// When the rate limit allows a full burst of warnings again. After a restart, it does so at once.
     #[serde(skip)]
     refilled_at_ms: u64,
 }
@@ -74,7 +74,7 @@ impl NotificationState {
         let mut pending = Vec::new();
         for (tone, key) in due {
             // A delayed warning loses nothing: the next notification names all daemons that were left out.
-            if tone != Severity::Alarm && spent + pending.len() as u64 >= BURST {
+            if tone != Severity::Alarm && spent + pending.len() as u64 >= WARNING_BURST_SIZE {
                 break;
             }
             let mut delivered = self.problems[key].clone();
@@ -100,7 +100,7 @@ impl NotificationState {
     fn update<'s>(&mut self, snapshot: &Snapshot<'s>) -> BTreeMap<String, Vec<&'s Condition>> {
         let mut current: BTreeMap<String, Vec<&Condition>> = BTreeMap::new();
         for condition in &snapshot.conditions {
-            let key = self.key_for(condition);
+            let key = self.problem_key(condition);
             self.problems.entry(key.clone()).or_default().identify(condition);
             current.entry(key).or_default().push(condition);
         }
@@ -115,9 +115,9 @@ impl NotificationState {
     ///
     /// Some condition keys list the affected daemons. A problem keeps the key that it began with when that list
     /// changes.
-    fn key_for(&self, condition: &Condition) -> String {
+    fn problem_key(&self, condition: &Condition) -> String {
         let key = notification_key(&condition.key);
-        if !is_audited(&key) {
+        if !is_found_by_periodic_check(&key) {
             return key;
         }
         let id = condition.id();

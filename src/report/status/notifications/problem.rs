@@ -17,12 +17,12 @@ use crate::util::{ExponentialBackoff, Name, NameSet, printable};
 const RETRY_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
 
-/// How long maestro may take to find an audited problem again, after a restart or after the daemon has returned.
+/// How long periodic checks may take to find a problem again, after maestro has restarted or the daemon has returned.
 const REDISCOVERY_TIMEOUT_MS: u64 = 90_000;
 
 /// Returns whether a key belongs to a problem that maestro finds by periodic checks, and not from the state of its
 /// connections.
-pub(super) fn is_audited(key: &str) -> bool {
+pub(super) fn is_found_by_periodic_check(key: &str) -> bool {
     key.starts_with("found ")
 }
 
@@ -50,7 +50,8 @@ pub(super) struct Problem {
     pub(super) what: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     resolution: String,
-    /// A problem that affects no particular daemon has one case, with an empty name.
+    /// The state of the problem on each daemon. A problem that affects no particular daemon has one entry with an empty
+    /// name, the unnamed case.
     #[serde(with = "problem_state")]
     cases: BTreeMap<Name, ProblemState>,
     /// The number of failed deliveries in a row.
@@ -95,7 +96,7 @@ impl Problem {
         }
     }
 
-    /// Updates the cases from the current conditions of this problem.
+    /// Updates the state of each daemon from the current conditions of this problem.
     pub(super) fn update(&mut self, key: &str, conditions: &[&Condition], snapshot: &Snapshot<'_>) {
         let now_ms = snapshot.now_ms;
         if let Some(worst) = conditions.first() {
@@ -123,7 +124,7 @@ impl Problem {
             }
             let is_confirmed = snapshot.confirms_recovery(&id, self.aggregator.as_ref(), name);
             if !is_confirmed || case.awaited_until_ms.is_none() {
-                case.awaited_until_ms = Some(if is_audited(key) { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
+                case.awaited_until_ms = Some(if is_found_by_periodic_check(key) { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
             }
             if is_confirmed && case.awaited_until_ms <= Some(now_ms) {
                 return case.record_recovery(now_ms);
@@ -137,7 +138,7 @@ impl Problem {
 
     /// Copies the identity and the texts of the problem's most severe condition.
     fn describe(&mut self, condition: &Condition) {
-        let is_notified = self.cases.get(&unnamed()).is_some_and(|case| case.is_notified);
+        let is_notified = self.cases.get(&unnamed_case_key()).is_some_and(|case| case.is_notified);
         if is_notified && ![Unclassified::CODE, condition.code.clone()].contains(&self.code()) {
             self.is_replaced = true;
         }
@@ -168,7 +169,7 @@ impl Problem {
                     }
                 }
             } else if condition.names.is_empty() {
-                add(&unnamed(), since_ms);
+                add(&unnamed_case_key(), since_ms);
             } else {
                 // The start of the condition does not apply to a daemon that joins it later.
                 for name in &condition.names {
@@ -179,13 +180,13 @@ impl Problem {
         affected
     }
 
-    /// Gives each affected daemon a copy of the unnamed case. Earlier releases did not track the daemons of most
-    /// problems, and their notification covered all of them.
+    /// Gives each affected daemon a copy of the state stored under the empty name. Earlier releases did not track the
+    /// daemons of most problems, and their notification covered all of them.
     fn name_unnamed_case(&mut self, affected: &BTreeMap<Name, u64>) {
-        if affected.is_empty() || affected.contains_key(&unnamed()) {
+        if affected.is_empty() || affected.contains_key(&unnamed_case_key()) {
             return;
         }
-        let Some(case) = self.cases.remove(&unnamed()) else { return };
+        let Some(case) = self.cases.remove(&unnamed_case_key()) else { return };
         for name in affected.keys() {
             self.cases.entry(name.clone()).or_insert(case);
         }
@@ -254,8 +255,8 @@ impl Problem {
             }
             _ => advice(conditions, listed),
         };
-        let is_in_text = self.phrase.as_ref().is_some_and(|phrase| phrase.has_name_of(listed));
-        let names = if is_in_text { NameSet::default() } else { named(listed) };
+        let is_in_text = self.phrase.as_ref().is_some_and(|phrase| phrase.names_single_daemon(listed));
+        let names = if is_in_text { NameSet::default() } else { without_unnamed_case(listed) };
         Notification {
             event,
             code: self.code(),
@@ -265,13 +266,13 @@ impl Problem {
             since: new_since_ms.or(began_ms).map(utc),
             names: names.folded(),
             count: names.len(),
-            over: if event == Transition::Changes { named(&changes.recovered).folded() } else { String::new() },
+            over: if event == Transition::Changes { without_unnamed_case(&changes.recovered).folded() } else { String::new() },
             group: self.group.clone(),
             key: key.to_owned(),
         }
     }
 
-    /// Marks the new and the recovered cases as notified, and returns them.
+    /// Marks the newly affected and the recovered daemons as notified, and returns them.
     fn take_changes(&mut self, delay_ms: u64, now_ms: u64) -> Changes {
         let mut changes = Changes::default();
         for (name, case) in &mut self.cases {
@@ -317,9 +318,9 @@ impl Problem {
         match (new.len(), recovered.len(), unchanged.len()) {
             (0, 0, _) => phrase.begun(unchanged),
             (0, _, 0) => phrase.over(recovered),
-            (0, count, remaining) => format!("{} ({remaining} still affected)", phrase.over_for(count)),
+            (0, count, remaining) => format!("{} ({remaining} still affected)", phrase.describe_end_by_count(count)),
             (_, 0, _) => begun,
-            (_, count, _) => format!("{begun}, and {}", phrase.over_for(count)),
+            (_, count, _) => format!("{begun}, and {}", phrase.describe_end_by_count(count)),
         }
     }
 }
@@ -340,12 +341,12 @@ fn advice(conditions: &[&Condition], daemons: &NameSet) -> String {
     }
 }
 
-fn unnamed() -> Name {
+fn unnamed_case_key() -> Name {
     Name::from("")
 }
 
-/// Returns the names without that of the unnamed case.
-fn named(names: &NameSet) -> NameSet {
+/// Returns the names without the empty name, which stands for a problem that affects no particular daemon.
+fn without_unnamed_case(names: &NameSet) -> NameSet {
     names.iter().filter(|name| !name.is_empty()).cloned().collect()
 }
 

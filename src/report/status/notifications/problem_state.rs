@@ -1,4 +1,4 @@
-//! The state of one problem on one daemon.
+//! The state of one problem on one daemon, which is called a case.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ const MAX_QUIET_PERIOD_MS: u64 = 3_600_000;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct ProblemState {
-    /// 0 if unknown.
+    /// When the problem began on this daemon, in milliseconds since the epoch; 0 if unknown.
     pub(super) since_ms: u64,
     #[serde(rename = "seen_ms")]
     pub(super) first_seen_ms: u64,
@@ -23,16 +23,17 @@ pub(super) struct ProblemState {
     /// The number of recoveries that have been notified.
     #[serde(rename = "ends")]
     pub(super) recoveries: u32,
-    /// Whether to notify again if the problem is still there after a suspension.
+    /// Whether to notify again if the problem is reported again after `is_suspended` was set.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) needs_reminder: bool,
     /// The problem has been notified and is no longer reported, but the recovery is not confirmed.
     #[serde(skip)]
     pub(super) is_suspended: bool,
-    /// When the problem was reported again after the last suspension; 0 if there was none.
+    /// When the problem was reported again after `is_suspended` was last set; 0 if it never was.
     #[serde(skip)]
     pub(super) resumed_ms: u64,
-    /// Until when the absence of an audited problem is no recovery. `None` until this process has updated the case.
+    /// For a problem that periodic checks find: until when its absence does not count as a recovery, because the check
+    /// may not have run yet. `None` until this process has updated this state.
     #[serde(skip)]
     pub(super) awaited_until_ms: Option<u64>,
 }
@@ -64,7 +65,7 @@ impl ProblemState {
         self.is_notified && self.recovered_ms.is_some_and(|recovered| now_ms >= recovered.saturating_add(quiet_ms))
     }
 
-    /// Records that the daemon has recovered. Returns whether the case is still needed, to notify the recovery or to
+    /// Records that the daemon has recovered. Returns whether this state is still needed, to notify the recovery or to
     /// detect flapping.
     pub(super) fn record_recovery(&mut self, now_ms: u64) -> bool {
         self.is_suspended = false;
@@ -73,7 +74,7 @@ impl ProblemState {
     }
 }
 
-/// Writes equal cases once, with a list of their daemons, because there may be thousands.
+/// Writes equal states once, with a list of their daemons, because there may be thousands.
 pub(super) fn serialize<S: Serializer>(cases: &BTreeMap<Name, ProblemState>, serializer: S) -> Result<S::Ok, S::Error> {
     let mut grouped: BTreeMap<ProblemState, NameSet> = BTreeMap::new();
     for (name, case) in cases {

@@ -9,7 +9,7 @@ use crate::util::NameSet;
 use crate::util::words::{age, format_elapsed, pluralize, rate, truncated_hostlist};
 
 /// The maximum width of the list of uncollected producers in the first line.
-const NAMES_IN_HEADLINE: usize = 60;
+const HEADLINE_NAMES_WIDTH: usize = 60;
 
 const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.\n";
 
@@ -24,7 +24,7 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     }
     if !status.groups.is_empty() {
         lines.push(String::new());
-        lines.push(aggregators(status, width, &mut lists));
+        lines.push(aggregator_table(status, width, &mut lists));
     }
     lines.push(String::new());
     lines.push(format!("samplers: {}", samplers(status)));
@@ -41,7 +41,7 @@ fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String 
     let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
     let missing: NameSet = lost.flat_map(|entry| entry.producers.iter()).cloned().collect();
     let detail = match &status.configuration.trouble {
-        _ if !missing.is_empty() => format!(". Missing: {}", lists.fit(&missing, Some(NAMES_IN_HEADLINE))),
+        _ if !missing.is_empty() => format!(". Missing: {}", lists.fit(&missing, Some(HEADLINE_NAMES_WIDTH))),
         Some(trouble) if status.groups.is_empty() => format!(": {trouble}"),
         _ => String::new(),
     };
@@ -55,13 +55,13 @@ pub(crate) fn since(status: &Status, since_ms: Option<u64>) -> String {
 }
 
 /// Renders the table of aggregators by group. In each group, aggregators with problems come first.
-fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> String {
+fn aggregator_table(status: &Status, width: Option<usize>, lists: &mut NameLists) -> String {
     // Most clusters are balanced by the number of producers, and the terminal is narrow.
     let is_weighed = status.aggregators().any(|aggregator| aggregator.load_bytes_per_s.is_some());
     let mut title = ["AGGREGATOR", "STATE", "PRODUCERS", "SETS", "NEWEST"].map(str::to_owned).to_vec();
     title.extend(is_weighed.then(|| "LOAD".to_owned()));
     let right: Vec<usize> = (2..title.len()).collect();
-    let rows = status.aggregators().map(|aggregator| row(status, aggregator, is_weighed));
+    let rows = status.aggregators().map(|aggregator| aggregator_cells(status, aggregator, is_weighed));
     let without_names: Vec<Vec<String>> = std::iter::once(title.clone()).chain(rows).collect();
     let used = table(&without_names, &right).lines().map(|line| line.chars().count()).max().unwrap_or(0) + 2;
     title.push("COLLECTS FROM".to_owned());
@@ -75,20 +75,20 @@ fn aggregators(status: &Status, width: Option<usize>, lists: &mut NameLists) -> 
         };
         rows.push(vec![format!("level {}: {}{stores}", group.level, group.name)]);
         let mut aggregators: Vec<&Aggregator> = group.aggregators.iter().collect();
-        aggregators.sort_by_key(|aggregator| rank(aggregator));
+        aggregators.sort_by_key(|aggregator| problems_first_sort_key(aggregator));
         rows.extend(aggregators.into_iter().map(|aggregator| {
             let last = match &aggregator.state {
                 DaemonState::Down { reason } => reason.clone(),
                 _ => lists.fit(&aggregator.producers, room(width, used)),
             };
-            row(status, aggregator, is_weighed).into_iter().chain([last]).collect()
+            aggregator_cells(status, aggregator, is_weighed).into_iter().chain([last]).collect()
         }));
     }
     table(&rows, &right)
 }
 
 /// Returns a sort key that puts aggregators with problems first.
-fn rank(aggregator: &Aggregator) -> u8 {
+fn problems_first_sort_key(aggregator: &Aggregator) -> u8 {
     match &aggregator.state {
         DaemonState::Down { .. } => 0,
         DaemonState::Unknown => 1,
@@ -99,7 +99,7 @@ fn rank(aggregator: &Aggregator) -> u8 {
 }
 
 /// Returns the table cells of an aggregator, without the names of its producers.
-fn row(status: &Status, aggregator: &Aggregator, is_weighed: bool) -> Vec<String> {
+fn aggregator_cells(status: &Status, aggregator: &Aggregator, is_weighed: bool) -> Vec<String> {
     let none = || "-".to_owned();
     let age = aggregator.newest.as_ref().map_or_else(none, |newest| age(newest.age_ms));
     let mut cells = vec![
